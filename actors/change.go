@@ -66,7 +66,8 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 				continue
 			}
 			failed[conn] = true
-			if c.Subscribe != nil && err != session.ErrSessionGone && len(failures) < maxChangeFailures { // a session that has just ended is not a failure
+			if c.Subscribe != nil && err != session.ErrSessionGone && len(failures) < maxChangeFailures {
+				// A session that has just ended is not a failure.
 				_, id, _, _ := conn.Session()
 				failures = append(failures, ChangeFailure{id, channel, err})
 			}
@@ -128,9 +129,10 @@ func (c Change) event(ticket uint32, channel string, now time.Time) session.Even
 // still in progress. Each change is completed exactly once, either by its session or by the
 // caller that is waiting for the result.
 type pendingChanges struct {
-	mu      sync.Mutex
-	last    uint32                               // guarded by mu
-	waiting map[uint32]chan<- session.ChangeDone // guarded by mu; keyed by ticket; each Go channel has buffer space for the result
+	mu   sync.Mutex
+	last uint32 // guarded by mu
+	// Guarded by mu; keyed by ticket; each Go channel has buffer space for the result.
+	waiting map[uint32]chan<- session.ChangeDone
 }
 
 func (c *pendingChanges) begin(results chan<- session.ChangeDone) (ticket uint32) {

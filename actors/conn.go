@@ -69,10 +69,11 @@ type Conn struct {
 	nextOfUser, prevOfUser *Conn
 
 	// Owned by the shard actor.
-	slots         []topicSlot
-	pinged        atomic.Uint32 // value of c.seen at the last ping (equal to c.seen until the client responds); readable from any goroutine
-	degradationID uint16        // id of the node's last degraded period that was reported to the client, or 0
-	dirty         bool          // true if the connection is on the shard's list of connections to flush
+	slots []topicSlot
+	// Value of c.seen at the last ping (equal to c.seen until the client responds); readable from any goroutine.
+	pinged        atomic.Uint32
+	degradationID uint16 // id of the node's last degraded period that was reported to the client, or 0
+	dirty         bool   // true if the connection is on the shard's list of connections to flush
 
 	// counted is true if directory.perTenant includes the connection. It is guarded by
 	// directory.mu, and is last so that it fits in the padding.
@@ -515,9 +516,19 @@ func (c *Conn) join(e session.Join) {
 	c.announceData(e)
 	since := e.Since
 	if tail := t.tail.Load(); e.ByServer && tail != nil {
-		since = tail.SnapshotSince(nil).Position // record the channel's position now, because the backend was guaranteed that all later publications are delivered
+		// Record the channel's position now, because the backend was guaranteed that all later publications
+		// are delivered.
+		since = tail.SnapshotSince(nil).Position
 	}
-	c.sendJoin(join{conn: c, topic: t, id: e.ID, attempt: e.Attempt, since: since, watch: e.Watch, grant: c.issueGrant(e)})
+	c.sendJoin(join{
+		conn:    c,
+		topic:   t,
+		id:      e.ID,
+		attempt: e.Attempt,
+		since:   since,
+		watch:   e.Watch,
+		grant:   c.issueGrant(e),
+	})
 }
 
 // findHeld returns the index of a channel in c.held, or -1.
@@ -526,10 +537,18 @@ func (c *Conn) findHeld(channel string) int {
 }
 
 func (c *Conn) publish(e session.Publish) {
-	p := &clientv1.Publication{Channel: e.Channel, Sender: e.From, Tags: e.Tags, Event: e.Event, FromClient: true, Data: e.Data}
+	p := &clientv1.Publication{
+		Channel:    e.Channel,
+		Sender:     e.From,
+		Tags:       e.Tags,
+		Event:      e.Event,
+		FromClient: true,
+		Data:       e.Data,
+	}
 	if e.From != nil {
 		e.From.Session = c.sessionID
-		if c.system.dialects.listsUsers(c.wire.Protocol) { // the data describes a presence member, and subscribers already have it
+		if c.system.dialects.listsUsers(c.wire.Protocol) {
+			// The data describes a presence member, and subscribers already have it.
 			e.From.Data = nil
 		}
 	}
@@ -603,7 +622,15 @@ func (c *Conn) end(e session.Ended) {
 	lived := time.Duration(s.clockMillis()-c.opened) * time.Millisecond
 	trace := ""
 	if c.journalHandle != nil {
-		trace = s.journal.Closed(c.journalHandle, ports.CloseRecord{SessionRef: c.sessionRef(), Claims: claims, Code: e.Code, End: e.End, Socket: e.Socket, Lived: lived, Protocol: c.dialectName()})
+		trace = s.journal.Closed(c.journalHandle, ports.CloseRecord{
+			SessionRef: c.sessionRef(),
+			Claims:     claims,
+			Code:       e.Code,
+			End:        e.End,
+			Socket:     e.Socket,
+			Lived:      lived,
+			Protocol:   c.dialectName(),
+		})
 	}
 	s.recorder.Closed(e.Code, e.End, lived, trace)
 	c.traceEnd(e, lived)

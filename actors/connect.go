@@ -138,7 +138,9 @@ func (c *Conn) openSession(e session.Open) {
 		return
 	}
 	if state.Stale && state.CheckIssuer && s.fence != nil && !s.HasRecentSession(c.tenant, state.Session) {
-		s.fence.CheckSession(state.Node, c.tenant, state.Session, !state.MustConfirm, func(known bool) { c.send(sessionChecked{open: e, state: state, known: known}) })
+		s.fence.CheckSession(state.Node, c.tenant, state.Session, !state.MustConfirm, func(known bool) {
+			c.send(sessionChecked{open: e, state: state, known: known})
+		})
 		return
 	}
 	c.assignSession(e, state)
@@ -177,7 +179,14 @@ func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 	}
 	if c.needsLogin(e) {
 		e.Epoch = cmp.Or(e.Epoch, s.logins.invalidations.epoch())
-		c.send(session.Reserved{Open: e, Session: c.sessionID, ResumeToken: c.issueResumeToken(), Resumed: resumed, From: state.Node, ExpiresIn: c.expiresIn(e.Expires)})
+		c.send(session.Reserved{
+			Open:        e,
+			Session:     c.sessionID,
+			ResumeToken: c.issueResumeToken(),
+			Resumed:     resumed,
+			From:        state.Node,
+			ExpiresIn:   c.expiresIn(e.Expires),
+		})
 		return
 	}
 	c.register(e, resumed, state.Node)
@@ -195,7 +204,15 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 	c.traceOpen(e, resumed)
 	c.setExpiry(e.Expires)
 	c.setIssued(e.Issued)
-	result := journalOpened{id: e.ID, expires: e.Expires, issued: e.Issued, epoch: e.Epoch, resumed: resumed, from: from, greeting: e.Greeting}
+	result := journalOpened{
+		id:       e.ID,
+		expires:  e.Expires,
+		issued:   e.Issued,
+		epoch:    e.Epoch,
+		resumed:  resumed,
+		from:     from,
+		greeting: e.Greeting,
+	}
 	if !resumed {
 		result.superseded = e.ResumeToken
 	}
@@ -203,8 +220,17 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 		c.send(result)
 		return
 	}
-	c.journalHandle = s.journal.Open(ports.OpenRecord{SessionRef: c.sessionRef(), Claims: s.private.claims(c), Remote: e.Remote, ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace,
-		Resumed: resumed, From: from, Protocol: c.dialectName()}, func(err error) {
+	c.journalHandle = s.journal.Open(ports.OpenRecord{
+		SessionRef:    c.sessionRef(),
+		Claims:        s.private.claims(c),
+		Remote:        e.Remote,
+		ClientName:    e.ClientName,
+		ClientVersion: e.ClientVersion,
+		Trace:         e.Trace,
+		Resumed:       resumed,
+		From:          from,
+		Protocol:      c.dialectName(),
+	}, func(err error) {
 		completed := result
 		completed.err = err
 		c.send(completed)
@@ -243,15 +269,18 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 	if older != nil {
 		older.send(session.Fenced{})
 	}
-	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) { // check again; if the user is blocked later, Block finds c in the directory
+	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) {
+		// Check again; if the user is blocked later, Block finds c in the directory.
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return
 	}
-	if s.checkRevocation(c.tenant, c.user, e.issued) != nil { // check again; after a later revocation, CloseUser finds c in the directory
+	if s.checkRevocation(c.tenant, c.user, e.issued) != nil {
+		// Check again; after a later revocation, CloseUser finds c in the directory.
 		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return
 	}
-	if c.isApprovalOutdated(e.epoch) { // the client must reconnect for a new approval; any later permission change finds c in the directory
+	if c.isApprovalOutdated(e.epoch) {
+		// The client must reconnect for a new approval; any later permission change finds c in the directory.
 		c.step(session.Opened{ID: e.id, Err: errApprovalOutdated})
 		return
 	}
@@ -265,7 +294,13 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 	if c.queueGreeting(e.greeting) {
 		defer c.flush() // a client that has the greeting must be able to receive direct messages
 	}
-	c.step(session.Opened{ID: e.id, Session: c.sessionID, ResumeToken: c.issueResumeToken(), Resumed: e.resumed, ExpiresIn: c.expiresIn(e.expires)})
+	c.step(session.Opened{
+		ID:          e.id,
+		Session:     c.sessionID,
+		ResumeToken: c.issueResumeToken(),
+		Resumed:     e.resumed,
+		ExpiresIn:   c.expiresIn(e.expires),
+	})
 }
 
 func (c *Conn) issueResumeToken() string {
@@ -296,7 +331,8 @@ func (c *Conn) scheduleExpiry(t time.Time) {
 	}
 	now := c.system.clock.Now()
 	at := math.Ceil(now.Sub(c.system.start).Seconds() + t.Sub(now).Seconds())
-	c.expires.Store(uint32(min(max(at, 1), math.MaxUint32))) // clamped, because some token issuers set the expiry to the year 9999
+	// Clamped, because some token issuers set the expiry to the year 9999.
+	c.expires.Store(uint32(min(max(at, 1), math.MaxUint32)))
 }
 
 // restoreJournalEntry asks the actor to record its connection in the journal again. The
@@ -318,5 +354,12 @@ func (c *Conn) restoreJournalEntry() {
 		return
 	}
 	s := c.system
-	s.journal.Open(ports.OpenRecord{SessionRef: c.sessionRef(), Claims: s.private.claims(c), Resumed: true, From: s.config.Node, Protocol: c.dialectName(), Restores: c.journalHandle}, func(error) {})
+	s.journal.Open(ports.OpenRecord{
+		SessionRef: c.sessionRef(),
+		Claims:     s.private.claims(c),
+		Resumed:    true,
+		From:       s.config.Node,
+		Protocol:   c.dialectName(),
+		Restores:   c.journalHandle,
+	}, func(error) {})
 }

@@ -28,7 +28,12 @@ func (c *Conn) credentialHeader(e session.Authenticate) string {
 
 // authenticateByCredential lets the connect hook identify a client by an opaque token. A refresh
 // also goes to the connect hook, because the refresh hook expects a verified user.
-func (c *Conn) authenticateByCredential(e session.Authenticate, changes uint64, login ports.LoginRequest, header string) {
+func (c *Conn) authenticateByCredential(
+	e session.Authenticate,
+	changes uint64,
+	login ports.LoginRequest,
+	header string,
+) {
 	s, user := c.system, c.user
 	if l := s.logins.find(c); l != nil && !l.request.ByProxy {
 		login = l.request

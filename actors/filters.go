@@ -99,16 +99,19 @@ func (c *Conn) filterRPC(e session.Request) {
 		c.startRPC(e)
 		return
 	}
-	c.system.filters.Call(ports.Call{Tenant: c.tenant, Session: c.sessionID, User: c.user, Method: e.Method, Path: e.Path, Data: e.Data}, func(data []byte, err error) {
-		if err != nil {
-			c.send(session.Responded{ID: e.ID, Err: err})
-			return
-		}
-		if data != nil {
-			e.Data = data
-		}
-		c.send(filteredRPC{request: e})
-	})
+	c.system.filters.Call(
+		ports.Call{Tenant: c.tenant, Session: c.sessionID, User: c.user, Method: e.Method, Path: e.Path, Data: e.Data},
+		func(data []byte, err error) {
+			if err != nil {
+				c.send(session.Responded{ID: e.ID, Err: err})
+				return
+			}
+			if data != nil {
+				e.Data = data
+			}
+			c.send(filteredRPC{request: e})
+		},
+	)
 }
 
 // startFilteredRPC does not start an RPC on a closing connection, whose streams have been ended.

@@ -24,13 +24,18 @@ func TestHandoverFields(t *testing.T) {
 	transient, out := fieldType(sessionType, "transient"), fieldType(conn, "out")
 	for structType, d := range map[reflect.Type]fieldDecision{
 		conn: {
-			carried: "tenant opened wire keepsURL out seen expires established dropped session journalHandle sessionID user generation since pinged degradationID",
+			carried: "tenant opened wire keepsURL out seen expires established dropped session journalHandle " +
+				"sessionID user generation since pinged degradationID",
 			rebuilt: "invoker system shard transport counted slot held nextOfUser prevOfUser slots",
 			dropped: "mailbox frames stopped failed dirty issued"},
 		sessionType: {
-			carried: "phase closeCause strikes moving flags superseded byLogin warnedAt setup stateTime user claims subs transient messages bytes",
+			carried: "phase closeCause strikes moving flags superseded byLogin warnedAt setup stateTime user claims " +
+				"subs transient messages bytes",
 			rebuilt: "config refreshing attempts inFlight presenceInFlight group"},
-		fieldType(sessionType, "subs"):   {carried: "channel id joined present watch byServer byToken wantsAccess", rebuilt: "attempt readOnly"},
+		fieldType(sessionType, "subs"): {
+			carried: "channel id joined present watch byServer byToken wantsAccess",
+			rebuilt: "attempt readOnly",
+		},
 		fieldType(sessionType, "claims"): {carried: "subscribe publish public path permits"},
 		transient: {
 			carried: "handshake connect trace queued login channels memberData",
@@ -39,23 +44,37 @@ func TestHandoverFields(t *testing.T) {
 		reflect.TypeFor[session.Handshake](): {carried: "Token Remote Header Path Raw", rebuilt: "Group"},
 		reflect.TypeFor[session.Selection](): {carried: "Filter Latest"},
 		reflect.TypeFor[ports.Wire]():        {carried: "Protocol Deflate", rebuilt: "Bytes"},
-		reflect.TypeFor[translated]():        {carried: "translator lastBeat hasGap", rebuilt: "Transport mu isLoginChecked"},
-		reflect.TypeFor[topicSlot]():         {carried: "topic", rebuilt: "index watching"},
-		reflect.TypeFor[login]():             {carried: "request identity", rebuilt: "renewing epoch attempts"},
-		reflect.TypeFor[pendingMove]():       {carried: "deadline url move resendAt interval"},
-		reflect.TypeFor[stateCursor]():       {carried: "topic at started", rebuilt: "serial behind missed resumes"},
-		reflect.TypeFor[directory]():         {carried: "blocked absent departures", rebuilt: "mu sessions users perTenant reserved"},
-		out:                                  {carried: "sealed held queue", rebuilt: "mu bytes", dropped: "abandoned"},
-		fieldType(out, "queue"):              {carried: "frames head offset extraBytes", rebuilt: "lossy full meter metered pacedBytes wake", dropped: "writing"},
+		reflect.TypeFor[translated](): {
+			carried: "translator lastBeat hasGap",
+			rebuilt: "Transport mu isLoginChecked",
+		},
+		reflect.TypeFor[topicSlot]():   {carried: "topic", rebuilt: "index watching"},
+		reflect.TypeFor[login]():       {carried: "request identity", rebuilt: "renewing epoch attempts"},
+		reflect.TypeFor[pendingMove](): {carried: "deadline url move resendAt interval"},
+		reflect.TypeFor[stateCursor](): {carried: "topic at started", rebuilt: "serial behind missed resumes"},
+		reflect.TypeFor[directory](): {
+			carried: "blocked absent departures",
+			rebuilt: "mu sessions users perTenant reserved",
+		},
+		out: {carried: "sealed held queue", rebuilt: "mu bytes", dropped: "abandoned"},
+		fieldType(out, "queue"): {
+			carried: "frames head offset extraBytes",
+			rebuilt: "lossy full meter metered pacedBytes wake",
+			dropped: "writing",
+		},
 		reflect.TypeFor[shard](): {
 			carried: "recoveries userWatchers cursors stateReaders moves outstanding",
-			rebuilt: "spawner number slice system pid credits done watchers newestWaiters mu table protocols delayedUsers passes",
-			dropped: "dirty flushScheduled actions pingFrame pings lastSweep probeCredit lastProbed burst burstBytes fanouts sharedFetches refused stopping sweeping"},
+			rebuilt: "spawner number slice system pid credits done watchers newestWaiters mu table protocols " +
+				"delayedUsers passes",
+			dropped: "dirty flushScheduled actions pingFrame pings lastSweep probeCredit lastProbed burst burstBytes " +
+				"fanouts sharedFetches refused stopping sweeping",
+		},
 	} {
 		decided := strings.Fields(d.carried + " " + d.rebuilt + " " + d.dropped)
 		for i := range structType.NumField() {
 			if name := structType.Field(i).Name; !slices.Contains(decided, name) {
-				t.Errorf("%v.%s is new: carry it in the handover (see handover_export.go) if clients would notice its loss, and list it in this test", structType, name)
+				t.Errorf("%v.%s is new: carry it in the handover (see handover_export.go) if clients would notice "+
+					"its loss, and list it in this test", structType, name)
 			}
 		}
 		for _, name := range decided {

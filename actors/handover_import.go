@@ -41,7 +41,8 @@ func (s *System) Import(encoded []byte) (*Import, error) {
 		return nil, fmt.Errorf("actors: decode the handover state: %w", err)
 	}
 	if state.Version < 1 || state.Version > HandoverVersion {
-		return nil, fmt.Errorf("actors: the handover state has version %d, but this release supports versions 1 to %d", state.Version, HandoverVersion)
+		return nil, fmt.Errorf("actors: the handover state has version %d, but this release supports versions 1 to %d",
+			state.Version, HandoverVersion)
 	}
 	im := &Import{system: s, records: state.Connections, frames: make([]*outbox.Frame, len(state.Frames))}
 	for i, frame := range state.Frames {
@@ -118,12 +119,28 @@ func (im *Import) take(record uint32) (*carriedv1.Connection, error) {
 
 // newConn validates a record and returns a connection that nothing refers to yet, along with the
 // first event for its session.
-func (im *Import) newConn(r *carriedv1.Connection, transport ports.Transport, group uint16) (c *Conn, first session.Imported, err error) {
+func (im *Import) newConn(
+	r *carriedv1.Connection,
+	transport ports.Transport,
+	group uint16,
+) (c *Conn, first session.Imported, err error) {
 	s := im.system
-	c = &Conn{system: s, shard: s.shards[int(s.next.Add(1))%len(s.shards)], transport: transport, tenant: unique.Make(r.Tenant).Value(),
-		wire: ports.Wire{Protocol: codec.Protocol(r.Protocol), Deflate: r.Deflate}, keepsURL: r.KeepsUrl, opened: s.clockMillisAt(r.OpenedUnixMs),
-		sessionID: r.SessionId, user: r.User, generation: r.Generation, since: r.SinceUnixMs}
-	if c.session, first, err = session.Import(s.config.sessionsFor(c.tenant), r.Session, group, s.logins.invalidations.epoch()); err != nil {
+	c = &Conn{
+		system:     s,
+		shard:      s.shards[int(s.next.Add(1))%len(s.shards)],
+		transport:  transport,
+		tenant:     unique.Make(r.Tenant).Value(),
+		wire:       ports.Wire{Protocol: codec.Protocol(r.Protocol), Deflate: r.Deflate},
+		keepsURL:   r.KeepsUrl,
+		opened:     s.clockMillisAt(r.OpenedUnixMs),
+		sessionID:  r.SessionId,
+		user:       r.User,
+		generation: r.Generation,
+		since:      r.SinceUnixMs,
+	}
+	c.session, first, err = session.Import(s.config.sessionsFor(c.tenant), r.Session, group,
+		s.logins.invalidations.epoch())
+	if err != nil {
 		return nil, first, err
 	}
 	if err := checkRecord(r, c); err != nil {
@@ -140,7 +157,11 @@ func (im *Import) newConn(r *carriedv1.Connection, transport ports.Transport, gr
 			return nil, first, err
 		}
 		c.session.UseDialect()
-		c.transport = &translated{Transport: transport, translator: translator, lastBeat: now - min(r.HeartbeatMs, maxHeartbeatAgeMs)}
+		c.transport = &translated{
+			Transport:  transport,
+			translator: translator,
+			lastBeat:   now - min(r.HeartbeatMs, maxHeartbeatAgeMs),
+		}
 	}
 	c.out.Restore(out, s.outboxBounds())
 	c.session.SwapStateTime(uint32(s.clockMillis()) - r.StateMs)
@@ -190,7 +211,12 @@ func identityMatchesSession(r *carriedv1.Connection) bool {
 }
 
 func (im *Import) outboxOf(o *carriedv1.Outbox) (outbox.Snapshot, error) {
-	out := outbox.Snapshot{Offset: int(o.GetOffset()), ExtraBytes: int(o.GetExtraBytes()), Sealed: o.GetSealed(), Held: o.GetHeld()}
+	out := outbox.Snapshot{
+		Offset:     int(o.GetOffset()),
+		ExtraBytes: int(o.GetExtraBytes()),
+		Sealed:     o.GetSealed(),
+		Held:       o.GetHeld(),
+	}
 	for _, i := range o.GetFrames() {
 		if int(i) >= len(im.frames) || im.frames[i] == nil {
 			return out, fmt.Errorf("the outbox refers to the invalid frame %d", i)
@@ -280,10 +306,24 @@ func (c *Conn) importExpiry(r *carriedv1.Connection) {
 	s := c.system
 	if l := r.Login; l != nil && c.canRenewLogin(l.ByProxy) {
 		s.logins.add(c, &login{
-			request: ports.LoginRequest{Tenant: c.tenant, Handshake: c.markRaw(session.ImportHandshake(l.Handshake, c.session.Group())), ClientName: l.ClientName, ClientVersion: l.ClientVersion, Renewal: true,
-				Greeting: ports.Greeting{Data: l.Data, ClientHeader: l.ClientHeader}, ByProxy: l.ByProxy},
-			identity: ports.Identity{User: l.User, Expires: time.UnixMilli(l.ExpiresUnixMs), Subscribe: l.Subscribe, Channels: l.Channels, Private: l.PrivateClaims,
-				Publish: r.Session.Publish, Claims: r.Session.PublicClaims}})
+			request: ports.LoginRequest{
+				Tenant:        c.tenant,
+				Handshake:     c.markRaw(session.ImportHandshake(l.Handshake, c.session.Group())),
+				ClientName:    l.ClientName,
+				ClientVersion: l.ClientVersion,
+				Renewal:       true,
+				Greeting:      ports.Greeting{Data: l.Data, ClientHeader: l.ClientHeader},
+				ByProxy:       l.ByProxy,
+			},
+			identity: ports.Identity{
+				User:      l.User,
+				Expires:   time.UnixMilli(l.ExpiresUnixMs),
+				Subscribe: l.Subscribe,
+				Channels:  l.Channels,
+				Private:   l.PrivateClaims,
+				Publish:   r.Session.Publish,
+				Claims:    r.Session.PublicClaims,
+			}})
 	}
 	if r.DueUnixMs != 0 { // round to the nearest second, so that repeated handovers do not extend a token
 		c.expires.Store(uint32(min(max((s.clockMillisAt(r.DueUnixMs)+500)/1000, 1), math.MaxUint32)))
@@ -304,7 +344,13 @@ func (c *Conn) importJournal(r *carriedv1.Connection) {
 	s := c.system
 	c.journalHandle = s.importJournalHandle(r.Journal)
 	if c.journalHandle == nil && s.journal != nil && c.session.IsOpen() {
-		c.journalHandle = s.journal.Open(ports.OpenRecord{SessionRef: c.sessionRef(), Claims: r.PrivateClaims, Resumed: true, From: s.config.Node, Protocol: c.dialectName()}, func(error) {})
+		c.journalHandle = s.journal.Open(ports.OpenRecord{
+			SessionRef: c.sessionRef(),
+			Claims:     r.PrivateClaims,
+			Resumed:    true,
+			From:       s.config.Node,
+			Protocol:   c.dialectName(),
+		}, func(error) {})
 	}
 }
 
@@ -349,7 +395,13 @@ func (im *Import) recordLoss(r *carriedv1.Connection, code cause.Code) {
 	}
 	lived, trace := max(now.Sub(time.UnixMilli(r.OpenedUnixMs)), 0), ""
 	if handle := s.importJournalHandle(r.Journal); handle != nil {
-		record := ports.CloseRecord{SessionRef: ref, Claims: r.PrivateClaims, Code: code, End: cause.EndNode, Lived: lived}
+		record := ports.CloseRecord{
+			SessionRef: ref,
+			Claims:     r.PrivateClaims,
+			Code:       code,
+			End:        cause.EndNode,
+			Lived:      lived,
+		}
 		if p := codec.Protocol(r.Protocol); p.IsDialect() && r.Protocol < uint32(ports.ProtocolCount) {
 			record.Protocol = p.Name()
 		}

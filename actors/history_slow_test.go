@@ -75,7 +75,13 @@ func newHistoryModel(t *testing.T, r *rand.Rand) *historyModel {
 
 // dial connects a reader that starts at the given positions.
 func (m *historyModel) dial(stands map[string]*clientv1.Position) *reader {
-	k := &reader{client: m.w.dial("ann"), stands: stands, in: map[string]bool{}, live: map[string]bool{}, asked: map[uint32]*clientv1.Position{}}
+	k := &reader{
+		client: m.w.dial("ann"),
+		stands: stands,
+		in:     map[string]bool{},
+		live:   map[string]bool{},
+		asked:  map[uint32]*clientv1.Position{},
+	}
 	k.onFlush = m.flushed
 	return k
 }

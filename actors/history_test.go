@@ -48,7 +48,8 @@ func heard(t testing.TB, frames []string) string {
 		switch m := messages[0]; {
 		case m.GetSubscribed() != nil:
 			s := m.GetSubscribed()
-			fmt.Fprintf(&b, " s%d(%s/%d %v)", m.Id, s.GetPosition().GetIncarnation(), s.GetPosition().GetSeq(), s.Recovered)
+			fmt.Fprintf(&b, " s%d(%s/%d %v)",
+				m.Id, s.GetPosition().GetIncarnation(), s.GetPosition().GetSeq(), s.Recovered)
 		case m.GetPublication() != nil:
 			fmt.Fprintf(&b, " %d", m.GetPublication().Seq)
 		case m.GetError() != nil:
@@ -110,7 +111,8 @@ func TestRecoverFromMemory(t *testing.T) {
 	}
 	w.recorder.mu.Lock()
 	defer w.recorder.mu.Unlock()
-	if hot, lost := w.recorder.recovered[ports.RecoveredHot], w.recorder.recovered[ports.Unrecovered]; hot != 6 || lost != 2 {
+	hot, lost := w.recorder.recovered[ports.RecoveredHot], w.recorder.recovered[ports.Unrecovered]
+	if hot != 6 || lost != 2 {
 		t.Errorf("counted %d hot and %d lost, want 6 and 2", hot, lost)
 	}
 }
@@ -124,15 +126,18 @@ func TestRecoverFromBroker(t *testing.T) {
 		err     error
 		want    string
 	}{
-		"older than the buffer": {at(2), func(w *world, _ *fakeStream) { w.publish("news", 2) }, nil, "s2(a1/2 true) 3 4 5 6 7 8"},
-		"trimmed":               {at(2), func(w *world, f *fakeStream) { f.trimmed = 4; w.publish("news", 2) }, nil, "s2(a1/7 false) 8"},
-		"cannot look":           {at(2), func(w *world, _ *fakeStream) {}, errFake503, "e2(503)"},
+		"older than the buffer": {at(2), func(w *world, _ *fakeStream) { w.publish("news", 2) }, nil,
+			"s2(a1/2 true) 3 4 5 6 7 8"},
+		"trimmed": {at(2), func(w *world, f *fakeStream) { f.trimmed = 4; w.publish("news", 2) },
+			nil, "s2(a1/7 false) 8"},
+		"cannot look": {at(2), func(w *world, _ *fakeStream) {}, errFake503, "e2(503)"},
 		"ahead of the node": {at(7), func(w *world, f *fakeStream) {
 			f.publish("news", 0)
 			f.publish("news", 0)
 			w.system.Deliver("acme", "news", 6, []byte("6"))
 		}, nil, "s2(a1/7 true) 8"},
-		"the node came there, and the stream trimmed it": {at(6), func(w *world, f *fakeStream) { w.publish("news", 2); f.trimmed = 7 }, nil, "s2(a1/6 true) 7 8"},
+		"the node came there, and the stream trimmed it": {at(6),
+			func(w *world, f *fakeStream) { w.publish("news", 2); f.trimmed = 7 }, nil, "s2(a1/6 true) 7 8"},
 		"far ahead": {at(900), func(w *world, _ *fakeStream) { w.publish("news", 2) }, nil, "s2(a1/7 false) 8"},
 		"new epoch": {at(2), func(w *world, f *fakeStream) {
 			f.epoch, f.pubs, f.seq = "b2", nil, 0
@@ -351,7 +356,8 @@ func TestPublishIsAnsweredWhenStored(t *testing.T) {
 	c.wants(`{"id":4,"published":{}}`)
 	w.broker.slowAcks[0](&clientv1.Position{Incarnation: "e", Seq: 7}, nil)
 	w.broker.slowAcks[1](nil, errFake503)
-	c.wants(`{"id":2,"published":{"position":{"incarnation":"e","seq":7}}}`, `{"id":3,"error":{"code":503,"message":"no NATS","temporary":true}}`)
+	c.wants(`{"id":2,"published":{"position":{"incarnation":"e","seq":7}}}`,
+		`{"id":3,"error":{"code":503,"message":"no NATS","temporary":true}}`)
 }
 
 // TestRecoveryFitsOrIsRefused verifies that a recovery may exceed the outbox limit by up to
@@ -382,7 +388,8 @@ func TestRecoveryFitsOrIsRefused(t *testing.T) {
 			back.set(&back.stalled, false)
 			back.Flush()
 			got := heard(t, back.take())
-			if recovered := strings.HasPrefix(got, "s2(a1/0 true) 1 2 3"); recovered != want || !strings.HasSuffix(got, " 99") {
+			recovered := strings.HasPrefix(got, "s2(a1/0 true) 1 2 3")
+			if recovered != want || !strings.HasSuffix(got, " 99") {
 				t.Errorf("got %q, want recovered %v and 99 in the end", got, want)
 			}
 			if strings.Count(got, " ") > 2 != want {

@@ -88,7 +88,8 @@ func (m *hubModel) checkIndexes() {
 	for _, c := range m.order {
 		conn := c.conn
 		if len(conn.slots) != len(m.listens[c]) || len(conn.held) != len(conn.slots) {
-			m.t.Errorf("a client is in %d hubs and holds %d topics, want %d", len(conn.slots), len(conn.held), len(m.listens[c]))
+			m.t.Errorf("a client is in %d hubs and holds %d topics, want %d",
+				len(conn.slots), len(conn.held), len(m.listens[c]))
 		}
 		if conn.shard.table[conn.slot] != conn {
 			m.t.Errorf("slot %d is another's", conn.slot)
@@ -127,7 +128,8 @@ func TestJoinOfClosedConnection(t *testing.T) {
 	close(block)
 	w.settle()
 	topic := w.system.topics.find(channelKey{"acme", "news"})
-	if live, all := topic.shards.at(goes.conn.shard.number).live.Load(), topic.wires.At(0).Load(); live != 0 || all != 1 {
+	live, all := topic.shards.at(goes.conn.shard.number).live.Load(), topic.wires.At(0).Load()
+	if live != 0 || all != 1 {
 		t.Errorf("%d live on the shard, %d in all; want 0 and 1", live, all)
 	}
 }

@@ -149,7 +149,12 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 		if tenant != "" && key.tenant != tenant {
 			continue
 		}
-		entry := BusyChannel{Tenant: key.tenant, Channel: key.channel, Rate: t.rate.PerSecond(now), Subscribers: t.subscriberCount()}
+		entry := BusyChannel{
+			Tenant:      key.tenant,
+			Channel:     key.channel,
+			Rate:        t.rate.PerSecond(now),
+			Subscribers: t.subscriberCount(),
+		}
 		if entry.Subscribers == 0 {
 			continue
 		}
@@ -164,7 +169,8 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 // topChannels sorts the given channels by activity and returns the n busiest.
 func topChannels(all []BusyChannel, n int) []BusyChannel {
 	slices.SortFunc(all, func(a, b BusyChannel) int {
-		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Subscribers, a.Subscribers), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))
+		return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Subscribers, a.Subscribers),
+			cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))
 	})
 	return all[:min(len(all), n)]
 }

@@ -111,7 +111,8 @@ func (c *Conn) extendLogin(id ports.Identity) {
 		c.renewLogin(l)
 	default:
 		l.identity, l.renewing, l.attempts = id, false, 0
-		id.User = c.user // an RPC login or the message hook may have assigned a user to a client that connected anonymously
+		// An RPC login or the message hook may have assigned a user to a client that connected anonymously.
+		id.User = c.user
 		c.handle(session.Verified{Refresh: true, Identity: id, Now: c.system.clock.Now()})
 	}
 }
@@ -167,11 +168,19 @@ func (c *Conn) renewLogin(l *login) {
 	}
 	var channels []string
 	for _, channel := range c.heldChannels() {
-		if rule, _ := s.config.tenantRule(c.tenant, channel); rule.Subscribe == channelrule.ByApp && !slices.Contains(before.Channels, channel) && !c.session.IsGrantedByToken(channel) {
+		rule, _ := s.config.tenantRule(c.tenant, channel)
+		if rule.Subscribe == channelrule.ByApp && !slices.Contains(before.Channels, channel) &&
+			!c.session.IsGrantedByToken(channel) {
 			channels = append(channels, channel)
 		}
 	}
-	decision := ports.DecisionRequest{Tenant: c.tenant, Session: c.sessionID, User: c.user, Path: request.Path, Subscribe: true}
+	decision := ports.DecisionRequest{
+		Tenant:    c.tenant,
+		Session:   c.sessionID,
+		User:      c.user,
+		Path:      request.Path,
+		Subscribe: true,
+	}
 	s.approveLogin(request, func(id ports.Identity, err error) {
 		if err != nil || !hasSameAccess(id, before) {
 			return
@@ -197,5 +206,6 @@ func hasSameAccess(a, b ports.Identity) bool {
 	sameSet := func(a, b []string) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 	}
-	return a.User == b.User && bytes.Equal(a.Private, b.Private) && sameSet(a.Subscribe, b.Subscribe) && sameSet(a.Channels, b.Channels)
+	return a.User == b.User && bytes.Equal(a.Private, b.Private) && sameSet(a.Subscribe, b.Subscribe) &&
+		sameSet(a.Channels, b.Channels)
 }

@@ -17,7 +17,11 @@ const DegradedLink = "link"
 const linkID = math.MaxUint16 - 2
 
 func newLinkNotice(e ports.Encoder) *degradation {
-	return &degradation{reason: DegradedLink, id: linkID, frames: degradedFrames(e, &clientv1.Degraded{On: true, Reason: DegradedLink})}
+	return &degradation{
+		reason: DegradedLink,
+		id:     linkID,
+		frames: degradedFrames(e, &clientv1.Degraded{On: true, Reason: DegradedLink}),
+	}
 }
 
 // SetAtRisk sets whether publications without history may be failing to reach the node. The clients
@@ -92,7 +96,8 @@ func (s *shard) reportLoss(m reportLoss) {
 	}
 	for _, h := range c.slots {
 		if isAffected(h) {
-			_ = s.put(c, s.system.encoder.Message(c.wire, gapMessage(h.topic.key.channel, nil))) // if the outbox overflows, put closes the connection
+			// If the outbox overflows, put closes the connection.
+			_ = s.put(c, s.system.encoder.Message(c.wire, gapMessage(h.topic.key.channel, nil)))
 		}
 	}
 }

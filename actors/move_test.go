@@ -75,7 +75,8 @@ func TestMoveIsOver(t *testing.T) {
 	}
 	w.tick(3 * time.Second)
 	for i, c := range all[:4] {
-		want := fmt.Sprintf(`{"disconnect":{"code":4307,"reason":"moved","reconnect":true,"retry_after_ms":0,"url":"wss://n%d.example"}}`, i)
+		want := fmt.Sprintf(`{"disconnect":{"code":4307,"reason":"moved","reconnect":true,"retry_after_ms":0,"url":"wss://n%d.example"}}`,
+			i)
 		if got := c.take(); len(got) < 3 || got[len(got)-2] != want || got[len(got)-1] != "close moved" {
 			t.Errorf("got %v, want %s and the close frame", got, want)
 		}
@@ -98,7 +99,8 @@ func TestMoveBeforeConnected(t *testing.T) {
 		t.Error("a connection without a session moves")
 	}
 	w.auth.answer(ports.Identity{User: "ann"}, nil)
-	if tenant, session, user, ok := c.conn.Session(); !ok || tenant != "acme" || user != "ann" || !w.system.HasSession("acme", session) {
+	tenant, session, user, ok := c.conn.Session()
+	if !ok || tenant != "acme" || user != "ann" || !w.system.HasSession("acme", session) {
 		t.Errorf("got %s/%s of %s, %v", tenant, session, user, ok)
 	}
 	if strings.Contains(c.got(), "move") {
@@ -113,7 +115,10 @@ func TestDisconnectWithURL(t *testing.T) {
 	c := w.dial("ann")
 	c.take()
 	c.conn.Disconnect(cause.Shutdown, 0, "wss://n2.example")
-	c.wants(`{"disconnect":{"code":1012,"reason":"shutdown","reconnect":true,"retry_after_ms":0,"url":"wss://n2.example"}}`, "close shutdown")
+	c.wants(
+		`{"disconnect":{"code":1012,"reason":"shutdown","reconnect":true,"retry_after_ms":0,"url":"wss://n2.example"}}`,
+		"close shutdown",
+	)
 }
 
 // TestMoveIsToldAgain verifies that a move request is resent until the deadline. A client

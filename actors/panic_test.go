@@ -128,7 +128,8 @@ func TestSocketMayCloseInsideEvent(t *testing.T) {
 	c := w.attach(codec.Proto)
 	c.say(pingMessage(1)) // any first command but connect closes the connection; Finish then closes the socket
 	c.wants(`P{"id":1,"error":{"code":400,"message":"the first command must be \"connect\"","temporary":false}}`,
-		`P{"disconnect":{"code":4400,"reason":"bad_request","reconnect":false,"retry_after_ms":0}}`, "close bad_request")
+		`P{"disconnect":{"code":4400,"reason":"bad_request","reconnect":false,"retry_after_ms":0}}`,
+		"close bad_request")
 	if got := w.recorder.closedBy(cause.BadRequest); got != 1 {
 		t.Errorf("closed as bad_request: got %d, want 1", got)
 	}

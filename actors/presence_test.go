@@ -32,7 +32,11 @@ type fakePresence struct {
 func attended(w *world) *fakePresence {
 	p := &fakePresence{entered: make(map[string]string), watched: make(map[string]int)}
 	w.system.presence = p
-	rules := []Rule{{Pattern: "quiet.>", Subscribe: Allow}, {Pattern: "own.>", Subscribe: ByToken, Presence: true}, {Pattern: ">", Subscribe: Allow, Presence: true}}
+	rules := []Rule{
+		{Pattern: "quiet.>", Subscribe: Allow},
+		{Pattern: "own.>", Subscribe: ByToken, Presence: true},
+		{Pattern: ">", Subscribe: Allow, Presence: true},
+	}
 	if err := w.system.SetRules(rules); err != nil {
 		w.t.Fatal(err)
 	}
@@ -141,7 +145,10 @@ func attend(id uint32, channel string) *clientv1.ClientMessage {
 }
 
 func whoIs(id uint32, channel string) *clientv1.ClientMessage {
-	return &clientv1.ClientMessage{Id: id, Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: channel}}}
+	return &clientv1.ClientMessage{
+		Id:   id,
+		Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: channel}},
+	}
 }
 
 // attendance summarizes the join events, leave events and presence replies in frames.
@@ -181,8 +188,10 @@ func TestPresenceOfEnds(t *testing.T) {
 		{"closed by the client", func(k *client) { k.conn.SocketClosed(cause.ClientClosed) }, "-ann room true"},
 		{"lost", func(k *client) { k.conn.SocketClosed(cause.PeerLost) }, "-ann room false"},
 		{"page gone", func(k *client) { k.conn.SocketClosed(cause.ClientGone) }, "-ann room false"},
-		{"kicked", func(k *client) { k.conn.Kick(cause.Kicked, 0); k.conn.SocketClosed(cause.Kicked) }, "-ann room true"},
-		{"defect", func(k *client) { w.broken.Store(true); k.say(whoIs(9, "bad*channel")); w.broken.Store(false) }, "-ann room false"},
+		{"kicked",
+			func(k *client) { k.conn.Kick(cause.Kicked, 0); k.conn.SocketClosed(cause.Kicked) }, "-ann room true"},
+		{"defect", func(k *client) { w.broken.Store(true); k.say(whoIs(9, "bad*channel")); w.broken.Store(false) },
+			"-ann room false"},
 	} {
 		k := w.dial("ann").subscribe("room", "quiet.room")
 		w.settle()

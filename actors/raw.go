@@ -133,7 +133,12 @@ func (c rawConn) Close(code cause.Code) { c.handle(session.Disconnect{Code: code
 
 // Sender implements ports.RawConn.
 func (c rawConn) Sender() ports.RawSender {
-	sender := ports.RawSender{User: c.user, Session: c.sessionID, Path: c.rawPath(), Claims: c.system.private.claims(c.Conn)}
+	sender := ports.RawSender{
+		User:    c.user,
+		Session: c.sessionID,
+		Path:    c.rawPath(),
+		Claims:  c.system.private.claims(c.Conn),
+	}
 	if c.user == "" {
 		sender.Epoch = c.system.logins.invalidations.epoch()
 	}
@@ -235,7 +240,8 @@ func (c rawConn) failSubscription(channel string, err error) {
 	case failed.Temporary:
 		code = cause.Overload
 	}
-	c.system.log.Warn("closing a raw connection because a subscription that the backend requested has failed", "tenant", c.tenant, "channel", channel, "err", err)
+	c.system.log.Warn("closing a raw connection because a subscription that the backend requested has failed",
+		"tenant", c.tenant, "channel", channel, "err", err)
 	c.record("subscribe", channel, err)
 	c.Close(code)
 }

@@ -18,9 +18,11 @@ const (
 )
 
 var (
-	errRawChannel   = status.Temporary(status.Unavailable, "the application has named a channel that no channel rule matches")
+	errRawChannel = status.Temporary(status.Unavailable,
+		"the application has named a channel that no channel rule matches")
 	errRawBlocked   = status.Permanent(status.Forbidden, "the user is blocked")
-	errRawAnonymous = status.Permanent(status.Unauthorized, "the client has no user, and cannot log in by RPC on a raw path")
+	errRawAnonymous = status.Permanent(status.Unauthorized,
+		"the client has no user, and cannot log in by RPC on a raw path")
 )
 
 // Approve logs a client in before its handshake is answered, by the rules of Conn.authenticate. The
@@ -30,7 +32,8 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 		done(nil, err)
 		return
 	}
-	a := &session.Approval{Changes: s.logins.gate.changes.Load()} // a login that begins during a hold is repeated after it
+	// A login that begins during a hold is repeated after it.
+	a := &session.Approval{Changes: s.logins.gate.changes.Load()}
 	login := ports.LoginRequest{Tenant: tenant, Handshake: h}
 	ask := func() {
 		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
@@ -81,7 +84,8 @@ func (s *System) checkIdentity(tenant string, id ports.Identity) error {
 	}
 	for _, channel := range id.Channels {
 		if _, known := s.config.tenantRule(tenant, channel); !known {
-			s.log.Warn("refusing a raw connection because no channel rule matches a channel of its login", "tenant", tenant, "channel", channel)
+			s.log.Warn("refusing a raw connection because no channel rule matches a channel of its login",
+				"tenant", tenant, "channel", channel)
 			return errRawChannel
 		}
 	}

@@ -11,8 +11,10 @@ import (
 )
 
 var (
-	errTokenRevoked = status.Permanent(status.Unauthorized, "the token was issued before the backend demanded a new one")
-	errNoIssueTime  = status.Permanent(status.Unauthorized, `the backend has demanded a new token for this user, so the token needs an "iat" claim`)
+	errTokenRevoked = status.Permanent(status.Unauthorized,
+		"the token was issued before the backend demanded a new one")
+	errNoIssueTime = status.Permanent(status.Unauthorized,
+		`the backend has demanded a new token for this user, so the token needs an "iat" claim`)
 )
 
 // The values of Conn.issued other than these two are Unix seconds.
@@ -32,7 +34,11 @@ func (c *Conn) setIssued(t time.Time) {
 // cutoff with a new token. If the revocation is a repeat, it also keeps the later connections whose
 // tokens are unknown. The closed connections execute no command that arrives after the call.
 // CloseRevoked returns their number, and whether one of them had a token without iat.
-func (s *System) CloseRevoked(tenant, user string, cutoff time.Time, isRepeat bool) (sessions int, lacksIssueTime bool) {
+func (s *System) CloseRevoked(
+	tenant, user string,
+	cutoff time.Time,
+	isRepeat bool,
+) (sessions int, lacksIssueTime bool) {
 	for _, c := range s.directory.userConns(tenant, user) {
 		issued := c.issued.Load()
 		isPresumedNew := issued == issuedUnknown && isRepeat

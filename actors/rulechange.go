@@ -13,7 +13,8 @@ import (
 
 // This file applies new channel rules to existing subscriptions. See "Rule changes" in DESIGN.md.
 
-var errBecameState = status.Permanent(status.Conflict, "the channel has become a state channel, which is not available in this protocol")
+var errBecameState = status.Permanent(status.Conflict,
+	"the channel has become a state channel, which is not available in this protocol")
 
 // sourceState describes the broker subscription of a topic.
 type sourceState uint8

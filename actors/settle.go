@@ -14,8 +14,9 @@ func (s *System) HasRecipient(tenant, user, session string) bool {
 	return len(s.directory.connsOf(ports.TraceTarget{Tenant: tenant, User: user, Session: session})) > 0
 }
 
-// AwaitDeliveries waits until the publications that have been passed to Deliver are queued for the connections of a user,
-// or else of a session, or until ctx is done. It does not wait for a channel that is large enough to be served in slices.
+// AwaitDeliveries waits until the publications that have been passed to Deliver are queued for the
+// connections of a user, or else of a session, or until ctx is done. It does not wait for a channel that is
+// large enough to be served in slices.
 func (s *System) AwaitDeliveries(ctx context.Context, tenant, user, session string) {
 	for _, c := range s.directory.connsOf(ports.TraceTarget{Tenant: tenant, User: user, Session: session}) {
 		reached := make(milestone)

@@ -91,26 +91,31 @@ type shard struct {
 	done    chan struct{} // closed when the actor has stopped
 
 	// Owned by the shard actor.
-	dirty                   []*Conn // connections whose outboxes need a flush
-	flushScheduled          bool    // a flush message is in the mailbox
-	actions                 []sweepAction
-	pingFrame               *outbox.Frame                   // shared by up to pingsPerFrame pings
-	pings                   int                             // number of pings sent in the current timeout sweep
-	lastSweep               uint32                          // value of System.millis at the last timeout sweep
-	probeCredit, lastProbed int                             // used by probeRTT: accumulated budget for sending probes, and the table slot probed last
-	burst, burstBytes       int                             // number and total size of the publications queued since the last flush
-	fanouts                 map[*topic]*fanout              // unfinished fan-outs that serve their subscribers in groups
-	recoveries              map[*Conn][]*recovery           // subscriptions that are waiting for history from the broker
-	newestWaiters           map[*recent.Tail][]*recovery    // the recoveries that are waiting for a channel's newest publication
-	watchers                map[*topic][]*Conn              // subscribers that receive presence join and leave events
-	userWatchers            map[*topic]map[*Conn]string     // the watchers that have received a list of users, with their own user; see startUserEvents
-	cursors                 map[cursorKey]*stateCursor      // subscribers of state channels that are not simply receiving each change; nil if empty
-	stateReaders            map[*Conn]*stateReader          // connections that are behind on a state channel
-	sharedFetches           map[sharedFetchKey]*sharedFetch // nil except shortly after a handover
-	delayedUsers            []readUsers                     // see requestUsers
-	refused                 map[*Conn]string                // the last cut-off channel that a client could not subscribe to; see subscribeRefused
-	passes                  []onset                         // the running pass of degraded notices, followed by the waiting ones
-	stopping                bool
+	dirty          []*Conn // connections whose outboxes need a flush
+	flushScheduled bool    // a flush message is in the mailbox
+	actions        []sweepAction
+	pingFrame      *outbox.Frame // shared by up to pingsPerFrame pings
+	pings          int           // number of pings sent in the current timeout sweep
+	lastSweep      uint32        // value of System.millis at the last timeout sweep
+	// Used by probeRTT: accumulated budget for sending probes, and the table slot probed last.
+	probeCredit, lastProbed int
+	// number and total size of the publications queued since the last flush.
+	burst, burstBytes int
+	fanouts           map[*topic]*fanout           // unfinished fan-outs that serve their subscribers in groups
+	recoveries        map[*Conn][]*recovery        // subscriptions that are waiting for history from the broker
+	newestWaiters     map[*recent.Tail][]*recovery // the recoveries that are waiting for a channel's newest publication
+	watchers          map[*topic][]*Conn           // subscribers that receive presence join and leave events
+	// The watchers that have received a list of users, with their own user; see startUserEvents.
+	userWatchers map[*topic]map[*Conn]string
+	// Subscribers of state channels that are not simply receiving each change; nil if empty.
+	cursors       map[cursorKey]*stateCursor
+	stateReaders  map[*Conn]*stateReader          // connections that are behind on a state channel
+	sharedFetches map[sharedFetchKey]*sharedFetch // nil except shortly after a handover
+	delayedUsers  []readUsers                     // see requestUsers
+	// The last cut-off channel that a client could not subscribe to; see subscribeRefused.
+	refused  map[*Conn]string
+	passes   []onset // the running pass of degraded notices, followed by the waiting ones
+	stopping bool
 
 	spawner     spawner
 	outstanding outstanding
@@ -133,9 +138,20 @@ type sweepAction struct {
 }
 
 func newShard(number int, system *System) *shard {
-	return &shard{number: number, slice: sliceConns, system: system, pingFrame: system.ping, fanouts: make(map[*topic]*fanout),
-		recoveries: make(map[*Conn][]*recovery), newestWaiters: make(map[*recent.Tail][]*recovery), watchers: make(map[*topic][]*Conn), moves: make(map[*Conn]pendingMove),
-		stateReaders: make(map[*Conn]*stateReader), credits: make(chan struct{}, maxBacklog), done: make(chan struct{})}
+	return &shard{
+		number:        number,
+		slice:         sliceConns,
+		system:        system,
+		pingFrame:     system.ping,
+		fanouts:       make(map[*topic]*fanout),
+		recoveries:    make(map[*Conn][]*recovery),
+		newestWaiters: make(map[*recent.Tail][]*recovery),
+		watchers:      make(map[*topic][]*Conn),
+		moves:         make(map[*Conn]pendingMove),
+		stateReaders:  make(map[*Conn]*stateReader),
+		credits:       make(chan struct{}, maxBacklog),
+		done:          make(chan struct{}),
+	}
 }
 
 func (s *shard) send(msg any) { s.system.root.Send(s.pid, msg) }
@@ -537,7 +553,8 @@ func (s *shard) checkTimeouts(c *Conn, now uint32, millis int64) {
 		}
 	case expires != 0 && millis >= int64(expires)*1000:
 		s.actions = append(s.actions, sweepAction{conn: c, code: cause.TokenExpired})
-	case silent >= limits.ping && c.IsReadPaused(false): // the pong cannot be read, but TCP notices if the ping is not delivered
+	case silent >= limits.ping && c.IsReadPaused(false):
+		// The pong cannot be read, but TCP notices if the ping is not delivered.
 		c.Touch()
 		s.ping(c, seen)
 	case silent > limits.ping+limits.pong:

@@ -23,7 +23,11 @@ func (c *Conn) signIn(e session.Verified) (ok bool) {
 	}
 	c.enterPresence("", nil, nil)
 	if c.journalHandle != nil {
-		s.journal.SignedIn(c.journalHandle, ports.OpenRecord{SessionRef: c.sessionRef(), Claims: e.Identity.Private, Protocol: c.dialectName()})
+		s.journal.SignedIn(c.journalHandle, ports.OpenRecord{
+			SessionRef: c.sessionRef(),
+			Claims:     e.Identity.Private,
+			Protocol:   c.dialectName(),
+		})
 	}
 	if s.isTracing() {
 		c.trace("client signed in")

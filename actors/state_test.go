@@ -60,7 +60,8 @@ func TestStateSubscribe(t *testing.T) {
 	c := w.dialQuiet("ann").subscribe("state.a")
 	c.wants(stateSubscribed, `{"state":{"channel":"state.a","incarnation":"e0","seq":1,"snapshot":true,"ops":[{"op":"set","key":"x","data":1,"version":1},{"op":"set","key":"y","data":2,"version":1}]}}`)
 
-	c.say(updateMessage(2, "state.a", &clientv1.Operation{Op: "delete", Key: "x"}), updateMessage(0, "state.a", &clientv1.Operation{Op: "append", Key: "t", Text: "hi"}))
+	c.say(updateMessage(2, "state.a", &clientv1.Operation{Op: "delete", Key: "x"}),
+		updateMessage(0, "state.a", &clientv1.Operation{Op: "append", Key: "t", Text: "hi"}))
 	f.report(2)
 	w.settle()
 	c.wants(`{"id":2,"updated":{"position":{"incarnation":"e0","seq":2}}}`,
@@ -163,7 +164,13 @@ func TestStateCommands(t *testing.T) {
 		c.Rules = append([]Rule{
 			{Pattern: "read", Class: channelrule.State, Subscribe: Allow},
 			{Pattern: "hook", Class: channelrule.State, Subscribe: Allow, Publish: ByApp},
-			{Pattern: "strict", Class: channelrule.State, Subscribe: Allow, Publish: Allow, WhenDegraded: channelrule.RefuseDegraded},
+			{
+				Pattern:      "strict",
+				Class:        channelrule.State,
+				Subscribe:    Allow,
+				Publish:      Allow,
+				WhenDegraded: channelrule.RefuseDegraded,
+			},
 		}, c.Rules...)
 	})
 	w.system.decider = opsDecider{}
@@ -184,11 +191,20 @@ func TestStateCommands(t *testing.T) {
 	}{
 		{stranger, updateMessage(1, "news", setOp("k", "1")), `400,"message":"\"update\" requires a state channel`, ""},
 		{stranger, updateMessage(1, "state.a"), `400,"message":"an update must have`, ""},
-		{stranger, updateMessage(1, "state.a", &clientv1.Operation{Op: "set", Key: "k", Data: []byte("1"), Ephemeral: true}), "requires a subscription", ""},
-		{stranger, updateMessage(1, "state.a", &clientv1.Operation{Op: "patch", Key: "k", Data: []byte("{}")}), `"code":409`, "update state.a ann false"},
-		{stranger, publishMessage(1, "state.a", "1"), `400,"message":"\"publish\" cannot be used on a state channel`, ""},
-		{stranger, historyMessage(1, &clientv1.GetHistory{Channel: "state.a"}), `400,"message":"\"history\" cannot`, ""},
-		{stranger, subscribeWith(&clientv1.Subscribe{Channel: "state.a", Recover: "latest"}), `400,"message":"\"filter\" and \"recover\" cannot`, ""},
+		{
+			stranger,
+			updateMessage(1, "state.a", &clientv1.Operation{Op: "set", Key: "k", Data: []byte("1"), Ephemeral: true}),
+			"requires a subscription",
+			"",
+		},
+		{stranger, updateMessage(1, "state.a", &clientv1.Operation{Op: "patch", Key: "k", Data: []byte("{}")}),
+			`"code":409`, "update state.a ann false"},
+		{stranger, publishMessage(1, "state.a", "1"),
+			`400,"message":"\"publish\" cannot be used on a state channel`, ""},
+		{stranger, historyMessage(1, &clientv1.GetHistory{Channel: "state.a"}),
+			`400,"message":"\"history\" cannot`, ""},
+		{stranger, subscribeWith(&clientv1.Subscribe{Channel: "state.a", Recover: "latest"}),
+			`400,"message":"\"filter\" and \"recover\" cannot`, ""},
 		{stranger, updateMessage(1, "strict", setOp("k", "1")), `"code":503`, ""},
 		{stranger, updateMessage(1, "read", cancel), `"code":403`, ""},
 		{stranger, updateMessage(1, "hook", cancel), "denied by the hook", ""},
@@ -210,7 +226,10 @@ func TestStateCommands(t *testing.T) {
 func TestRuleChangeAnnouncesAccess(t *testing.T) {
 	w, _ := newStateWorld(t, nil)
 	c := w.dialQuiet("ann")
-	c.say(&clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: "state.a", Access: true}}})
+	c.say(&clientv1.ClientMessage{
+		Id:   1,
+		Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: "state.a", Access: true}},
+	})
 	w.settle()
 	c.take()
 	for _, step := range []struct {
@@ -306,7 +325,8 @@ func TestSlowReaderGetsMergedChanges(t *testing.T) {
 	}
 	w.settle()
 	if queued := slow.conn.out.Queued(); queued > DefaultOutboxBytes/8+1000 || f.reads != reads {
-		t.Errorf("the stalled client has %d bytes queued and caused %d reads, want about 32 KiB and none", queued, f.reads-reads)
+		t.Errorf("the stalled client has %d bytes queued and caused %d reads, want about 32 KiB and none",
+			queued, f.reads-reads)
 	}
 	slowCopy, fastCopy := replicas{}, replicas{}
 	slowCopy.catchUp(slow, f, "state.a")
@@ -383,7 +403,8 @@ func runStateModel(t *testing.T, r *rand.Rand) {
 		c, channel := readers[r.IntN(len(readers))], channels[r.IntN(len(channels))]
 		switch n := r.IntN(200); {
 		case n < 80:
-			_, _ = f.store(&clientv1.Update{Channel: channel, Ops: randomOps(r, step)}, statemap.Writer{}) // some operations do not fit the state
+			// Some operations do not fit the state.
+			_, _ = f.store(&clientv1.Update{Channel: channel, Ops: randomOps(r, step)}, statemap.Writer{})
 		case n < 120:
 			f.report(1 + r.IntN(4))
 		case n < 140 && c.subscribed[channel]:
@@ -417,7 +438,9 @@ func runStateModel(t *testing.T, r *rand.Rand) {
 	}
 	f.report(1 << 30)
 	for _, c := range readers {
-		c.copies.catchUp(c.client, f, slices.DeleteFunc(slices.Clone(channels), func(channel string) bool { return !c.subscribed[channel] })...)
+		c.copies.catchUp(c.client, f, slices.DeleteFunc(slices.Clone(channels), func(channel string) bool {
+			return !c.subscribed[channel]
+		})...)
 	}
 }
 

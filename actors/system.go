@@ -102,28 +102,29 @@ type Deps struct {
 // NewSystem, call Tick periodically, and stop it with Close.
 type System struct {
 	// Immutable after NewSystem.
-	config         *settings
-	timeouts       timeouts
-	broker         ports.Broker
-	authenticator  ports.Authenticator
-	resumer        ports.Resumer
-	encoder        ports.Encoder
-	dialects       *dialects
-	proxy          ports.Proxy  // nil if no dialect is one
-	framer         ports.Framer // nil if there are no dialects
-	recorder       ports.Recorder
-	clock          ports.Clock
-	log            *slog.Logger
-	start          time.Time
-	shutdown       func() // stops the protoactor runtime; idempotent
-	actors         *actor.ActorSystem
-	root           *actor.RootContext
-	shards         []*shard
-	topics         *topics
-	hot            *recent.Cache
-	directory      *directory
-	fence          ports.Fence                                           // nil if there are no other nodes
-	unconfirmed    unconfirmedTakeovers                                  // session takeovers that other nodes have not yet confirmed
+	config        *settings
+	timeouts      timeouts
+	broker        ports.Broker
+	authenticator ports.Authenticator
+	resumer       ports.Resumer
+	encoder       ports.Encoder
+	dialects      *dialects
+	proxy         ports.Proxy  // nil if no dialect is one
+	framer        ports.Framer // nil if there are no dialects
+	recorder      ports.Recorder
+	clock         ports.Clock
+	log           *slog.Logger
+	start         time.Time
+	shutdown      func() // stops the protoactor runtime; idempotent
+	actors        *actor.ActorSystem
+	root          *actor.RootContext
+	shards        []*shard
+	topics        *topics
+	hot           *recent.Cache
+	directory     *directory
+	fence         ports.Fence // nil if there are no other nodes
+	// session takeovers that other nodes have not yet confirmed.
+	unconfirmed    unconfirmedTakeovers
 	isHome         func(tenant, session string) bool                     // if nil, every session id is accepted
 	rejectsResume  func(session string, issuedHere, connected bool) bool // if nil, all clients may resume
 	presence       ports.Presence                                        // may be nil
@@ -202,11 +203,33 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	settings := newSettings(config)
 	encoder := ruleEncoder{deps.Encoder, settings, &dialects, deps.Framer}
 	s := &System{
-		config: settings, proxy: proxy, broker: deps.Broker, authenticator: deps.Authenticator, resumer: deps.Resumer,
-		encoder: encoder, dialects: encoder.dialects, framer: deps.Framer, recorder: deps.Recorder, clock: deps.Clock, log: deps.Logger,
-		start: deps.Clock.Now(), random: deps.Random, jitter: deps.Jitter,
-		hot: &recent.Cache{Limit: config.HotTotalBytes}, directory: newDirectory(), fence: deps.Fence, isHome: deps.IsHome, rejectsResume: deps.RejectsResume, presence: deps.Presence,
-		journal: deps.Journal, rtt: deps.RTT, router: deps.Router, limiter: deps.Limiter, grants: deps.Grants, ping: deps.Encoder.Ping(), degradeNotices: newDegradeNotices(encoder, deps.IsCutOff),
+		config:         settings,
+		proxy:          proxy,
+		broker:         deps.Broker,
+		authenticator:  deps.Authenticator,
+		resumer:        deps.Resumer,
+		encoder:        encoder,
+		dialects:       encoder.dialects,
+		framer:         deps.Framer,
+		recorder:       deps.Recorder,
+		clock:          deps.Clock,
+		log:            deps.Logger,
+		start:          deps.Clock.Now(),
+		random:         deps.Random,
+		jitter:         deps.Jitter,
+		hot:            &recent.Cache{Limit: config.HotTotalBytes},
+		directory:      newDirectory(),
+		fence:          deps.Fence,
+		isHome:         deps.IsHome,
+		rejectsResume:  deps.RejectsResume,
+		presence:       deps.Presence,
+		journal:        deps.Journal,
+		rtt:            deps.RTT,
+		router:         deps.Router,
+		limiter:        deps.Limiter,
+		grants:         deps.Grants,
+		ping:           deps.Encoder.Ping(),
+		degradeNotices: newDegradeNotices(encoder, deps.IsCutOff),
 		timeouts: timeouts{connect: config.ConnectTimeout.Milliseconds(),
 			ping: int32(config.PingInterval.Milliseconds()), pong: int32(config.PongTimeout.Milliseconds()),
 			maxTickGap: config.PongTimeout / 2},
@@ -294,15 +317,27 @@ func (s *System) Attach(p AttachParams) *Conn {
 	if s.rtt != nil {
 		p.Handshake.Group = s.rtt.Enter(p.Tenant, p.Handshake.Remote)
 	}
-	c := &Conn{system: s, shard: sh, transport: p.Transport, tenant: unique.Make(p.Tenant).Value(), wire: p.Wire, keepsURL: p.KeepsURL,
-		opened: s.clockMillis() - p.Age.Milliseconds(), session: session.New(s.config.sessionsFor(p.Tenant), p.Handshake)}
+	c := &Conn{
+		system:    s,
+		shard:     sh,
+		transport: p.Transport,
+		tenant:    unique.Make(p.Tenant).Value(),
+		wire:      p.Wire,
+		keepsURL:  p.KeepsURL,
+		opened:    s.clockMillis() - p.Age.Milliseconds(),
+		session:   session.New(s.config.sessionsFor(p.Tenant), p.Handshake),
+	}
 	c.session.SwapStateTime(uint32(c.opened))
 	c.seen.Store(s.millis.Load())
 	c.pinged.Store(c.seen.Load() - 1) // any value other than c.seen means that no ping is outstanding
 	d := c.dialect()
 	if d != nil {
 		c.session.UseDialect()
-		c.transport = &translated{Transport: p.Transport, translator: newTranslator(d, c.tenant, p.Handshake), lastBeat: c.seen.Load()}
+		c.transport = &translated{
+			Transport:  p.Transport,
+			translator: newTranslator(d, c.tenant, p.Handshake),
+			lastBeat:   c.seen.Load(),
+		}
 	}
 	sh.spawner.spawn(c)
 	s.alive.Add(1)
@@ -342,7 +377,8 @@ func (s *System) logPanic(reason, message any) {
 	if s.lastPanic.Swap(now) == now {
 		return
 	}
-	s.log.Error("actor failed", "node", s.config.Node, "err", reason, "event", fmt.Sprintf("%T", message), "stack", mailbox.PanicStack())
+	s.log.Error("actor failed",
+		"node", s.config.Node, "err", reason, "event", fmt.Sprintf("%T", message), "stack", mailbox.PanicStack())
 }
 
 // Tick advances the coarse clock, expires old state and starts a timeout sweep in each
@@ -617,8 +653,14 @@ type Stats struct {
 
 // Stats returns the current statistics. It may be called at any time.
 func (s *System) Stats() Stats {
-	st := Stats{Conns: s.Conns(), Actors: int(s.alive.Load()), Channels: s.topics.count(), StuckBytes: int(s.stuck.Load()),
-		HotBytes: s.hot.Bytes(), Moving: int(s.moving.Load())}
+	st := Stats{
+		Conns:      s.Conns(),
+		Actors:     int(s.alive.Load()),
+		Channels:   s.topics.count(),
+		StuckBytes: int(s.stuck.Load()),
+		HotBytes:   s.hot.Bytes(),
+		Moving:     int(s.moving.Load()),
+	}
 	st.Sessions, st.Users = s.directory.countSessionsAndUsers()
 	for _, sh := range s.shards {
 		st.Backlog += len(sh.credits)
@@ -653,7 +695,8 @@ func (s *System) Close(ctx context.Context) error {
 		select {
 		case <-sh.done:
 		case <-ctx.Done():
-			return fmt.Errorf("actors: shutdown interrupted while %d connections were still open: %w", s.Conns(), context.Cause(ctx))
+			return fmt.Errorf("actors: shutdown interrupted while %d connections were still open: %w",
+				s.Conns(), context.Cause(ctx))
 		}
 	}
 	s.releasePresence(true)

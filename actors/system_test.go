@@ -198,7 +198,8 @@ func TestSlowConsumerDoesNotTouchNeighbours(t *testing.T) {
 	slow.Flush()
 	got := slow.take()
 	if tail := got[len(got)-1]; tail != "close slow_consumer" || len(got) > 3 {
-		t.Errorf("the slow one got %d frames, the last %q: want its backlog gone and close slow_consumer", len(got), tail)
+		t.Errorf("the slow one got %d frames, the last %q: want its backlog gone and close slow_consumer",
+			len(got), tail)
 	}
 	slow.conn.SocketClosed(cause.PeerLost)
 	if got := w.recorder.closedBy(cause.SlowConsumer); got != 1 {
@@ -241,10 +242,12 @@ func TestDirectMessages(t *testing.T) {
 	if got := w.system.DeliverUser("acme", "ann", []byte("1")); got != 2 {
 		t.Errorf("to ann: queued for %d, want 2", got)
 	}
-	if got := w.system.DeliverUser("rival", "ann", []byte("1")) + w.system.DeliverUser("acme", "", []byte("1")); got != 0 {
+	got := w.system.DeliverUser("rival", "ann", []byte("1")) + w.system.DeliverUser("acme", "", []byte("1"))
+	if got != 0 {
 		t.Errorf("to nobody: queued for %d, want 0", got)
 	}
-	if !w.system.DeliverSession("acme", session, []byte("2")) || w.system.DeliverSession("acme", "nobody", []byte("2")) {
+	if !w.system.DeliverSession("acme", session, []byte("2")) ||
+		w.system.DeliverSession("acme", "nobody", []byte("2")) {
 		t.Error("session: want it found, and no other")
 	}
 	w.settle()
@@ -297,12 +300,16 @@ func TestKickAndViolate(t *testing.T) {
 	if d.Code != 1012 || !d.Reconnect || d.RetryAfterMs < 1000 || d.RetryAfterMs > 3000 {
 		t.Errorf("got %v, want 1012, reconnect, half to one and a half of 2s", d)
 	}
-	violator.wants(`{"disconnect":{"code":1009,"reason":"too_big","reconnect":false,"retry_after_ms":0}}`, "close too_big")
+	violator.wants(`{"disconnect":{"code":1009,"reason":"too_big","reconnect":false,"retry_after_ms":0}}`,
+		"close too_big")
 }
 
 func TestPublishAndCall(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		c.Rules = []Rule{{Pattern: "in", Publish: Allow, PublishTo: ToApp}, {Pattern: "room", Publish: Allow, PublishTo: ToChannel}}
+		c.Rules = []Rule{
+			{Pattern: "in", Publish: Allow, PublishTo: ToApp},
+			{Pattern: "room", Publish: Allow, PublishTo: ToChannel},
+		}
 	})
 	c := w.dial("ann")
 	session := c.connected().Session
@@ -346,7 +353,12 @@ func TestLateAnswersAreDropped(t *testing.T) {
 func TestHandshakeTokenServesOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	c := &client{w: w}
-	w.system.Attach(AttachParams{Transport: c, Tenant: "acme", Handshake: ports.Handshake{Token: "ann"}, Bind: func(conn *Conn) { c.conn = conn }})
+	w.system.Attach(AttachParams{
+		Transport: c,
+		Tenant:    "acme",
+		Handshake: ports.Handshake{Token: "ann"},
+		Bind:      func(conn *Conn) { c.conn = conn },
+	})
 	c.say(connectMessage(1, "", ""))
 	if got := c.connected().User; got != "ann" {
 		t.Errorf("user %q, want ann", got)
@@ -466,7 +478,8 @@ func TestCloseGivesUp(t *testing.T) {
 	block := w.block(0)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("no time"))
-	if err := w.system.Close(ctx); err == nil || !strings.Contains(err.Error(), "0 connections were still open: no time") {
+	err := w.system.Close(ctx)
+	if err == nil || !strings.Contains(err.Error(), "0 connections were still open: no time") {
 		t.Errorf("got %v, want how many are left and why", err)
 	}
 	close(block)

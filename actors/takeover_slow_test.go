@@ -39,7 +39,8 @@ func TestOneHomeAgainstModel(t *testing.T) {
 		for range 60 {
 			homeStep(r, m, all, names, tokens, conns)
 		}
-		for later := time.Duration(0); m.owing(all); later += takeoverRetryInterval { // avoid Tick, which would cause pong timeouts
+		// Avoid Tick, which would cause pong timeouts.
+		for later := time.Duration(0); m.owing(all); later += takeoverRetryInterval {
 			for len(m.waiting) > 0 {
 				m.deliver(all, r.IntN(len(m.waiting)))
 			}
@@ -64,7 +65,14 @@ func TestOneHomeAgainstModel(t *testing.T) {
 	}
 }
 
-func homeStep(r *rand.Rand, m *mesh, all map[string]*world, names []string, tokens map[string][]string, conns map[string][]*client) {
+func homeStep(
+	r *rand.Rand,
+	m *mesh,
+	all map[string]*world,
+	names []string,
+	tokens map[string][]string,
+	conns map[string][]*client,
+) {
 	switch chance := r.IntN(6); {
 	case len(m.waiting) == 0 || chance < 2:
 	case chance == 2:

@@ -187,7 +187,13 @@ func TestSilentIssuer(t *testing.T) {
 		w.system.fence = silentFence{}
 		w.resumer.stale.Store(true)
 		w.resumer.ask.Store(true)
-		token := w.resumer.Issue(ports.ResumeState{Session: "s", Tenant: "acme", User: "ann", Node: "n2", MustConfirm: mustConfirm})
+		token := w.resumer.Issue(ports.ResumeState{
+			Session:     "s",
+			Tenant:      "acme",
+			User:        "ann",
+			Node:        "n2",
+			MustConfirm: mustConfirm,
+		})
 		if resumed := w.resume("ann", token).connected().Resumed; resumed == mustConfirm {
 			t.Errorf("MustConfirm %v: resumed is %v", mustConfirm, resumed)
 		}
@@ -196,7 +202,13 @@ func TestSilentIssuer(t *testing.T) {
 
 // claims returns the Takeover that announces c's connection on the given node.
 func (c *client) claims(node string) ports.Takeover {
-	return ports.Takeover{Tenant: c.conn.tenant, Session: c.conn.sessionID, Generation: c.conn.generation, Since: c.conn.since, Node: node}
+	return ports.Takeover{
+		Tenant:     c.conn.tenant,
+		Session:    c.conn.sessionID,
+		Generation: c.conn.generation,
+		Since:      c.conn.since,
+		Node:       node,
+	}
 }
 
 // TestLostAnswer simulates a client that misses the reply to its connect command and
@@ -229,7 +241,11 @@ func TestFenceOrder(t *testing.T) {
 	token := all["a"].dial("ann").connected().ResumeToken
 	b, c := all["b"].resume("ann", token), all["c"].resume("ann", token)
 	session := b.connected().Session
-	for _, t := range []ports.Takeover{b.claims("b"), c.claims("c"), {Tenant: "rival", Session: session, Since: c.conn.since + 1, Node: "b"}} {
+	for _, t := range []ports.Takeover{
+		b.claims("b"),
+		c.claims("c"),
+		{Tenant: "rival", Session: session, Since: c.conn.since + 1, Node: "b"},
+	} {
 		all["c"].system.HandleTakeover(t)
 	}
 	if strings.Contains(c.got(), "close") {

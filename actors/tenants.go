@@ -27,7 +27,10 @@ func (s *System) CloseTenants(causes map[string]cause.Code) {
 }
 
 // CloseSelected is like CloseTenants, but a function selects the connections. It returns their number.
-func (s *System) CloseSelected(code cause.Code, selects func(tenant string, protocol codec.Protocol) bool) (closed int) {
+func (s *System) CloseSelected(
+	code cause.Code,
+	selects func(tenant string, protocol codec.Protocol) bool,
+) (closed int) {
 	for _, c := range s.Snapshot() {
 		if selects(c.tenant, c.wire.Protocol) {
 			c.send(s.newTenantDisconnect(code))

@@ -36,8 +36,9 @@ type topic struct {
 
 	state *stateTopic // nil unless the channel is a state channel; immutable
 
-	view  *view                    // nil for the channel's main topic
-	views atomic.Pointer[[]*topic] // the channel's additional topics (see view); set only on the main topic; written under topics.mu
+	view *view // nil for the channel's main topic
+	// The channel's additional topics (see view); set only on the main topic; written under topics.mu.
+	views atomic.Pointer[[]*topic]
 
 	rate recent.RateCounter
 
@@ -214,7 +215,14 @@ func (ts *topics) create(key channelKey) *topic {
 }
 
 func (t *topic) acquiredEvent(e session.Acquire, err error) session.Acquired {
-	return session.Acquired{Channel: t.key.channel, Attempt: e.Attempt, Since: e.Since, Selection: e.Selection, Data: e.Data, Err: err}
+	return session.Acquired{
+		Channel:   t.key.channel,
+		Attempt:   e.Attempt,
+		Since:     e.Since,
+		Selection: e.Selection,
+		Data:      e.Data,
+		Err:       err,
+	}
 }
 
 // subscribe starts the broker subscription for a new topic.
@@ -223,7 +231,9 @@ func (ts *topics) subscribe(t *topic) {
 		ts.watchState(t)
 		return
 	}
-	ts.broker.Subscribe(t.key.tenant, t.key.channel, func(p *clientv1.Position, err error) { ts.finishSubscribe(t, p, err) })
+	ts.broker.Subscribe(t.key.tenant, t.key.channel, func(p *clientv1.Position, err error) {
+		ts.finishSubscribe(t, p, err)
+	})
 }
 
 // finishSubscribe handles the result of Broker.Subscribe and notifies all waiting
@@ -303,7 +313,8 @@ func (ts *topics) close() {
 // removeAndUnlock removes unused topics from the table, releases ts.mu, and then ends their
 // broker subscriptions. The caller must hold ts.mu.
 func (ts *topics) removeAndUnlock(gone []*topic) {
-	gone = slices.DeleteFunc(gone, func(t *topic) bool { return t.source == sourceEnded }) // it has stayed in the linger queue
+	// It has stayed in the linger queue.
+	gone = slices.DeleteFunc(gone, func(t *topic) bool { return t.source == sourceEnded })
 	for _, t := range gone {
 		t.source = sourceEnded
 		ts.byKey.remove(t.key)
@@ -318,7 +329,8 @@ func (ts *topics) removeAndUnlock(gone []*topic) {
 // applyRule copies the settings from the channel's current rule into t. The caller must
 // hold topics.mu.
 func (t *topic) applyRule(config *settings) {
-	rule, _ := config.tenantRule(t.key.tenant, t.key.channel) // if no rule matches the channel anymore, the zero Rule applies
+	// If no rule matches the channel anymore, the zero Rule applies.
+	rule, _ := config.tenantRule(t.key.tenant, t.key.channel)
 	t.slow.Store(uint32(outbox.SlowPolicyOf(rule)))
 	t.sender.Store(rule.Sender)
 }

@@ -16,7 +16,8 @@ type translated struct {
 	mu         sync.Mutex
 	translator ports.Translator // guarded by mu
 	lastBeat   uint32           // value of System.millis at the last heartbeat; owned by the shard actor
-	hasGap     bool             // the client has missed publications with history and cannot be told; owned by the shard actor
+	// The client has missed publications with history and cannot be told; owned by the shard actor.
+	hasGap bool
 	// isLoginChecked is set when the login deadline of a raw path has passed. The shard actor owns it.
 	isLoginChecked bool
 }
@@ -43,7 +44,11 @@ func newTranslator(d ports.Dialect, tenant string, h ports.Handshake) ports.Tran
 // translate calls the connection's translator and returns the results without applying them.
 func (c *Conn) translate(call func(ports.Translator, *ports.Translation)) *ports.Translation {
 	t, limits := c.translated(), c.system.config.limits()
-	out := &ports.Translation{Now: c.system.clock.Now(), MaxCalls: limits.MaxRPCInFlight, MaxChannels: limits.MaxChannels}
+	out := &ports.Translation{
+		Now:         c.system.clock.Now(),
+		MaxCalls:    limits.MaxRPCInFlight,
+		MaxChannels: limits.MaxChannels,
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	call(t.translator, out)
@@ -144,7 +149,9 @@ func (c *Conn) lastFrames(disconnect *clientv1.ServerMessage, e session.Close) (
 	if d == nil {
 		return c.system.encoder.Message(c.wire, disconnect), c.system.encoder.Close(e.Code)
 	}
-	out := c.translate(func(t ports.Translator, out *ports.Translation) { t.ToClient(ports.Reply{Message: disconnect}, out) })
+	out := c.translate(func(t ports.Translator, out *ports.Translation) {
+		t.ToClient(ports.Reply{Message: disconnect}, out)
+	})
 	farewell := d.Farewell(e.Code)
 	if out.Farewell != nil {
 		farewell = *out.Farewell

@@ -39,7 +39,11 @@ func TestUserDataFindsItsFiles(t *testing.T) {
 	if installed != 5 {
 		t.Errorf("%d files are installed, want 5", installed)
 	}
-	for _, target := range []string{"/usr/local/bin/hawser", "/etc/hawser/hawser.yml", "/etc/systemd/system/hawser.service"} {
+	for _, target := range []string{
+		"/usr/local/bin/hawser",
+		"/etc/hawser/hawser.yml",
+		"/etc/systemd/system/hawser.service",
+	} {
 		if !strings.Contains(script, target) {
 			t.Errorf("nobody installs %s, which the unit wants", target)
 		}
@@ -67,7 +71,10 @@ func TestPack(t *testing.T) {
 		t.Errorf("got %v, %v, want only the archive and its checksum", files, err)
 	}
 	names := archived(t, filepath.Join(dir, "hawser-linux-"+runtime.GOARCH+".tar.gz"))
-	for _, want := range []string{"hawser", "deploy/hawser-cluster.yml", "deploy/RUNBOOK.md", "deploy/systemd/hawser.service", "LICENSE", "LICENSES-THIRD-PARTY.txt", "README.md"} {
+	for _, want := range []string{
+		"hawser", "deploy/hawser-cluster.yml", "deploy/RUNBOOK.md", "deploy/systemd/hawser.service", "LICENSE",
+		"LICENSES-THIRD-PARTY.txt", "README.md",
+	} {
 		if !names[want] {
 			t.Errorf("no %s in the archive: %v", want, names)
 		}

@@ -22,13 +22,24 @@ type userData struct {
 
 // variables holds the envsubst values for the first node of a three-node cluster.
 var variables = map[string]string{
-	"ARCHIVE_URL": "https://example.org/hawser-linux-amd64.tar.gz", "ARCHIVE_SHA256": strings.Repeat("0", 64),
-	"NODE_ID": "node-1", "ADDRESS": "10.0.0.1", "ZONE": "a", "PUBLIC_URL": "", "ORIGINS": "https://app.example.org",
+	"ARCHIVE_URL":      "https://example.org/hawser-linux-amd64.tar.gz",
+	"ARCHIVE_SHA256":   strings.Repeat("0", 64),
+	"NODE_ID":          "node-1",
+	"ADDRESS":          "10.0.0.1",
+	"ZONE":             "a",
+	"PUBLIC_URL":       "",
+	"ORIGINS":          "https://app.example.org",
 	"JOIN":             "https://10.0.0.1:8090,https://10.0.0.2:8090,https://10.0.0.3:8090",
 	"ROUTES":           "nats://10.0.0.1:6222,nats://10.0.0.2:6222,nats://10.0.0.3:6222",
-	"BOOTSTRAP_EXPECT": "3", "JOIN_TOKEN": "", "ADMIN_TOKENS": "ops:admin:" + strings.Repeat("0", 64),
-	"HMAC_SECRET": strings.Repeat("h", 43), "RESUME_SECRET": strings.Repeat("r", 43), "NATS_SECRET": strings.Repeat("n", 43),
-	"CA_CRT": "Y2E=", "NODE_CRT": "Y3J0", "NODE_KEY": "a2V5",
+	"BOOTSTRAP_EXPECT": "3",
+	"JOIN_TOKEN":       "",
+	"ADMIN_TOKENS":     "ops:admin:" + strings.Repeat("0", 64),
+	"HMAC_SECRET":      strings.Repeat("h", 43),
+	"RESUME_SECRET":    strings.Repeat("r", 43),
+	"NATS_SECRET":      strings.Repeat("n", 43),
+	"CA_CRT":           "Y2E=",
+	"NODE_CRT":         "Y3J0",
+	"NODE_KEY":         "a2V5",
 }
 
 var placeholder = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]*)\}?`)
@@ -69,7 +80,8 @@ func TestUserDataStartsANode(t *testing.T) {
 			}
 			text = string(decoded)
 		}
-		if strings.HasSuffix(f.Path, ".secret") || strings.HasSuffix(f.Path, ".key") || strings.HasSuffix(f.Path, ".env") {
+		if strings.HasSuffix(f.Path, ".secret") || strings.HasSuffix(f.Path, ".key") ||
+			strings.HasSuffix(f.Path, ".env") {
 			if f.Permissions != "0640" {
 				t.Errorf("%s has permissions %s: it holds a secret", f.Path, f.Permissions)
 			}
@@ -87,7 +99,8 @@ func TestUserDataStartsANode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if cfg.Node.ID != "node-1" || cfg.Cluster.Advertise != "10.0.0.1:8070" || len(cfg.NATS.Routes) != 3 || len(cfg.Admin.Tokens) != 1 {
+	if cfg.Node.ID != "node-1" || cfg.Cluster.Advertise != "10.0.0.1:8070" || len(cfg.NATS.Routes) != 3 ||
+		len(cfg.Admin.Tokens) != 1 {
 		t.Errorf("got %+v", cfg)
 	}
 }

@@ -18,7 +18,8 @@ func TestRulesByPrometheus(t *testing.T) {
 		}
 		stop("install Prometheus: %v", err)
 	}
-	if out, err := exec.CommandContext(t.Context(), promtool, "check", "rules", rulesFile).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), promtool, "check", "rules", rulesFile).
+		CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -66,7 +66,8 @@ func documented(t *testing.T) map[string]string {
 	t.Helper()
 	kinds := map[string]string{}
 	text := read(t, filepath.Join("manual", "reference", "metrics.md"))
-	for _, row := range regexp.MustCompile("(?m)^\\| `((?:hawser|conn)_\\w+)` \\| (\\w+) \\|").FindAllStringSubmatch(text, -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `((?:hawser|conn)_\\w+)` \\| (\\w+) \\|").
+		FindAllStringSubmatch(text, -1) {
 		kinds[row[1]] = row[2]
 	}
 	return kinds
@@ -94,7 +95,8 @@ func TestMetricsExist(t *testing.T) {
 			if kinds[base] == "" || isInvalidBucket {
 				t.Errorf("%s: no metric %s in the metrics reference", query, name)
 			}
-			if kinds[base] == "counter" && !regexp.MustCompile(`(rate|increase)\([^)]*`+name).MatchString(query) && !strings.Contains(query, name+`{job="$job"} - `) && !strings.Contains(query, "- "+name) {
+			if kinds[base] == "counter" && !regexp.MustCompile(`(rate|increase)\([^)]*`+name).MatchString(query) &&
+				!strings.Contains(query, name+`{job="$job"} - `) && !strings.Contains(query, "- "+name) {
 				t.Errorf("%s: %s is a counter: want its rate", query, name)
 			}
 		}

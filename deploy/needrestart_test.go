@@ -11,7 +11,9 @@ import (
 // TestNeedrestartOverride evaluates the override and looks up services as needrestart 3.6 does.
 func TestNeedrestartOverride(t *testing.T) {
 	const source, target = "packages/needrestart.conf", "/etc/needrestart/conf.d/hawser.conf"
-	for _, installer := range []string{"packages/nfpm.yml", userDataFile, "cluster-3vm.sh", "manual/operate/install.md"} {
+	for _, installer := range []string{
+		"packages/nfpm.yml", userDataFile, "cluster-3vm.sh", "manual/operate/install.md",
+	} {
 		if text := read(t, installer); !strings.Contains(text, source) || !strings.Contains(text, target) {
 			t.Errorf("%s does not install %s as %s", installer, source, target)
 		}
@@ -25,7 +27,8 @@ func TestNeedrestartOverride(t *testing.T) {
 			my ($match) = grep { $service =~ /$_/ } keys %{$nrconf{override_rc}};
 			print "$service " if !defined $match || $nrconf{override_rc}{$match};
 		}`
-	out, err := exec.CommandContext(t.Context(), "perl", "-e", script, read(t, source), "hawser.service", "dbus.service", "hawser-backend.service").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "perl", "-e", script, read(t, source), "hawser.service",
+		"dbus.service", "hawser-backend.service").CombinedOutput()
 	if want := "hawser-backend.service "; err != nil || string(out) != want {
 		t.Errorf("restarted services: got %q and %v, want %q", out, err, want)
 	}

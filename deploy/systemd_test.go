@@ -56,19 +56,29 @@ func TestUnitFitsTheConfiguration(t *testing.T) {
 	}
 	files, err := strconv.Atoi(u["LimitNOFILE"][0])
 	if least := 2*cfg.Edge.MaxConnections + 1000; err != nil || files < least {
-		t.Errorf("LimitNOFILE %v: want %d or more for max_connections of %s, each of which may be relayed", files, least, clusterFile)
+		t.Errorf("LimitNOFILE %v: want %d or more for max_connections of %s, each of which may be relayed",
+			files, least, clusterFile)
 	}
 	for key, want := range map[string]string{
-		"Type": "notify", "NotifyAccess": "main", "KillSignal": "SIGTERM", "KillMode": "mixed", "ExecReload": "/bin/kill -HUP $MAINPID",
-		"ExecStart": "/usr/local/bin/hawser serve --config /etc/hawser/hawser.yml", "Restart": "always",
-		"StateDirectory": strings.TrimPrefix(cfg.Node.DataDir, "/var/lib/"), "EnvironmentFile": "-/etc/hawser/node.env",
+		"Type":            "notify",
+		"NotifyAccess":    "main",
+		"KillSignal":      "SIGTERM",
+		"KillMode":        "mixed",
+		"ExecReload":      "/bin/kill -HUP $MAINPID",
+		"ExecStart":       "/usr/local/bin/hawser serve --config /etc/hawser/hawser.yml",
+		"Restart":         "always",
+		"StateDirectory":  strings.TrimPrefix(cfg.Node.DataDir, "/var/lib/"),
+		"EnvironmentFile": "-/etc/hawser/node.env",
 	} {
 		if got := strings.Join(u[key], " "); got != want {
 			t.Errorf("%s=%s: want %s", key, got, want)
 		}
 	}
-	if families := strings.Fields(strings.Join(u["RestrictAddressFamilies"], " ")); !slices.Contains(families, "AF_NETLINK") {
-		t.Errorf("RestrictAddressFamilies %v: want AF_NETLINK, or the NATS inside cannot ask for the machine's addresses", families)
+	families := strings.Fields(strings.Join(u["RestrictAddressFamilies"], " "))
+	if !slices.Contains(families, "AF_NETLINK") {
+		t.Errorf(
+			"RestrictAddressFamilies %v: want AF_NETLINK, or the NATS inside cannot ask for the machine's addresses",
+			families)
 	}
 	if u["ProcSubset"] != nil {
 		t.Error("ProcSubset hides /proc/sys/net/core/somaxconn: listeners would have a backlog of 128")

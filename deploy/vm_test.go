@@ -43,8 +43,9 @@ func TestVMsBySSH(t *testing.T) {
 	}
 	text := read(t, log)
 	for _, want := range []string{
-		"node-1.key", "node-2.env", "node-3.crt", "ops@192.0.2.3:", "hmac.secret", "resume.secret", "nats.secret", "90-hawser.conf", "/etc/needrestart/conf.d/hawser.conf",
-		"hawser.service", "hawser-cluster.yml", "systemctl enable hawser", "ops@192.0.2.2 'sudo' 'systemctl' 'restart' 'hawser'",
+		"node-1.key", "node-2.env", "node-3.crt", "ops@192.0.2.3:", "hmac.secret", "resume.secret", "nats.secret",
+		"90-hawser.conf", "/etc/needrestart/conf.d/hawser.conf", "hawser.service", "hawser-cluster.yml",
+		"systemctl enable hawser", "ops@192.0.2.2 'sudo' 'systemctl' 'restart' 'hawser'",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %s in what the VMs got:\n%s", want, text)
@@ -54,13 +55,22 @@ func TestVMsBySSH(t *testing.T) {
 		t.Errorf("a VM got what stays with the operator:\n%s", text)
 	}
 	environ := read(t, filepath.Join(dir, "vms", "node-2.env"))
-	for _, want := range []string{"HAWSER_NODE_ID=node-2\n", "HAWSER_CLUSTER_ADVERTISE=192.0.2.2:8070\n",
-		"HAWSER_CLUSTER_JOIN=https://192.0.2.1:8090,https://192.0.2.2:8090,https://192.0.2.3:8090\n", "HAWSER_ADMIN_TOKENS=ops:admin:00\n"} {
+	for _, want := range []string{
+		"HAWSER_NODE_ID=node-2\n",
+		"HAWSER_CLUSTER_ADVERTISE=192.0.2.2:8070\n",
+		"HAWSER_CLUSTER_JOIN=https://192.0.2.1:8090,https://192.0.2.2:8090,https://192.0.2.3:8090\n",
+		"HAWSER_ADMIN_TOKENS=ops:admin:00\n",
+	} {
 		if !strings.Contains(environ, want) {
 			t.Errorf("node-2.env has no %q:\n%s", want, environ)
 		}
 	}
-	if _, err := loadCluster(t, read(t, clusterFile), strings.Split(strings.Replace(strings.TrimSpace(environ), "ops:admin:00", "ops:admin:"+strings.Repeat("0", 64), 1), "\n")); err != nil {
+	_, err := loadCluster(t, read(t, clusterFile),
+		strings.Split(
+			strings.Replace(strings.TrimSpace(environ), "ops:admin:00", "ops:admin:"+strings.Repeat("0", 64), 1),
+			"\n",
+		))
+	if err != nil {
 		t.Errorf("node-2.env: %v", err)
 	}
 }

@@ -35,7 +35,11 @@ type Broker interface {
 	// complete. This happens if the position has been trimmed from the history, belongs to
 	// another epoch or lies past the end of the history. Any error is a StatusError with
 	// code 503, which indicates that the request can be retried later.
-	Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error))
+	Fetch(
+		tenant, channel string,
+		since *clientv1.Position,
+		done func(pubs []*clientv1.Publication, recovered bool, err error),
+	)
 	// History reads one page of a channel's history. The session has already validated q,
 	// whose limit is between 1 and 1000. The done callback is called exactly once, on any
 	// goroutine, possibly before History returns. The page h may be shared with other
@@ -175,11 +179,12 @@ type LoginRequest struct {
 	Greeting
 	ByProxy                   bool // true if Proxy.Renew renews the login
 	ClientName, ClientVersion string
-	Trace                     string   // the client's traceparent, if any
-	Refresh                   bool     // true if a connected client has sent a new token
-	Verified                  bool     // true if the Authenticator has accepted the client
-	Renewal                   bool     // true if the node is repeating an earlier connect hook request because the client's login is about to expire
-	Identity                  Identity // the identity from the token; zero if the client did not send a token
+	Trace                     string // the client's traceparent, if any
+	Refresh                   bool   // true if a connected client has sent a new token
+	Verified                  bool   // true if the Authenticator has accepted the client
+	// True if the node is repeating an earlier connect hook request because the client's login is about to expire.
+	Renewal  bool
+	Identity Identity // the identity from the token; zero if the client did not send a token
 }
 
 // DecisionRequest describes a client command that the backend must authorize.
@@ -195,7 +200,8 @@ type DecisionRequest struct {
 	Data                  []byte                // the publication's data
 	Event                 string                // the publication's event name, if any
 	Ops                   []*clientv1.Operation // the operations, if the client is updating a state channel
-	Required              bool                  // true if the publication is sent only to the hook, so the command must fail if the hook is unavailable
+	// True if the publication is sent only to the hook, so the command must fail if the hook is unavailable.
+	Required bool
 }
 
 // Transport is the socket side of a connection. The I/O engine implements it. Its methods
@@ -247,12 +253,17 @@ type Resumer interface {
 // ResumeState is the content of a resume token.
 type ResumeState struct {
 	Session, Tenant, User string
-	Generation            uint64    // generation of the connection that received the token; the session's next connection gets a higher one
-	Node                  string    // the node that issued the token, which is notified when the session is resumed; empty if unknown
-	Issued                time.Time // connect time, to the millisecond; the session's next connection ranks as later than this time
-	Stale                 bool      // set by Resumer.Open if the token is older than the resume window
-	CheckIssuer           bool      // set by Resumer.Open if the token is stale but the issuing node may still have a record of the session
-	MustConfirm           bool      // set along with CheckIssuer if the token must be rejected when the issuing node does not respond
+	// generation of the connection that received the token; the session's next connection gets a higher one.
+	Generation uint64
+	// The node that issued the token, which is notified when the session is resumed; empty if unknown.
+	Node string
+	// Connect time, to the millisecond; the session's next connection ranks as later than this time.
+	Issued time.Time
+	Stale  bool // set by Resumer.Open if the token is older than the resume window
+	// Set by Resumer.Open if the token is stale but the issuing node may still have a record of the session.
+	CheckIssuer bool
+	// Set along with CheckIssuer if the token must be rejected when the issuing node does not respond.
+	MustConfirm bool
 }
 
 // Presence tracks the members of each channel across all nodes. It is used only for
@@ -372,9 +383,11 @@ const (
 
 	DropOldest    DropReason = "drop_oldest" // the publication was dropped for a slow client under SlowDropOldest
 	DropConflated DropReason = "conflated"   // the publication was dropped for a slow client under SlowConflate
-	DropMerged    DropReason = "merged"      // the change of a state channel was merged with later changes for a slow client
+	// The change of a state channel was merged with later changes for a slow client.
+	DropMerged DropReason = "merged"
 
-	DropRestoring DropReason = "restoring" // the presence event could not wait for a subscription that was being restored after a handover
+	// The presence event could not wait for a subscription that was being restored after a handover.
+	DropRestoring DropReason = "restoring"
 )
 
 // DropReasons lists every DropReason value.

@@ -48,19 +48,28 @@ func (s *Session) connect(m *clientv1.ClientMessage, out []Effect) []Effect {
 		return append(out, errorReply(id, 409, "this connection has already sent a \"connect\" command", false))
 	}
 	if len(c.ClientName) > maxClientName || len(c.ClientVersion) > maxClientName {
-		return append(out, errorReply(id, 400, "\"client_name\" and \"client_version\" must each be at most 64 bytes long", false))
+		return append(out,
+			errorReply(id, 400, "\"client_name\" and \"client_version\" must each be at most 64 bytes long", false))
 	}
 	if !isPlainText(c.ClientName) || !isPlainText(c.ClientVersion) {
-		return append(out, errorReply(id, 400, "\"client_name\" and \"client_version\" must not contain control characters", false))
+		return append(out,
+			errorReply(id, 400, "\"client_name\" and \"client_version\" must not contain control characters", false))
 	}
 	s.phase, s.transient.connect = phaseVerifying, c
 	header := s.transient.handshake.Header
-	s.transient.trace = cmp.Or(trace.Join(m.Traceparent, m.Tracestate), trace.Join(header[trace.Header], header[trace.StateHeader]))
+	s.transient.trace = cmp.Or(trace.Join(m.Traceparent, m.Tracestate),
+		trace.Join(header[trace.Header], header[trace.StateHeader]))
 	token := c.Token
 	if token == "" {
 		token = s.transient.handshake.Token
 	}
-	return append(out, Authenticate{ID: id, Token: token, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace})
+	return append(out, Authenticate{
+		ID:            id,
+		Token:         token,
+		ClientName:    c.ClientName,
+		ClientVersion: c.ClientVersion,
+		Trace:         s.transient.trace,
+	})
 }
 
 // isPlainText reports whether s is safe to write to a log or a terminal.
@@ -77,7 +86,8 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 	}
 	if e.Err != nil {
 		out = s.rejectConnect(cause.BadToken, e.ID, e.Err, out)
-		if s.closeCause == cause.Overload { // the client receives cause.Overload, but the node records a more specific cause
+		if s.closeCause == cause.Overload {
+			// The client receives cause.Overload, but the node records a more specific cause.
 			s.closeCause = cause.AuthUnavailable
 		}
 		return out
@@ -85,9 +95,21 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 	s.setIdentity(e.Identity)
 	s.transient.opening, s.transient.channels, s.byLogin = true, e.Identity.Channels, e.Identity.ByApp
 	c := s.transient.connect
-	return append(out, Open{ID: e.ID, ByRPC: e.ByRPC, User: s.user, ResumeToken: c.ResumeToken,
-		Remote: s.transient.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace, Expires: e.Identity.Expires, Issued: e.Identity.Issued, Epoch: e.Epoch, SessionID: e.Identity.SessionID,
-		Greeting: e.Identity.Greeting})
+	return append(out, Open{
+		ID:            e.ID,
+		ByRPC:         e.ByRPC,
+		User:          s.user,
+		ResumeToken:   c.ResumeToken,
+		Remote:        s.transient.handshake.Remote,
+		ClientName:    c.ClientName,
+		ClientVersion: c.ClientVersion,
+		Trace:         s.transient.trace,
+		Expires:       e.Identity.Expires,
+		Issued:        e.Identity.Issued,
+		Epoch:         e.Epoch,
+		SessionID:     e.Identity.SessionID,
+		Greeting:      e.Identity.Greeting,
+	})
 }
 
 // IsOpening reports whether the session is waiting for the Opened event.

@@ -80,9 +80,10 @@ type (
 	// Acquire takes a reference to the node's broker subscription for a channel. The result
 	// is an Acquired event.
 	Acquire struct {
-		Channel   string
-		Attempt   uint32
-		Since     *clientv1.Position // position to recover from, or nil; Since, Selection and Data are copied into the Acquired event
+		Channel string
+		Attempt uint32
+		// Position to recover from, or nil; Since, Selection and Data are copied into the Acquired event.
+		Since     *clientv1.Position
 		Selection Selection
 		Data      []byte // see Join.Data
 	}

@@ -12,7 +12,8 @@ import (
 
 // ErrInterrupted fails a command that was still running when the node handed over to a new
 // process, and that is not safe to repeat.
-var ErrInterrupted = status.Temporary(status.Unavailable, "the node was upgraded while the command was running; the command may or may not have taken effect")
+var ErrInterrupted = status.Temporary(status.Unavailable,
+	"the node was upgraded while the command was running; the command may or may not have taken effect")
 
 // IsWaiting reports whether the session is waiting for the node to open it, or for the backend
 // to authorize a command.
@@ -41,16 +42,23 @@ func (s *Session) Export(outstanding []Effect) *carriedv1.Session {
 		SetupFull: uint32(s.setup), Strikes: s.strikes, WarnedAt: uint32(s.warnedAt)}
 	switch {
 	case s.awaitsLogin():
-		state.Phase, state.Handshake, state.Reservation = carriedv1.Session_PHASE_LOGIN, s.transient.handshake.Export(), s.exportReservation()
+		state.Phase = carriedv1.Session_PHASE_LOGIN
+		state.Handshake = s.transient.handshake.Export()
+		state.Reservation = s.exportReservation()
 	case s.phase < phaseOpen:
-		state.Phase, state.Handshake, state.Commands = carriedv1.Session_PHASE_NEW, s.transient.handshake.Export(), s.connectCommands(outstanding)
+		state.Phase = carriedv1.Session_PHASE_NEW
+		state.Handshake = s.transient.handshake.Export()
+		state.Commands = s.connectCommands(outstanding)
 		return state
 	case s.phase == phaseOpen:
 		state.Phase = carriedv1.Session_PHASE_OPEN
 	default:
 		state.Phase, state.CloseCause, outstanding = carriedv1.Session_PHASE_CLOSING, uint32(s.closeCause), nil
 	}
-	state.User, state.Subscribe, state.Publish, state.PublicClaims = s.user, s.subscribeGrants(), s.publishGrants(), s.publicClaims()
+	state.User = s.user
+	state.Subscribe = s.subscribeGrants()
+	state.Publish = s.publishGrants()
+	state.PublicClaims = s.publicClaims()
 	state.ByLogin, state.Moving, state.Invited, state.Superseded = s.byLogin, s.moving, s.WasInvited(), s.superseded
 	for i := range s.subs {
 		if sub := s.exportSubscription(&s.subs[i], outstanding); sub != nil {
@@ -75,8 +83,15 @@ func (h Handshake) Export() *carriedv1.Handshake {
 
 func (s *Session) exportReservation() *carriedv1.Reservation {
 	r := s.transient.login.reserved
-	return &carriedv1.Reservation{Resumed: r.Resumed, From: r.From, ClientName: r.Open.ClientName, ClientVersion: r.Open.ClientVersion,
-		Trace: r.Open.Trace, ExpiresUnixMs: unixMillis(r.Open.Expires), Channels: s.transient.channels}
+	return &carriedv1.Reservation{
+		Resumed:       r.Resumed,
+		From:          r.From,
+		ClientName:    r.Open.ClientName,
+		ClientVersion: r.Open.ClientVersion,
+		Trace:         r.Open.Trace,
+		ExpiresUnixMs: unixMillis(r.Open.Expires),
+		Channels:      s.transient.channels,
+	}
 }
 
 // connectCommands returns the unanswered connect command and the commands that followed it.
@@ -97,8 +112,14 @@ func (s *Session) connectCommands(outstanding []Effect) []*clientv1.ClientMessag
 // exportSubscription returns nil for a subscription that will never start, because the
 // connection is closing.
 func (s *Session) exportSubscription(sub *subscription, outstanding []Effect) *carriedv1.Subscription {
-	state := &carriedv1.Subscription{Channel: sub.channel, Present: sub.present, Watch: sub.watch, ByServer: sub.byServer, ByToken: sub.byToken,
-		WantsAccess: sub.wantsAccess}
+	state := &carriedv1.Subscription{
+		Channel:     sub.channel,
+		Present:     sub.present,
+		Watch:       sub.watch,
+		ByServer:    sub.byServer,
+		ByToken:     sub.byToken,
+		WantsAccess: sub.wantsAccess,
+	}
 	if p := s.PermitOf(sub.channel); p.User != "" || p.Claims != nil || p.Data != nil || p.Publish {
 		state.Permit = &carriedv1.Permit{User: p.User, Claims: p.Claims, Data: p.Data, Publish: p.Publish}
 	}
@@ -133,7 +154,10 @@ func (s *Session) exportDecisions(state *carriedv1.Session) {
 		case q.decision != nil && q.decision.Err != nil && q.update == nil:
 			addFailure(state, q.id, q.decision.Err)
 		case q.subscribe != nil:
-			state.Commands = append(state.Commands, &clientv1.ClientMessage{Id: q.id, Body: &clientv1.ClientMessage_Subscribe{Subscribe: q.subscribe}})
+			state.Commands = append(state.Commands, &clientv1.ClientMessage{
+				Id:   q.id,
+				Body: &clientv1.ClientMessage_Subscribe{Subscribe: q.subscribe},
+			})
 		default:
 			addFailure(state, q.id, ErrInterrupted)
 		}

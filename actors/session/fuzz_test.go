@@ -44,13 +44,27 @@ type sessionFuzz struct {
 }
 
 func newSessionFuzz(t *testing.T) *sessionFuzz {
-	s := &sessionFuzz{story: story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0)},
-		holding: make(map[string]int), joined: make(map[string]bool),
-		asked: make(map[uint32]*clientv1.Operation), denied: make(map[*clientv1.Operation]bool), decided: make(map[*clientv1.Operation]bool)}
-	s.config.Node, s.config.MaxChannels, s.config.MaxRPCInFlight, s.config.RateMessages, s.config.RateBurst = "n1", 3, 2, 50, 20
-	s.rules = []Rule{{Pattern: "c0", Subscribe: ByToken}, {Pattern: "c4", Subscribe: ByApp, Publish: ByApp, Presence: true},
-		{Pattern: "s0", Class: channelrule.State, Subscribe: ByApp, Publish: ByApp, Presence: true}, {Pattern: "s1", Class: channelrule.State, Subscribe: Allow, Publish: Refuse, Presence: true},
-		{Pattern: "s2", Class: channelrule.State, Subscribe: Allow, Publish: Allow}, {Pattern: ">", Subscribe: Allow, Publish: Allow}}
+	s := &sessionFuzz{
+		story:   story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0)},
+		holding: make(map[string]int),
+		joined:  make(map[string]bool),
+		asked:   make(map[uint32]*clientv1.Operation),
+		denied:  make(map[*clientv1.Operation]bool),
+		decided: make(map[*clientv1.Operation]bool),
+	}
+	s.config.Node = "n1"
+	s.config.MaxChannels = 3
+	s.config.MaxRPCInFlight = 2
+	s.config.RateMessages = 50
+	s.config.RateBurst = 20
+	s.rules = []Rule{
+		{Pattern: "c0", Subscribe: ByToken},
+		{Pattern: "c4", Subscribe: ByApp, Publish: ByApp, Presence: true},
+		{Pattern: "s0", Class: channelrule.State, Subscribe: ByApp, Publish: ByApp, Presence: true},
+		{Pattern: "s1", Class: channelrule.State, Subscribe: Allow, Publish: Refuse, Presence: true},
+		{Pattern: "s2", Class: channelrule.State, Subscribe: Allow, Publish: Allow},
+		{Pattern: ">", Subscribe: Allow, Publish: Allow},
+	}
 	s.begin()
 	return s
 }
@@ -164,17 +178,22 @@ func (s *sessionFuzz) event(kind byte, arg int) Event {
 func stateCommand(kind byte, arg int) *clientv1.ClientMessage {
 	m, channel := &clientv1.ClientMessage{Id: uint32(arg)}, []string{"s0", "s1", "s2", "s0", "s1", "c4"}[arg]
 	update := func(op *clientv1.Operation) {
-		m.Body = &clientv1.ClientMessage_Update{Update: &clientv1.Update{Channel: channel, Ops: []*clientv1.Operation{op}}}
+		m.Body = &clientv1.ClientMessage_Update{
+			Update: &clientv1.Update{Channel: channel, Ops: []*clientv1.Operation{op}},
+		}
 	}
 	switch kind {
 	case 0:
-		m.Id, m.Body = 14, &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: channel, Data: []byte("1")}}
+		m.Id = 14
+		m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: channel, Data: []byte("1")}}
 	case 1:
 		update(&clientv1.Operation{Op: "set", Key: "k", Data: []byte("1"), Ephemeral: arg > 2})
 	case 2:
 		update(&clientv1.Operation{Op: "end", Key: "k", Status: "cancelled"})
 	case 3:
-		m.Body = &clientv1.ClientMessage_Member{Member: &clientv1.SetMember{Channel: channel, Data: []byte([]string{"2", "null"}[arg%2])}}
+		m.Body = &clientv1.ClientMessage_Member{
+			Member: &clientv1.SetMember{Channel: channel, Data: []byte([]string{"2", "null"}[arg%2])},
+		}
 	case 4:
 		m.Id, m.Body = 15, &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: channel}}
 	}
@@ -188,7 +207,12 @@ func (s *sessionFuzz) refusal(channel string, arg int) Event {
 	if i < 0 || !s.session.subs[i].joined || arg%2 == 0 {
 		return nil
 	}
-	return JoinFailed{ID: s.session.subs[i].id, Channel: channel, Attempt: s.session.subs[i].attempt, Err: statusError(503)}
+	return JoinFailed{
+		ID:      s.session.subs[i].id,
+		Channel: channel,
+		Attempt: s.session.subs[i].attempt,
+		Err:     statusError(503),
+	}
 }
 
 // owed removes and returns the pending result at index i. If fail is true, the result
@@ -285,7 +309,12 @@ func (s *sessionFuzz) release(channel string) {
 func (s *sessionFuzz) note(effect Effect) {
 	switch e := effect.(type) {
 	case Authenticate:
-		s.answers = append(s.answers, Verified{ID: e.ID, Refresh: e.Refresh, Now: s.now, Identity: Identity{Subscribe: []string{"c0"}}})
+		s.answers = append(s.answers, Verified{
+			ID:       e.ID,
+			Refresh:  e.Refresh,
+			Now:      s.now,
+			Identity: Identity{Subscribe: []string{"c0"}},
+		})
 	case Open:
 		s.opened++
 		if s.opened > 1 {
@@ -308,7 +337,12 @@ func (s *sessionFuzz) note(effect Effect) {
 		if s.holding[e.Channel] > 1 {
 			s.t.Errorf("%s acquired twice", e.Channel)
 		}
-		s.answers = append(s.answers, Acquired{Channel: e.Channel, Attempt: e.Attempt, Since: e.Since, Selection: e.Selection})
+		s.answers = append(s.answers, Acquired{
+			Channel:   e.Channel,
+			Attempt:   e.Attempt,
+			Since:     e.Since,
+			Selection: e.Selection,
+		})
 	case Release:
 		s.release(e.Channel)
 		delete(s.joined, e.Channel)

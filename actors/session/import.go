@@ -53,8 +53,15 @@ const staleTicket = math.MaxUint32
 // Import validates the result of Export and returns the session, along with its first event. The
 // group replaces Handshake.Group, and the epoch replaces Open.Epoch.
 func Import(config *Settings, state *carriedv1.Session, group uint16, epoch uint64) (Session, Imported, error) {
-	s := Session{config: config.forPath(state.GetPath()), group: group, messages: bucket{state.GetMessagesFullUnixNs()}, bytes: bucket{state.GetBytesFullUnixNs()},
-		setup: allowance(state.GetSetupFull()), strikes: state.GetStrikes(), warnedAt: uint16(state.GetWarnedAt())}
+	s := Session{
+		config:   config.forPath(state.GetPath()),
+		group:    group,
+		messages: bucket{state.GetMessagesFullUnixNs()},
+		bytes:    bucket{state.GetBytesFullUnixNs()},
+		setup:    allowance(state.GetSetupFull()),
+		strikes:  state.GetStrikes(),
+		warnedAt: uint16(state.GetWarnedAt()),
+	}
 	if err := s.importPhase(state, epoch); err != nil {
 		return s, Imported{}, err
 	}
@@ -62,7 +69,12 @@ func Import(config *Settings, state *carriedv1.Session, group uint16, epoch uint
 		s.user, s.byLogin, s.moving, s.superseded = state.User, state.ByLogin, state.Moving, state.Superseded
 		s.flags.set(flagInvited, state.Invited)
 		if state.Subscribe != nil || state.Publish != nil || state.PublicClaims != nil || state.Path != "" {
-			s.claims = &claims{subscribe: state.Subscribe, publish: state.Publish, public: state.PublicClaims, path: state.Path}
+			s.claims = &claims{
+				subscribe: state.Subscribe,
+				publish:   state.Publish,
+				public:    state.PublicClaims,
+				path:      state.Path,
+			}
 		}
 	}
 	selections, err := s.importSubscriptions(state.Subscriptions)
@@ -71,7 +83,14 @@ func Import(config *Settings, state *carriedv1.Session, group uint16, epoch uint
 
 // ImportHandshake reverses Handshake.Export.
 func ImportHandshake(h *carriedv1.Handshake, group uint16) Handshake {
-	return Handshake{Token: h.GetToken(), Remote: h.GetRemote(), Header: h.GetHeader(), Path: h.GetPath(), Raw: importRaw(h), Group: group}
+	return Handshake{
+		Token:  h.GetToken(),
+		Remote: h.GetRemote(),
+		Header: h.GetHeader(),
+		Path:   h.GetPath(),
+		Raw:    importRaw(h),
+		Group:  group,
+	}
 }
 
 func (s *Session) importPhase(state *carriedv1.Session, epoch uint64) error {
@@ -80,7 +99,13 @@ func (s *Session) importPhase(state *carriedv1.Session, epoch uint64) error {
 		s.transient = &transient{handshake: ImportHandshake(state.Handshake, s.group)}
 	case carriedv1.Session_PHASE_LOGIN:
 		r, h := state.Reservation, ImportHandshake(state.Handshake, s.group)
-		open := Open{Remote: h.Remote, ClientName: r.GetClientName(), ClientVersion: r.GetClientVersion(), Trace: r.GetTrace(), Epoch: epoch}
+		open := Open{
+			Remote:        h.Remote,
+			ClientName:    r.GetClientName(),
+			ClientVersion: r.GetClientVersion(),
+			Trace:         r.GetTrace(),
+			Epoch:         epoch,
+		}
 		if r.GetExpiresUnixMs() != 0 {
 			open.Expires = time.UnixMilli(r.ExpiresUnixMs)
 		}
@@ -112,7 +137,8 @@ func (s *Session) importSubscriptions(all []*carriedv1.Subscription) ([]Selectio
 		if err = errors.Join(err, names.CheckChannel(state.Channel)); err != nil {
 			return nil, err
 		}
-		joined := state.Stage == carriedv1.Subscription_STAGE_JOINING || state.Stage == carriedv1.Subscription_STAGE_LIVE
+		joined := state.Stage == carriedv1.Subscription_STAGE_JOINING ||
+			state.Stage == carriedv1.Subscription_STAGE_LIVE
 		isAcquiring := state.Stage == carriedv1.Subscription_STAGE_ACQUIRING && s.phase != phaseClosing
 		hasValidStage := joined || isAcquiring
 		if seen[state.Channel] || !hasValidStage {
@@ -120,8 +146,17 @@ func (s *Session) importSubscriptions(all []*carriedv1.Subscription) ([]Selectio
 		}
 		seen[state.Channel], selections[i] = true, Selection{Filter: filter, Latest: state.Latest}
 		s.attempts++
-		sub := subscription{channel: state.Channel, attempt: s.attempts, id: state.Id, joined: joined,
-			present: state.Present, watch: state.Watch, byServer: state.ByServer, byToken: state.ByToken, wantsAccess: state.WantsAccess}
+		sub := subscription{
+			channel:     state.Channel,
+			attempt:     s.attempts,
+			id:          state.Id,
+			joined:      joined,
+			present:     state.Present,
+			watch:       state.Watch,
+			byServer:    state.ByServer,
+			byToken:     state.ByToken,
+			wantsAccess: state.WantsAccess,
+		}
 		if sub.byServer && sub.id != 0 {
 			sub.id = staleTicket
 		}
@@ -141,13 +176,31 @@ func (s *Session) continueImported(e Imported, out []Effect) []Effect {
 	for i, state := range e.state.Subscriptions {
 		sub := &s.subs[i]
 		if !sub.joined {
-			out = append(out, Acquire{Channel: sub.channel, Attempt: sub.attempt, Since: state.Since, Selection: e.selections[i]})
+			out = append(out, Acquire{
+				Channel:   sub.channel,
+				Attempt:   sub.attempt,
+				Since:     state.Since,
+				Selection: e.selections[i],
+			})
 			continue
 		}
 		sub.readOnly = sub.wantsAccess && s.isReadOnly(sub.channel) // the previous process has told the client
-		out = append(out, Rejoin{Join: Join{Channel: sub.channel, Attempt: sub.attempt, ID: state.Id, Since: state.Since, Selection: e.selections[i], Watch: sub.watch},
-			Live: state.Stage == carriedv1.Subscription_STAGE_LIVE, Grant: state.Grant, State: state.State, StateStarted: state.StateStarted,
-			UserEvents: state.UserEvents, User: s.UserIn(sub.channel)})
+		out = append(out, Rejoin{
+			Join: Join{
+				Channel:   sub.channel,
+				Attempt:   sub.attempt,
+				ID:        state.Id,
+				Since:     state.Since,
+				Selection: e.selections[i],
+				Watch:     sub.watch,
+			},
+			Live:         state.Stage == carriedv1.Subscription_STAGE_LIVE,
+			Grant:        state.Grant,
+			State:        state.State,
+			StateStarted: state.StateStarted,
+			UserEvents:   state.UserEvents,
+			User:         s.UserIn(sub.channel),
+		})
 		out = sub.enterPresence(s.ClaimsIn(sub.channel), nil, out)
 	}
 	if s.phase == phaseClosing {
@@ -178,5 +231,6 @@ func (s *Session) terminate(e Terminate, out []Effect) []Effect {
 	if !sub.joined {
 		return append(out, sub.fail(e.Err), Release{sub.channel})
 	}
-	return sub.leavePresence(append(out, Leave{Channel: sub.channel, Error: ErrorMessageFor(0, e.Err).GetError()}, Release{sub.channel}))
+	return sub.leavePresence(append(out, Leave{Channel: sub.channel, Error: ErrorMessageFor(0, e.Err).GetError()},
+		Release{sub.channel}))
 }

@@ -15,7 +15,8 @@ func (RulesChanged) Completes() Result { return Result{} }
 
 var (
 	errAccessChanged = status.Temporary(status.Conflict, "the channel's rule has changed; subscribe again")
-	errAccessRevoked = status.Permanent(status.Forbidden, "the channel's rule has changed, and no longer allows this subscription")
+	errAccessRevoked = status.Permanent(status.Forbidden,
+		"the channel's rule has changed, and no longer allows this subscription")
 )
 
 func (s *Session) reviewSubscriptions(e RulesChanged, out []Effect) []Effect {
@@ -36,7 +37,8 @@ func (s *Session) reviewSubscriptions(e RulesChanged, out []Effect) []Effect {
 			out = s.announceAccess(sub, out)
 		}
 		switch {
-		case !isAllowed && known && !s.config.isDialect: // the client may have a grant or a token, or the backend may approve it
+		case !isAllowed && known && !s.config.isDialect:
+			// The client may have a grant or a token, or the backend may approve it.
 			out = s.terminate(Terminate{sub.channel, errAccessChanged}, out)
 		case !isAllowed:
 			out = s.terminate(Terminate{sub.channel, errAccessRevoked}, out)

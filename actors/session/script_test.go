@@ -122,7 +122,12 @@ func (s *story) set(words []string) {
 }
 
 func (s *story) access(word string) channelrule.Access {
-	access := map[string]channelrule.Access{"refuse": Refuse, "allow": Allow, "by_token": ByToken, "by_app": ByApp}[word]
+	access := map[string]channelrule.Access{
+		"refuse":   Refuse,
+		"allow":    Allow,
+		"by_token": ByToken,
+		"by_app":   ByApp,
+	}[word]
 	if access == "" {
 		s.t.Fatalf("unknown access %q", word)
 	}
@@ -175,7 +180,8 @@ func (s *story) step(line string) []Effect {
 }
 
 func (s *story) begin() {
-	session := New(NewSettings(s.config, func(channel string) (*Rule, bool) { return channelrule.Find(s.rules, "", channel) },
+	session := New(NewSettings(s.config,
+		func(channel string) (*Rule, bool) { return channelrule.Find(s.rules, "", channel) },
 		func() string { return s.degraded }), Handshake{})
 	s.session = &session
 }
@@ -297,8 +303,14 @@ func (s *story) event(w words) Event {
 		id.Channels = w.list("channels")
 		return Verified{ID: w.id, Refresh: w.verb == "verified-refresh", Identity: id, Err: w.err(), Now: s.now}
 	case "opened":
-		return Opened{ID: w.id, Session: w.bare, ResumeToken: w.or("resume_token", "rt"), Resumed: w.values["resumed"] != "",
-			ExpiresIn: s.duration(w.or("expires", "0s")), Err: w.err()}
+		return Opened{
+			ID:          w.id,
+			Session:     w.bare,
+			ResumeToken: w.or("resume_token", "rt"),
+			Resumed:     w.values["resumed"] != "",
+			ExpiresIn:   s.duration(w.or("expires", "0s")),
+			Err:         w.err(),
+		}
 	case "decided":
 		e := Decided{Ticket: uint32(s.number(w.values["ticket"])), Err: w.err()}
 		if data, ok := w.values["data"]; ok {
@@ -306,11 +318,19 @@ func (s *story) event(w words) Event {
 		}
 		return e
 	case "acquired":
-		return Acquired{Channel: w.bare, Attempt: uint32(s.number(w.values["attempt"])), Since: s.position(w), Selection: s.want, Err: w.err()}
+		return Acquired{
+			Channel:   w.bare,
+			Attempt:   uint32(s.number(w.values["attempt"])),
+			Since:     s.position(w),
+			Selection: s.want,
+			Err:       w.err(),
+		}
 	case "join-failed":
 		return JoinFailed{ID: w.id, Channel: w.bare, Attempt: uint32(s.number(w.values["attempt"])), Err: w.err()}
 	case "move":
-		return Move{Move: &clientv1.Move{Url: w.bare, WithinMs: uint32(s.number(w.or("within_ms", "1000"))), Reason: "drain"}}
+		return Move{
+			Move: &clientv1.Move{Url: w.bare, WithinMs: uint32(s.number(w.or("within_ms", "1000"))), Reason: "drain"},
+		}
 	case "fenced":
 		return Fenced{}
 	case "published":
@@ -354,23 +374,39 @@ func (s *story) command(w words) *clientv1.ClientMessage {
 	m := &clientv1.ClientMessage{Id: w.id}
 	switch data := []byte(w.values["data"]); w.verb {
 	case "connect":
-		m.Body = &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{Token: w.values["token"], ResumeToken: w.values["resume"],
-			ClientName:    strings.ReplaceAll(w.values["name"], "^[", "\x1b"),
-			ClientVersion: strings.ReplaceAll(w.values["version"], "<-", "\u202e")}}
+		m.Body = &clientv1.ClientMessage_Connect{
+			Connect: &clientv1.Connect{Token: w.values["token"], ResumeToken: w.values["resume"],
+				ClientName:    strings.ReplaceAll(w.values["name"], "^[", "\x1b"),
+				ClientVersion: strings.ReplaceAll(w.values["version"], "<-", "\u202e")},
+		}
 	case "subscribe":
-		m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: w.bare, Since: s.position(w), Recover: w.values["recover"], Filter: w.filter(), Grant: w.values["grant"],
-			Access: w.values["access"] == "true"}}
+		m.Body = &clientv1.ClientMessage_Subscribe{
+			Subscribe: &clientv1.Subscribe{
+				Channel: w.bare,
+				Since:   s.position(w),
+				Recover: w.values["recover"],
+				Filter:  w.filter(),
+				Grant:   w.values["grant"],
+				Access:  w.values["access"] == "true",
+			},
+		}
 	case "unsubscribe":
 		m.Body = &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: w.bare}}
 	case "publish":
-		m.Body = &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: w.bare, Data: data, Tags: w.tags()}}
+		m.Body = &clientv1.ClientMessage_Publish{
+			Publish: &clientv1.Publish{Channel: w.bare, Data: data, Tags: w.tags()},
+		}
 	case "history":
 		m.Body = &clientv1.ClientMessage_History{History: &clientv1.GetHistory{Channel: w.bare, Since: s.position(w),
 			Limit: uint32(s.number(w.or("limit", "0"))), Newest: w.values["newest"] != "", Filter: w.filter()}}
 	case "rpc":
-		m.Body = &clientv1.ClientMessage_Rpc{Rpc: &clientv1.Rpc{Method: w.bare, Data: data, Stream: uint32(s.number(w.or("stream", "0")))}}
+		m.Body = &clientv1.ClientMessage_Rpc{
+			Rpc: &clientv1.Rpc{Method: w.bare, Data: data, Stream: uint32(s.number(w.or("stream", "0")))},
+		}
 	case "stream":
-		m.Body = &clientv1.ClientMessage_Stream{Stream: &clientv1.Stream{Messages: uint32(s.number(w.or("messages", "0"))), End: w.bare == "end"}}
+		m.Body = &clientv1.ClientMessage_Stream{
+			Stream: &clientv1.Stream{Messages: uint32(s.number(w.or("messages", "0"))), End: w.bare == "end"},
+		}
 	case "refresh":
 		m.Body = &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: w.values["token"]}}
 	case "ping":
@@ -420,7 +456,8 @@ func describe(effect Effect, now time.Time) string {
 		}
 		return fmt.Sprintf("%s#%d token=%s", what, e.ID, e.Token)
 	case Open:
-		return fmt.Sprintf("open#%d user=%s resume=%s name=%s expires=%s", e.ID, e.User, e.ResumeToken, e.ClientName, expires(e.Expires))
+		return fmt.Sprintf("open#%d user=%s resume=%s name=%s expires=%s",
+			e.ID, e.User, e.ResumeToken, e.ClientName, expires(e.Expires))
 	case SetExpiry:
 		return "set-expiry expires=" + expires(e.Expires)
 	case RequestDecision:
@@ -432,7 +469,8 @@ func describe(effect Effect, now time.Time) string {
 		if e.Grant != "" {
 			grant = fmt.Sprintf(" grant=%s only=%v", e.Grant, e.GrantOnly)
 		}
-		return fmt.Sprintf("ask ticket=%d %s %s user=%s claims=%s data=%s%s", e.Ticket, what, e.Channel, e.User, e.Claims, e.Data, grant)
+		return fmt.Sprintf("ask ticket=%d %s %s user=%s claims=%s data=%s%s",
+			e.Ticket, what, e.Channel, e.User, e.Claims, e.Data, grant)
 	case Acquire:
 		return fmt.Sprintf("acquire %s attempt=%d%s%s", e.Channel, e.Attempt, since(e.Since), wants(e.Selection))
 	case Release:
@@ -442,7 +480,8 @@ func describe(effect Effect, now time.Time) string {
 		if e.ByServer {
 			admitted = " admitted"
 		}
-		return fmt.Sprintf("join#%d %s attempt=%d%s%s%s", e.ID, e.Channel, e.Attempt, since(e.Since), wants(e.Selection), admitted)
+		return fmt.Sprintf("join#%d %s attempt=%d%s%s%s",
+			e.ID, e.Channel, e.Attempt, since(e.Since), wants(e.Selection), admitted)
 	case Leave:
 		why := ""
 		if e.Quiet {
@@ -477,7 +516,8 @@ func describe(effect Effect, now time.Time) string {
 	case LeavePresence:
 		return "leave-presence " + e.Channel
 	case ReadHistory:
-		return fmt.Sprintf("read-history#%d %s limit=%d newest=%v%s", e.ID, e.Query.Channel, e.Query.Limit, e.Query.Newest, since(e.Query.Since))
+		return fmt.Sprintf("read-history#%d %s limit=%d newest=%v%s",
+			e.ID, e.Query.Channel, e.Query.Limit, e.Query.Newest, since(e.Query.Since))
 	case LargeReply:
 		return "large-reply " + string(codec.AppendServer(nil, codec.JSON, e.Message))
 	case Request:

@@ -49,7 +49,8 @@ var ErrSessionGone = status.Permanent(status.NotFound, "the session is no longer
 
 var (
 	errNotSubscribed = status.Permanent(status.NotFound, "the session is not subscribed to this channel")
-	errSubscribing   = status.Temporary(status.Conflict, "the client is already in the process of subscribing to this channel; try again")
+	errSubscribing   = status.Temporary(status.Conflict,
+		"the client is already in the process of subscribing to this channel; try again")
 	// errUnsubscribedEarly and errUnsubscribedByServer are sent to clients.
 	errUnsubscribedEarly    = status.Permanent(status.Conflict, UnsubscribedEarly)
 	errUnsubscribedByServer = status.Permanent(status.Forbidden, "the application has ended the subscription")
@@ -83,20 +84,34 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 	case i >= 0:
 		return settle(errSubscribing)
 	case len(s.subs) >= s.config.MaxChannels:
-		return settle(status.Permanent(status.TooManyRequests, fmt.Sprintf("the session has reached the limit of %d channels (edge.max_channels)", len(s.subs))))
+		return settle(status.Permanent(status.TooManyRequests,
+			fmt.Sprintf("the session has reached the limit of %d channels (edge.max_channels)", len(s.subs))))
 	}
 	if reply, rejected := s.rejectIfDegraded(0, rule); rejected {
 		return settle(status.Temporary(status.Unavailable, reply.Message.GetError().GetMessage()))
 	}
 	s.attempts++
-	s.subs = append(s.subs, subscription{channel: e.Channel, attempt: s.attempts, id: e.Ticket, byServer: true, present: rule.Presence})
+	s.subs = append(s.subs, subscription{
+		channel:  e.Channel,
+		attempt:  s.attempts,
+		id:       e.Ticket,
+		byServer: true,
+		present:  rule.Presence,
+	})
 	return append(out, Acquire{Channel: e.Channel, Attempt: s.attempts, Data: e.Data})
 }
 
 // adoptSubscription replaces a server-side subscription with the client's own subscription
 // to the same channel. The client may not have been notified of the server-side
 // subscription yet.
-func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, selection Selection, rule *Rule, out []Effect) []Effect {
+func (s *Session) adoptSubscription(
+	i int,
+	id uint32,
+	m *clientv1.Subscribe,
+	selection Selection,
+	rule *Rule,
+	out []Effect,
+) []Effect {
 	sub := &s.subs[i]
 	if !sub.joined {
 		m.Token = "" // the backend has authorized the subscription, so the token is not verified
@@ -110,7 +125,14 @@ func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, sel
 	if len(m.GetData()) > 0 {
 		out = sub.enterPresence(s.ClaimsIn(sub.channel), m.GetData(), out)
 	}
-	return append(out, Leave{Channel: sub.channel, Quiet: true}, Join{Channel: sub.channel, Attempt: sub.attempt, ID: id, Since: m.GetSince(), Selection: selection, Watch: sub.watch})
+	return append(out, Leave{Channel: sub.channel, Quiet: true}, Join{
+		Channel:   sub.channel,
+		Attempt:   sub.attempt,
+		ID:        id,
+		Since:     m.GetSince(),
+		Selection: selection,
+		Watch:     sub.watch,
+	})
 }
 
 // fail reports that a subscription could not start. The error is sent to the client or the
@@ -174,7 +196,12 @@ func refreshedReply(id uint32, expires, now time.Time) Reply {
 	if !expires.IsZero() {
 		left = uint64(max(expires.Sub(now).Milliseconds(), 0))
 	}
-	return Reply{&clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Refreshed{Refreshed: &clientv1.Refreshed{ExpiresMs: left}}}}
+	return Reply{
+		&clientv1.ServerMessage{
+			Id:   id,
+			Body: &clientv1.ServerMessage_Refreshed{Refreshed: &clientv1.Refreshed{ExpiresMs: left}},
+		},
+	}
 }
 
 // IsUnsubscribedByServer reports whether an error message means that the backend ended the subscription.

@@ -87,7 +87,8 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	}
 	if !granted && rule.Subscribe != channelrule.ByApp && m.GetGrant() == "" && m.GetToken() == "" {
 		if s.config.isDialect && rule.Subscribe == channelrule.ByToken {
-			return append(out, errorReply(id, 403, fmt.Sprintf("subscribing to channel %q is not allowed: %s", channel, TokenRequired), false))
+			return append(out, errorReply(id, 403,
+				fmt.Sprintf("subscribing to channel %q is not allowed: %s", channel, TokenRequired), false))
 		}
 		return append(out, denialReply(rule.Subscribe, id, "subscribing to", channel, "hw.sub"))
 	}
@@ -96,7 +97,14 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	}
 	needsFilter := granted && !byLogin && s.isFiltered(true, channel)
 	if !granted || needsFilter {
-		return s.requestDecision(pendingDecision{id: id, channel: channel, subscribe: m, selection: selection, byApp: rule.Subscribe == channelrule.ByApp, permitted: granted}, out)
+		return s.requestDecision(pendingDecision{
+			id:        id,
+			channel:   channel,
+			subscribe: m,
+			selection: selection,
+			byApp:     rule.Subscribe == channelrule.ByApp,
+			permitted: granted,
+		}, out)
 	}
 	return s.startSubscription(id, m, selection, rule, out)
 }
@@ -108,7 +116,8 @@ func (s *Session) rejectSubscribe(id uint32, channel string, rule *Rule) (reply 
 	case s.findSubscription(channel) >= 0 || s.findPendingSubscribe(channel) >= 0:
 		return errorReply(id, 409, AlreadySubscribed, false), true
 	case len(s.subs) >= s.config.MaxChannels:
-		return errorReply(id, 429, fmt.Sprintf("too many subscriptions (limit %d per connection)", s.config.MaxChannels), false), true
+		return errorReply(id, 429,
+			fmt.Sprintf("too many subscriptions (limit %d per connection)", s.config.MaxChannels), false), true
 	}
 	return s.rejectIfDegraded(id, rule)
 }
@@ -125,11 +134,24 @@ func parseSelection(m *clientv1.Subscribe) (w Selection, err error) {
 }
 
 // startSubscription starts a subscription that has been authorized.
-func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection Selection, rule *Rule, out []Effect) []Effect {
+func (s *Session) startSubscription(
+	id uint32,
+	m *clientv1.Subscribe,
+	selection Selection,
+	rule *Rule,
+	out []Effect,
+) []Effect {
 	channel := m.GetChannel()
 	s.attempts++
-	s.subs = append(s.subs, subscription{channel: channel, attempt: s.attempts, id: id,
-		present: rule.Presence, watch: rule.Presence && m.GetPresence(), byToken: m.GetToken() != "", wantsAccess: m.GetAccess()})
+	s.subs = append(s.subs, subscription{
+		channel:     channel,
+		attempt:     s.attempts,
+		id:          id,
+		present:     rule.Presence,
+		watch:       rule.Presence && m.GetPresence(),
+		byToken:     m.GetToken() != "",
+		wantsAccess: m.GetAccess(),
+	})
 	if rule.Presence {
 		s.keepMemberData(channel, m.GetData())
 	}
@@ -147,7 +169,8 @@ func (s *Session) rejectIfDegraded(id uint32, rule *Rule) (reply Reply, ok bool)
 	if reason == DegradedHistory && !hasStream {
 		return Reply{}, false
 	}
-	return errorReply(id, 503, "this node is degraded ("+reason+") and the channel is unavailable; try again later", true), true
+	return errorReply(id, 503,
+		"this node is degraded ("+reason+") and the channel is unavailable; try again later", true), true
 }
 
 func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
@@ -165,9 +188,18 @@ func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 	sub.channel = e.Channel // share the topic's copy of the channel name instead of keeping one copy per subscriber
 	out = s.announceAccess(sub, out)
 	if sub.byServer {
-		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ByServer: true, ByLogin: sub.id == 0, Data: e.Data}, ChangeDone{Ticket: sub.id})
+		out = append(out,
+			Join{Channel: e.Channel, Attempt: e.Attempt, ByServer: true, ByLogin: sub.id == 0, Data: e.Data},
+			ChangeDone{Ticket: sub.id})
 	} else {
-		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ID: sub.id, Since: e.Since, Selection: e.Selection, Watch: sub.watch})
+		out = append(out, Join{
+			Channel:   e.Channel,
+			Attempt:   e.Attempt,
+			ID:        sub.id,
+			Since:     e.Since,
+			Selection: e.Selection,
+			Watch:     sub.watch,
+		})
 	}
 	return sub.enterPresence(s.ClaimsIn(sub.channel), s.takeMemberData(sub.channel), out)
 }
@@ -210,7 +242,8 @@ func (s *Session) mayRead(rule *Rule, channel string) bool {
 // rejectRead returns the error reply for a client that mayRead has refused.
 func (s *Session) rejectRead(id uint32, action string, rule *Rule, channel string) Effect {
 	if s.maySubscribe(rule, channel) {
-		return errorReply(id, 403, fmt.Sprintf("%s channel %q requires a subscription, because a filter examines its subscribers", action, channel), false)
+		return errorReply(id, 403, fmt.Sprintf(
+			"%s channel %q requires a subscription, because a filter examines its subscribers", action, channel), false)
 	}
 	return denialReply(rule.Subscribe, id, action, channel, "hw.sub")
 }
@@ -287,7 +320,8 @@ func (s *Session) handlePresence(id uint32, m *clientv1.GetPresence, out []Effec
 		return append(out, rejectWithheld(id, "presence"))
 	case !s.mayRead(rule, channel):
 		return append(out, s.rejectRead(id, "reading the presence of", rule, channel))
-	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client requests presence for all its channels in one burst
+	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels):
+		// A reconnecting client requests presence for all its channels in one burst.
 		return append(out, errorReply(id, 429, "too many presence commands in flight", true))
 	}
 	s.presenceInFlight++

@@ -46,7 +46,13 @@ type world struct {
 }
 
 func newWorld(t *testing.T, requireEAB bool, nodes ...string) *world {
-	w := &world{t: t, ca: acmetest.Start(t, requireEAB), dir: t.TempDir(), keepers: map[string]*Keeper{}, leader: nodes[0]}
+	w := &world{
+		t:       t,
+		ca:      acmetest.Start(t, requireEAB),
+		dir:     t.TempDir(),
+		keepers: map[string]*Keeper{},
+		leader:  nodes[0],
+	}
 	w.config = Config{Names: []string{"ws.example.test"}, Directory: w.ca.Directory, Roots: w.ca.ServerRoots}
 	w.logs = conditions.NewLog(slog.New(slog.NewTextHandler(&w.log, nil)))
 	for _, id := range nodes {
@@ -69,7 +75,12 @@ func (w *world) keeper(id string) (k *Keeper) {
 
 // start starts or restarts a node.
 func (w *world) start(id, secret string) *Keeper {
-	k, err := New(w.config, Deps{Self: id, File: filepath.Join(w.dir, id), Secret: secret, Log: w.logs, Ready: func() error { return nil },
+	k, err := New(w.config, Deps{
+		Self:   id,
+		File:   filepath.Join(w.dir, id),
+		Secret: secret,
+		Log:    w.logs,
+		Ready:  func() error { return nil },
 		Leader: func() (leader string, ok bool) {
 			w.locked(func() { leader = w.leader })
 			return leader, leader != ""
@@ -91,7 +102,8 @@ func (w *world) start(id, secret string) *Keeper {
 				return nil, err
 			}
 			return w.keeper(node).Exchange(request)
-		}})
+		},
+	})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -185,7 +197,8 @@ func (w *world) setNames(id string, names ...string) {
 func TestNodesShareOneCertificate(t *testing.T) {
 	w := newWorld(t, false, "a", "b", "c")
 	w.advance(0, "b", "a")
-	if err := errors.Join(w.keeper("a").Ready(), w.keeper("b").Ready()); err != nil || len(w.served("b").DNSNames) != 0 {
+	err := errors.Join(w.keeper("a").Ready(), w.keeper("b").Ready())
+	if err != nil || len(w.served("b").DNSNames) != 0 {
 		t.Fatalf("before the first order: got %v, want ready nodes with a placeholder certificate", err)
 	}
 	first := w.issue()
@@ -209,7 +222,10 @@ func TestNodesShareOneCertificate(t *testing.T) {
 	if info, err := os.Stat(filepath.Join(w.dir, "b")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("state file: got %v, %v, want mode 0600", info, err)
 	}
-	if _, err := w.keeper("c").GetCertificate(&tls.ClientHelloInfo{ServerName: "ws.example.test", SupportedProtos: []string{Protocol}}); err == nil {
+	if _, err := w.keeper("c").GetCertificate(&tls.ClientHelloInfo{
+		ServerName:      "ws.example.test",
+		SupportedProtos: []string{Protocol},
+	}); err == nil {
 		t.Error("a node responds to a challenge after the order has ended")
 	}
 	w.advance(85*day, "b")
@@ -270,7 +286,8 @@ func TestRetryAfter(t *testing.T) {
 func TestRenewalInformation(t *testing.T) {
 	w := newWorld(t, false, "a")
 	first := w.issue()
-	window := fmt.Sprintf(`{"suggestedWindow":{"start":%q,"end":%q}}`, time.Now().Add(2*day).Format(time.RFC3339), time.Now().Add(3*day).Format(time.RFC3339))
+	window := fmt.Sprintf(`{"suggestedWindow":{"start":%q,"end":%q}}`,
+		time.Now().Add(2*day).Format(time.RFC3339), time.Now().Add(3*day).Format(time.RFC3339))
 	if err := w.ca.Store.SetARIResponse(first.SerialNumber, window); err != nil {
 		t.Fatal(err)
 	}
@@ -434,7 +451,10 @@ func TestHTTPChallengeWithAccountBinding(t *testing.T) {
 	w.advance(balancerWait, "a")
 	w.wantProblem("a", "externalAccountRequired")
 
-	w.config.HTTPChallenge, w.config.Email, w.config.EABKeyID, w.config.EABKey = true, "ops@example.test", acmetest.EABKeyID, acmetest.EABKey
+	w.config.HTTPChallenge = true
+	w.config.Email = "ops@example.test"
+	w.config.EABKeyID = acmetest.EABKeyID
+	w.config.EABKey = acmetest.EABKey
 	w.keeper("a").SetConfig(w.config)
 	w.advance(orderBackoff.First, "a")
 	w.wantNames("b", "ws.example.test")
@@ -443,7 +463,9 @@ func TestHTTPChallengeWithAccountBinding(t *testing.T) {
 func TestDamagedFileIsReplaced(t *testing.T) {
 	w := newWorld(t, false, "a", "b")
 	w.issue()
-	if err := os.WriteFile(filepath.Join(w.dir, "b"), []byte(`{"certificate":{"version":9000000000000000000,"chain":"x"}}`), 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(w.dir, "b"),
+		[]byte(`{"certificate":{"version":9000000000000000000,"chain":"x"}}`), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.start("b", "shared secret")

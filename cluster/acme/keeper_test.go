@@ -29,8 +29,20 @@ func TestBackoffStaysBelowRateLimit(t *testing.T) {
 }
 
 func TestIsName(t *testing.T) {
-	for name, want := range map[string]bool{"ws.example.org": true, "xn--bcher-kva.example": true, "intranet": true, "": false, "*.example.org": false,
-		"192.0.2.1": false, "::1": false, "example.org.": false, "-a.example.org": false, "a_b.example.org": false, "example.org:443": false, "wss://example.org": false} {
+	for name, want := range map[string]bool{
+		"ws.example.org":        true,
+		"xn--bcher-kva.example": true,
+		"intranet":              true,
+		"":                      false,
+		"*.example.org":         false,
+		"192.0.2.1":             false,
+		"::1":                   false,
+		"example.org.":          false,
+		"-a.example.org":        false,
+		"a_b.example.org":       false,
+		"example.org:443":       false,
+		"wss://example.org":     false,
+	} {
 		if got := IsName(name); got != want {
 			t.Errorf("IsName(%q): got %v, want %v", name, got, want)
 		}

@@ -115,7 +115,8 @@ func TestSlowOrderIsContinued(t *testing.T) {
 				case strings.Contains(path, "/finalize-order/"):
 					finalized.Store(true)
 					w.ca.Handler.ServeHTTP(httptest.NewRecorder(), r)
-				case phase == "validation" && strings.Contains(path, "/chalZ/"), finalized.Load() && strings.Contains(path, "/my-order/"):
+				case phase == "validation" && strings.Contains(path, "/chalZ/"),
+					finalized.Load() && strings.Contains(path, "/my-order/"):
 					(*deadline.expire.Load())()
 				default:
 					return false
@@ -190,12 +191,14 @@ func TestRegionsShareName(t *testing.T) {
 			us := w.start("us", test.secret)
 			w.setNames("us", test.name)
 			us.deps.Links, us.deps.Leader = network.Add("us", "us"), func() (string, bool) { return "", false }
-			w.keeper("a").deps.Links, w.keeper("a").deps.Nodes = network.Add("eu", "a"), func() []string { return []string{"a"} }
+			w.keeper("a").deps.Links = network.Add("eu", "a")
+			w.keeper("a").deps.Nodes = func() []string { return []string{"a"} }
 			var running sync.WaitGroup
 			running.Go(func() { us.Run(t.Context()) })
 			t.Cleanup(running.Wait)
 			testkit.Eventually(t, "the other region listens", func() bool {
-				_, err := w.keeper("a").deps.Links.Ask(t.Context(), regions.Address{Region: "us"}, challengesSubject, nil)
+				_, err := w.keeper("a").deps.Links.Ask(t.Context(), regions.Address{Region: "us"},
+					challengesSubject, nil)
 				return err == nil
 			})
 			w.advance(0, "a")
@@ -205,7 +208,11 @@ func TestRegionsShareName(t *testing.T) {
 				w.wantNames("a", "ws.example.test")
 			}
 			w.wantNames("us")
-			if _, err := us.GetCertificate(&tls.ClientHelloInfo{ServerName: "ws.example.test", SupportedProtos: []string{Protocol}}); err == nil {
+			_, err := us.GetCertificate(&tls.ClientHelloInfo{
+				ServerName:      "ws.example.test",
+				SupportedProtos: []string{Protocol},
+			})
+			if err == nil {
 				t.Error("the other region responds to a challenge after the order has ended")
 			}
 		})

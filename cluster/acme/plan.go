@@ -157,7 +157,8 @@ func (s state) namesToOrder(directory string, names []string, served *x509.Certi
 	if len(rest) > 0 && len(rest) < len(names) && s.needsOrder(directory, rest, now) {
 		return rest
 	}
-	if covered, _ := s.Certificate.splitNames(names); len(covered) > 0 && s.Certificate.isDue(now) && s.Orders.Attempts%2 == 1 {
+	covered, _ := s.Certificate.splitNames(names)
+	if len(covered) > 0 && s.Certificate.isDue(now) && s.Orders.Attempts%2 == 1 {
 		return covered
 	}
 	return names

@@ -12,14 +12,18 @@ import (
 
 func TestBadRequests(t *testing.T) {
 	g := newRig(t, func(c *admin.Config, _ *admin.Deps) { c.MaxBodyBytes = 2048 }, "n1", "n2")
-	for _, body := range []string{`{"weight":50,"wieght":1}`, `{"weight":`, `[]`, `{"weight":"heavy"}`, `{"weight":-1}`, `{"weight":1}{}`, `{"weight":5000000000}`} {
+	for _, body := range []string{
+		`{"weight":50,"wieght":1}`, `{"weight":`, `[]`, `{"weight":"heavy"}`, `{"weight":-1}`, `{"weight":1}{}`,
+		`{"weight":5000000000}`,
+	} {
 		wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", body), api.ReasonBadRequest)
 	}
 	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", `{}`), api.ReasonInvalid)
 	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n9/weight", `{"weight":1}`), api.ReasonNotFound)
 	large := `{"reason":"` + strings.Repeat("x", 4096) + `"}`
 	wantReason(t, g.ask("n1", "POST", "/v1/freeze", large), api.ReasonTooLarge)
-	wantReason(t, g.ask("n2", "POST", "/v1/freeze", large), api.ReasonTooLarge) // the limit also applies to forwarded requests
+	// The limit also applies to forwarded requests.
+	wantReason(t, g.ask("n2", "POST", "/v1/freeze", large), api.ReasonTooLarge)
 	wantReason(t, g.ask("n1", "GET", "/v1/nothing", nil), api.ReasonNotFound)
 	for _, c := range []struct {
 		method, path, body string

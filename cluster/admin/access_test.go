@@ -29,10 +29,18 @@ func TestRoles(t *testing.T) {
 		token, method, path string
 		want                int
 	}{
-		{"", "GET", nodes, 401}, {"", "POST", freeze, 401}, {"", "GET", "/v1/openapi.json", 200}, {"wrong", "GET", nodes, 401},
-		{"viewer", "GET", nodes, 200}, {"viewer", "POST", freeze, 403}, {"viewer", "GET", tokens, 403},
-		{"operator", "POST", freeze, 200}, {"operator", "GET", tokens, 403}, {"operator", "GET", "/v1/raft/snapshot", 403},
-		{"admin", "GET", tokens, 200}, {"admin", "POST", freeze, 200},
+		{"", "GET", nodes, 401},
+		{"", "POST", freeze, 401},
+		{"", "GET", "/v1/openapi.json", 200},
+		{"wrong", "GET", nodes, 401},
+		{"viewer", "GET", nodes, 200},
+		{"viewer", "POST", freeze, 403},
+		{"viewer", "GET", tokens, 403},
+		{"operator", "POST", freeze, 200},
+		{"operator", "GET", tokens, 403},
+		{"operator", "GET", "/v1/raft/snapshot", 403},
+		{"admin", "GET", tokens, 200},
+		{"admin", "POST", freeze, 200},
 	} {
 		var headers []string
 		if c.token != "" {
@@ -40,7 +48,8 @@ func TestRoles(t *testing.T) {
 		}
 		for _, node := range []string{"n1", "n2"} { // n2 forwards to the leader
 			if a := g.ask(node, c.method, c.path, nil, headers...); a.status != c.want {
-				t.Errorf("%s: %s %s as %q: got %d %s, want %d", node, c.method, c.path, c.token, a.status, a.body, c.want)
+				t.Errorf("%s: %s %s as %q: got %d %s, want %d",
+					node, c.method, c.path, c.token, a.status, a.body, c.want)
 			}
 		}
 	}
@@ -113,10 +122,16 @@ func certified(handler http.Handler, c *x509.Certificate, method, path string, b
 func TestCertificates(t *testing.T) {
 	g := newRig(t, func(c *admin.Config, _ *admin.Deps) {
 		c.PeerCluster = "c1"
-		c.Certificates = []access.Certificate{{Match: "OU:ops", Role: access.Operator}, {Match: "CN:root", Role: access.Admin},
-			{Match: "DNS:viewer.example.org", Role: access.Viewer}, {Match: "EMAIL:ann@example.org", Role: access.Viewer}, {Match: "URI:urn:x", Role: access.Viewer}}
+		c.Certificates = []access.Certificate{
+			{Match: "OU:ops", Role: access.Operator},
+			{Match: "CN:root", Role: access.Admin},
+			{Match: "DNS:viewer.example.org", Role: access.Viewer},
+			{Match: "EMAIL:ann@example.org", Role: access.Viewer},
+			{Match: "URI:urn:x", Role: access.Viewer},
+		}
 	}, "n1")
-	peer, other := &url.URL{Scheme: "hawser", Host: "c1", Path: "/n2"}, &url.URL{Scheme: "hawser", Host: "c2", Path: "/n2"}
+	peer := &url.URL{Scheme: "hawser", Host: "c1", Path: "/n2"}
+	other := &url.URL{Scheme: "hawser", Host: "c2", Path: "/n2"}
 	urn := &url.URL{Scheme: "urn", Opaque: "x"}
 	speakFor := []string{"Hawser-Forwarded", "1", "Hawser-Actor", "ann", "Hawser-Role", "admin"}
 	own := api.Join{Node: joinNode("n2")}
@@ -124,11 +139,13 @@ func TestCertificates(t *testing.T) {
 	if a := certified(g.servers["n1"], node, "POST", "/v1/raft/join", own); a.status != 200 {
 		t.Errorf("a node joins by its certificate: got %d %s", a.status, a.body)
 	}
-	wantReason(t, certified(g.servers["n1"], node, "POST", "/v1/raft/join", api.Join{Node: joinNode("n3")}), api.ReasonUnauthorized)
+	wantReason(t, certified(g.servers["n1"], node, "POST", "/v1/raft/join", api.Join{Node: joinNode("n3")}),
+		api.ReasonUnauthorized)
 	stranger := certified(g.servers["n1"], node, "POST", "/v1/raft/join", own, "Hawser-Forwarded", "1")
 	wantReason(t, stranger, api.ReasonUnauthorized) // n2 only forwarded the request and is not the caller
 	passedOn := []string{"Hawser-Forwarded", "1", "Hawser-Actor", "node:n3", "Hawser-Role", "viewer"}
-	if a := certified(g.servers["n1"], node, "POST", "/v1/raft/join", api.Join{Node: joinNode("n3")}, passedOn...); a.status != 200 {
+	a := certified(g.servers["n1"], node, "POST", "/v1/raft/join", api.Join{Node: joinNode("n3")}, passedOn...)
+	if a.status != 200 {
 		t.Errorf("a node joins at one that does not lead: got %d %s", a.status, a.body)
 	}
 	wantReason(t, certified(g.servers["n1"], node, "POST", "/v1/raft/join", own, passedOn...), api.ReasonUnauthorized)
@@ -139,18 +156,23 @@ func TestCertificates(t *testing.T) {
 		headers      []string
 		want         int
 	}{
-		{"operator by unit", &x509.Certificate{Subject: pkix.Name{OrganizationalUnit: []string{"ops"}}}, "POST", "/v1/freeze", nil, 200},
-		{"operator is no admin", &x509.Certificate{Subject: pkix.Name{OrganizationalUnit: []string{"ops"}}}, "GET", "/v1/tokens", nil, 403},
+		{"operator by unit", &x509.Certificate{Subject: pkix.Name{OrganizationalUnit: []string{"ops"}}}, "POST",
+			"/v1/freeze", nil, 200},
+		{"operator is no admin", &x509.Certificate{Subject: pkix.Name{OrganizationalUnit: []string{"ops"}}}, "GET",
+			"/v1/tokens", nil, 403},
 		{"admin by name", &x509.Certificate{Subject: pkix.Name{CommonName: "root"}}, "GET", "/v1/tokens", nil, 200},
 		{"viewer by DNS", &x509.Certificate{DNSNames: []string{"viewer.example.org"}}, "GET", "/v1/nodes", nil, 200},
-		{"viewer by mail", &x509.Certificate{EmailAddresses: []string{"ann@example.org"}}, "GET", "/v1/nodes", nil, 200},
+		{"viewer by mail", &x509.Certificate{EmailAddresses: []string{"ann@example.org"}}, "GET",
+			"/v1/nodes", nil, 200},
 		{"viewer by URI", &x509.Certificate{URIs: []*url.URL{urn}}, "GET", "/v1/nodes", nil, 200},
 		{"nobody", &x509.Certificate{Subject: pkix.Name{CommonName: "mallory"}}, "GET", "/v1/nodes", nil, 401},
 		{"a node may read", &x509.Certificate{URIs: []*url.URL{peer}}, "GET", "/v1/ring", nil, 200},
 		{"a node may not change", &x509.Certificate{URIs: []*url.URL{peer}}, "POST", "/v1/freeze", nil, 403},
 		{"a node speaks for others", &x509.Certificate{URIs: []*url.URL{peer}}, "POST", "/v1/freeze", speakFor, 200},
-		{"a node of another cluster does not", &x509.Certificate{URIs: []*url.URL{other}}, "POST", "/v1/freeze", speakFor, 401},
-		{"nor does an operator", &x509.Certificate{Subject: pkix.Name{OrganizationalUnit: []string{"ops"}}}, "GET", "/v1/tokens", speakFor, 403},
+		{"a node of another cluster does not", &x509.Certificate{URIs: []*url.URL{other}}, "POST",
+			"/v1/freeze", speakFor, 401},
+		{"nor does an operator", &x509.Certificate{Subject: pkix.Name{OrganizationalUnit: []string{"ops"}}}, "GET",
+			"/v1/tokens", speakFor, 403},
 	} {
 		if a := certified(g.servers["n1"], c.cert, c.method, c.path, nil, c.headers...); a.status != c.want {
 			t.Errorf("%s: got %d %s, want %d", c.name, a.status, a.body, c.want)
@@ -168,12 +190,17 @@ func TestForwardedRole(t *testing.T) {
 	node := func(id string) *x509.Certificate {
 		return &x509.Certificate{URIs: []*url.URL{{Scheme: "hawser", Host: "c1", Path: "/" + id}}}
 	}
-	wantReason(t, certified(g.servers["n1"], node("n2"), "GET", "/v1/tokens", nil, speakFor...), api.ReasonForbidden) // capped at the highest configured role
+	// Capped at the highest configured role.
+	wantReason(t, certified(g.servers["n1"], node("n2"), "GET", "/v1/tokens", nil, speakFor...), api.ReasonForbidden)
 	into[api.Outcome](t, certified(g.servers["n1"], node("n2"), "POST", "/v1/freeze", nil, speakFor...))
-	wantReason(t, certified(g.servers["n1"], node("n6"), "POST", "/v1/freeze", nil, speakFor...), api.ReasonUnauthorized) // n6 never joined the cluster
+	// n6 never joined the cluster.
+	wantReason(t, certified(g.servers["n1"], node("n6"), "POST", "/v1/freeze", nil, speakFor...),
+		api.ReasonUnauthorized)
 	// n2 claims to forward a request from n1 that changes n1's addresses.
 	asN1 := []string{"Hawser-Forwarded", "1", "Hawser-Actor", "node:n1", "Hawser-Role", "viewer"}
-	wantReason(t, certified(g.servers["n1"], node("n2"), "POST", "/v1/raft/join", api.Join{Node: joinNode("n1")}, asN1...), api.ReasonConflict)
+	wantReason(t,
+		certified(g.servers["n1"], node("n2"), "POST", "/v1/raft/join", api.Join{Node: joinNode("n1")}, asN1...),
+		api.ReasonConflict)
 }
 
 // TestOrigin verifies that cross-site requests and DNS rebinding are rejected.
@@ -207,7 +234,8 @@ func TestOrigin(t *testing.T) {
 	if w.Code != 403 {
 		t.Errorf("foreign Host: got %d, want 403", w.Code)
 	}
-	wantReason(t, g.ask("n1", "POST", "/v1/freeze", "on=1", "Content-Type", "application/x-www-form-urlencoded"), api.ReasonMediaType)
+	wantReason(t, g.ask("n1", "POST", "/v1/freeze", "on=1", "Content-Type", "application/x-www-form-urlencoded"),
+		api.ReasonMediaType)
 }
 
 func TestConfig(t *testing.T) {
@@ -232,10 +260,12 @@ func TestConfig(t *testing.T) {
 		}
 	}
 	for name, change := range map[string]func(*admin.Config){
-		"NodeID":          func(c *admin.Config) { c.NodeID = "" },
-		"Listen":          func(c *admin.Config) { c.Listen = ":8090" },
-		"loopback":        func(c *admin.Config) { c.Listen = "0.0.0.0:8090" },
-		"Tokens":          func(c *admin.Config) { c.Tokens = []access.Token{{Name: "a b", Role: 1, SHA256: tokenSum("a")}} },
+		"NodeID":   func(c *admin.Config) { c.NodeID = "" },
+		"Listen":   func(c *admin.Config) { c.Listen = ":8090" },
+		"loopback": func(c *admin.Config) { c.Listen = "0.0.0.0:8090" },
+		"Tokens": func(c *admin.Config) {
+			c.Tokens = []access.Token{{Name: "a b", Role: 1, SHA256: tokenSum("a")}}
+		},
 		"role":            func(c *admin.Config) { c.Tokens = []access.Token{{Name: "a", SHA256: tokenSum("a")}} },
 		"SHA256":          func(c *admin.Config) { c.Tokens = []access.Token{{Name: "a", Role: 1, SHA256: "12"}} },
 		"Certificates":    func(c *admin.Config) { c.Certificates = []access.Certificate{{Match: "X:y", Role: 1}} },

@@ -34,7 +34,8 @@ func TestAuditStrangers(t *testing.T) {
 	for _, node := range []string{"n1", "n2"} {
 		lines, text := readAudit(t, filepath.Join(dir, node+".jsonl"))
 		if len(lines) != 20 || len(text) > 20*1000 || lines[19].Event != "refused" || lines[19].Action != "join" {
-			t.Errorf("%s: got %d lines, %d bytes, the last %+v; want 20 short ones", node, len(lines), len(text), lines[len(lines)-1])
+			t.Errorf("%s: got %d lines, %d bytes, the last %+v; want 20 short ones",
+				node, len(lines), len(text), lines[len(lines)-1])
 		}
 	}
 	join.Node.Zone = strings.Repeat("z", 70_000)

@@ -51,8 +51,10 @@ func auditTo(dir string) func(*admin.Config, *admin.Deps) {
 func TestAudit(t *testing.T) {
 	dir := t.TempDir()
 	g := newRig(t, auditTo(dir), "n1", "n2")
-	into[api.Outcome](t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, append(bearer("operator"), "Idempotency-Key", "k1")...))
-	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n9/weight", api.SetWeight{Weight: weight(50)}, bearer("operator")...), api.ReasonNotFound)
+	into[api.Outcome](t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)},
+		append(bearer("operator"), "Idempotency-Key", "k1")...))
+	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n9/weight", api.SetWeight{Weight: weight(50)}, bearer("operator")...),
+		api.ReasonNotFound)
 	g.ask("n1", "GET", "/v1/nodes", nil, bearer("viewer")...) // reads are not audited
 	leader, _ := readAudit(t, filepath.Join(dir, "n1.jsonl"))
 	follower, _ := readAudit(t, filepath.Join(dir, "n2.jsonl"))
@@ -60,7 +62,8 @@ func TestAudit(t *testing.T) {
 		t.Fatalf("got %d and %d lines, want 4 and 2", len(leader), len(follower))
 	}
 	begin, end := leader[0], leader[1]
-	if begin.Event != "begin" || begin.Actor != "the-operator" || begin.Role != "operator" || begin.Via != "n2" || begin.Action != "setWeight" || begin.IdempotencyKey != "k1" {
+	if begin.Event != "begin" || begin.Actor != "the-operator" || begin.Role != "operator" || begin.Via != "n2" ||
+		begin.Action != "setWeight" || begin.IdempotencyKey != "k1" {
 		t.Errorf("begin: got %+v", begin)
 	}
 	if end.Event != "end" || end.Outcome != "ok" || end.ModifyIndex == 0 || string(end.Input) != `{"weight":50}` {
@@ -79,9 +82,12 @@ func TestAudit(t *testing.T) {
 func TestAuditForwarded(t *testing.T) {
 	dir := t.TempDir()
 	g := newRig(t, auditTo(dir), "n1", "n2")
-	e := wantReason(t, g.ask("n2", "PUT", "/v1/nodes/n9/weight", api.SetWeight{Weight: weight(50)}, bearer("operator")...), api.ReasonNotFound)
+	e := wantReason(t,
+		g.ask("n2", "PUT", "/v1/nodes/n9/weight", api.SetWeight{Weight: weight(50)}, bearer("operator")...),
+		api.ReasonNotFound)
 	lines, _ := readAudit(t, filepath.Join(dir, "n2.jsonl"))
-	if end := lines[len(lines)-1]; end.Outcome != "failed" || end.Reason != "not_found" || end.Message != e.Message || end.ForwardedTo != "n1" {
+	end := lines[len(lines)-1]
+	if end.Outcome != "failed" || end.Reason != "not_found" || end.Message != e.Message || end.ForwardedTo != "n1" {
 		t.Errorf("got %+v, want what n1 refused: %s", end, e.Message)
 	}
 }
@@ -121,7 +127,8 @@ func TestAuditRefusals(t *testing.T) {
 	g.ask("n1", "POST", "/v1/freeze", nil)
 	lines, _ := readAudit(t, filepath.Join(dir, "n1.jsonl"))
 	if len(lines) != 21 || lines[20].Suppressed != 30 {
-		t.Errorf("got %d lines, the last %+v; want 20 of the first second, and one that counts the other 30", len(lines), lines[len(lines)-1])
+		t.Errorf("got %d lines, the last %+v; want 20 of the first second, and one that counts the other 30",
+			len(lines), lines[len(lines)-1])
 	}
 }
 

@@ -107,7 +107,9 @@ func (c *call) beginAudit() *api.Error {
 		return nil
 	}
 	if err := c.s.audit.recordBegin(c); err != nil {
-		return api.Errorf(api.ReasonAuditFailed, "%s cannot write to its audit file, so nothing was changed: %v; free up disk space, or set admin.audit_file to a path on another disk and restart the node", c.s.cfg.NodeID, err)
+		return api.Errorf(api.ReasonAuditFailed, "%s cannot write to its audit file, so nothing was changed: %v; "+
+			"free up disk space, or set admin.audit_file to a path on another disk and restart the node",
+			c.s.cfg.NodeID, err)
 	}
 	c.auditBegun = true
 	return nil
@@ -119,7 +121,8 @@ func (c *call) setDeadlines() (stop func()) {
 	if c.op.long {
 		_ = control.SetReadDeadline(time.Time{}) // test recorders do not support deadlines
 		_ = control.SetWriteDeadline(time.Time{})
-		return func() { _ = control.SetWriteDeadline(time.Now().Add(writeGrace)) } // the previous write deadline may have expired while the stream was idle
+		// The previous write deadline may have expired while the stream was idle.
+		return func() { _ = control.SetWriteDeadline(time.Now().Add(writeGrace)) }
 	}
 	end := time.Now().Add(c.s.cfg.Timeout + c.waitParam())
 	_ = control.SetReadDeadline(end)
@@ -156,9 +159,11 @@ func (s *Server) authorize(r *http.Request, role access.Role) (access.Actor, *ap
 	case err != nil || actor.Role >= role:
 		return actor, err
 	case actor.Role == access.None:
-		return actor, api.Errorf(api.ReasonUnauthorized, "this operation requires the %s role; send the header Authorization: Bearer <token>", role)
+		return actor, api.Errorf(api.ReasonUnauthorized,
+			"this operation requires the %s role; send the header Authorization: Bearer <token>", role)
 	}
-	return actor, api.Errorf(api.ReasonForbidden, "%s has the %s role, but this operation requires the %s role", actor.Name, actor.Role, role)
+	return actor, api.Errorf(api.ReasonForbidden, "%s has the %s role, but this operation requires the %s role",
+		actor.Name, actor.Role, role)
 }
 
 // checkMedia verifies that the body has the media type that the operation accepts. The
@@ -174,7 +179,8 @@ func (c *call) checkMedia() *api.Error {
 	}
 	got, _, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
 	if err != nil || got != want {
-		return api.Errorf(api.ReasonMediaType, "Content-Type is %q, but must be %s", access.Clip(c.r.Header.Get("Content-Type")), want)
+		return api.Errorf(api.ReasonMediaType, "Content-Type is %q, but must be %s",
+			access.Clip(c.r.Header.Get("Content-Type")), want)
 	}
 	return nil
 }
@@ -259,7 +265,8 @@ func (c *call) fail(e *api.Error) {
 func (c *call) write(status int, value any) {
 	body, err := json.Marshal(nonnull.Lists(value))
 	if err != nil {
-		panic(fmt.Sprintf("admin: %s: cannot encode response of type %T: %v", c.op.id, value, err)) // all response types must be encodable
+		// All response types must be encodable.
+		panic(fmt.Sprintf("admin: %s: cannot encode response of type %T: %v", c.op.id, value, err))
 	}
 	h := c.w.Header()
 	h.Set("Content-Type", "application/json")
@@ -285,11 +292,13 @@ func (c *call) recover() {
 	if what == http.ErrAbortHandler {
 		panic(what)
 	}
-	c.s.log.Error("admin request panicked", "request", c.id, "action", c.op.id, "err", what, "stack", string(debug.Stack()))
+	c.s.log.Error("admin request panicked",
+		"request", c.id, "action", c.op.id, "err", what, "stack", string(debug.Stack()))
 	if c.wrote {
 		panic(http.ErrAbortHandler) // abort the connection because the response is incomplete
 	}
-	c.finish(nil, api.Errorf(api.ReasonInternal, "internal error; search the log of %s for request %s", c.s.cfg.NodeID, c.id))
+	c.finish(nil,
+		api.Errorf(api.ReasonInternal, "internal error; search the log of %s for request %s", c.s.cfg.NodeID, c.id))
 }
 
 // decode parses the JSON request body into the given value. An empty body leaves the value
@@ -346,7 +355,8 @@ func (c *call) ifMatch() (uint64, error) {
 	}
 	index, err := strconv.ParseUint(strings.Trim(strings.TrimPrefix(header, "W/"), `"`), 10, 64)
 	if err != nil || index == 0 {
-		return 0, api.Errorf(api.ReasonBadRequest, "If-Match is %q, but must be a modify_index value such as 17", access.Clip(header))
+		return 0, api.Errorf(api.ReasonBadRequest, "If-Match is %q, but must be a modify_index value such as 17",
+			access.Clip(header))
 	}
 	return index, nil
 }

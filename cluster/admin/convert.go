@@ -82,14 +82,30 @@ func (s *Server) ringLoad() ring.Load {
 // toAPINode converts a node record to its API representation.
 func (s *Server) toAPINode(v *ring.View, n *clusterv1.Node, leader string) api.Node {
 	return api.Node{
-		ID: n.GetId(), Incarnation: n.GetIncarnation(),
-		State: ring.StateName(n.GetState()), StateSince: timeFromMillis(n.GetStateSinceMs()), Reason: n.GetReason(),
-		Weight: n.GetWeight(), HealthPermille: n.GetHealthPermille(), HealthReason: recordedHealthReason(n), SharePercent: sharePercent(v.PoolOf(n.GetId()).Ring.Share(n.GetId())), MaxSessions: n.GetMaxSessions(),
-		PublicURL: n.GetPublicUrl(), PeerAddr: n.GetPeerAddr(), AdminURL: n.GetAdminUrl(),
-		Zone: n.GetZone(), Pool: n.GetPool(), Program: n.GetProgram(), CommandSet: n.GetCommandSet(), VoterEligible: n.GetVoterEligible(),
-		Leader: n.GetId() == leader, Joined: timeFromMillis(n.GetJoinedMs()), ModifyIndex: n.GetModifyIndex(), Drain: drainOf(n.GetDrain()),
-		PausedSince: pausedSince(n, s.deps.Now()),
-		NATSRole:    natsRoleOf(v.State, n),
+		ID:             n.GetId(),
+		Incarnation:    n.GetIncarnation(),
+		State:          ring.StateName(n.GetState()),
+		StateSince:     timeFromMillis(n.GetStateSinceMs()),
+		Reason:         n.GetReason(),
+		Weight:         n.GetWeight(),
+		HealthPermille: n.GetHealthPermille(),
+		HealthReason:   recordedHealthReason(n),
+		SharePercent:   sharePercent(v.PoolOf(n.GetId()).Ring.Share(n.GetId())),
+		MaxSessions:    n.GetMaxSessions(),
+		PublicURL:      n.GetPublicUrl(),
+		PeerAddr:       n.GetPeerAddr(),
+		AdminURL:       n.GetAdminUrl(),
+		Zone:           n.GetZone(),
+		Pool:           n.GetPool(),
+		Program:        n.GetProgram(),
+		CommandSet:     n.GetCommandSet(),
+		VoterEligible:  n.GetVoterEligible(),
+		Leader:         n.GetId() == leader,
+		Joined:         timeFromMillis(n.GetJoinedMs()),
+		ModifyIndex:    n.GetModifyIndex(),
+		Drain:          drainOf(n.GetDrain()),
+		PausedSince:    pausedSince(n, s.deps.Now()),
+		NATSRole:       natsRoleOf(v.State, n),
 	}
 }
 
@@ -116,7 +132,13 @@ func recordedHealthReason(n *clusterv1.Node) string {
 
 // nodeWithStatus converts a node record to its API representation and adds the failure
 // detector's status.
-func (s *Server) nodeWithStatus(v *ring.View, n *clusterv1.Node, leader string, st health.Status, differs health.SettingsDifference) api.Node {
+func (s *Server) nodeWithStatus(
+	v *ring.View,
+	n *clusterv1.Node,
+	leader string,
+	st health.Status,
+	differs health.SettingsDifference,
+) api.Node {
 	node := s.toAPINode(v, n, leader)
 	node.Status = s.toAPIStatus(st)
 	if node.Status != nil {
@@ -136,12 +158,25 @@ func (s *Server) toAPIStatus(st health.Status) *api.NodeStatus {
 		return nil
 	}
 	status := &api.NodeStatus{
-		HeartbeatAgeMS: st.Silence.Milliseconds(), Suspect: st.Suspect, ScorePermille: uint32(math.Round(st.Score * 1000)),
-		Ready: h.GetReady(), Version: h.GetVersion(), Sessions: h.GetSessions(), Connections: h.GetConnections(),
-		CPUPermille: h.GetCpuPermille(), LoopLagUS: h.GetLoopLagUs(), ErrorsPermille: h.GetErrorsPermille(),
-		MovesPending: h.GetMovesPending(), MovesDone: h.GetMovesDone(), Reports: h.GetReports(),
-		Release: st.Release, ReleaseJitter: st.ReleaseJitter, PendingRestart: h.GetSettings().GetPendingRestart(),
-		SettingsVersion: h.GetSettings().GetStoredVersion(), Recovering: st.IsRecovering, CoreNode: h.GetCoreNode(),
+		HeartbeatAgeMS:  st.Silence.Milliseconds(),
+		Suspect:         st.Suspect,
+		ScorePermille:   uint32(math.Round(st.Score * 1000)),
+		Ready:           h.GetReady(),
+		Version:         h.GetVersion(),
+		Sessions:        h.GetSessions(),
+		Connections:     h.GetConnections(),
+		CPUPermille:     h.GetCpuPermille(),
+		LoopLagUS:       h.GetLoopLagUs(),
+		ErrorsPermille:  h.GetErrorsPermille(),
+		MovesPending:    h.GetMovesPending(),
+		MovesDone:       h.GetMovesDone(),
+		Reports:         h.GetReports(),
+		Release:         st.Release,
+		ReleaseJitter:   st.ReleaseJitter,
+		PendingRestart:  h.GetSettings().GetPendingRestart(),
+		SettingsVersion: h.GetSettings().GetStoredVersion(),
+		Recovering:      st.IsRecovering,
+		CoreNode:        h.GetCoreNode(),
 	}
 	for _, t := range h.GetTroubles() {
 		list := &status.Troubles
@@ -199,16 +234,30 @@ func secondsToMove(n uint64, rate uint32) uint64 {
 }
 
 func ringConfigOf(c *clusterv1.RingConfig) api.RingConfig {
-	return api.RingConfig{PointsPerWeight100: c.GetPointsPerWeight_100(), MaxPoints: c.GetMaxPoints(), BoundedLoadPercent: c.GetBoundedLoadPercent()}
+	return api.RingConfig{
+		PointsPerWeight100: c.GetPointsPerWeight_100(),
+		MaxPoints:          c.GetMaxPoints(),
+		BoundedLoadPercent: c.GetBoundedLoadPercent(),
+	}
 }
 
 func ringConfigTo(c api.RingConfig) *clusterv1.RingConfig {
-	return &clusterv1.RingConfig{PointsPerWeight_100: c.PointsPerWeight100, MaxPoints: c.MaxPoints, BoundedLoadPercent: c.BoundedLoadPercent}
+	return &clusterv1.RingConfig{
+		PointsPerWeight_100: c.PointsPerWeight100,
+		MaxPoints:           c.MaxPoints,
+		BoundedLoadPercent:  c.BoundedLoadPercent,
+	}
 }
 
 func healthOf(h *clusterv1.HealthPolicy) api.HealthPolicy {
-	return api.HealthPolicy{SuspectAfter: h.GetSuspectAfter(), HeartbeatMS: h.GetHeartbeatMs(), StepUpMS: h.GetStepUpMs(),
-		DeadbandPermille: h.GetDeadbandPermille(), FreezePermille: h.GetFreezePermille(), Jitter: h.GetJitter()}
+	return api.HealthPolicy{
+		SuspectAfter:     h.GetSuspectAfter(),
+		HeartbeatMS:      h.GetHeartbeatMs(),
+		StepUpMS:         h.GetStepUpMs(),
+		DeadbandPermille: h.GetDeadbandPermille(),
+		FreezePermille:   h.GetFreezePermille(),
+		Jitter:           h.GetJitter(),
+	}
 }
 
 func healthTo(h api.HealthPolicy) *clusterv1.HealthPolicy {
@@ -227,7 +276,12 @@ func pinsOf(pins []*clusterv1.Pin) []api.Pin {
 
 // ticketKeysOf describes the TLS session ticket keys without including the key material.
 func ticketKeysOf(state *clusterv1.State, behind []string, source api.Source) api.TicketKeys {
-	out := api.TicketKeys{Generation: state.GetTicketKeys().GetGeneration(), Keys: []api.TicketKey{}, Behind: behind, Source: source}
+	out := api.TicketKeys{
+		Generation: state.GetTicketKeys().GetGeneration(),
+		Keys:       []api.TicketKey{},
+		Behind:     behind,
+		Source:     source,
+	}
 	for i, k := range state.GetTicketKeys().GetKeys() {
 		use := api.TicketOpens
 		switch {

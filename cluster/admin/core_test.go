@@ -22,7 +22,9 @@ func newMeshRig(t *testing.T, ids ...string) *rig {
 func (g *rig) reregister(id string, change func(*clusterv1.Node)) {
 	n := proto.CloneOf(g.cluster.View().Node(id))
 	change(n)
-	g.cluster.Apply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
+	g.cluster.Apply(&clusterv1.Command{
+		Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}},
+	})
 }
 
 func wantMesh(t *testing.T, g *rig) {
@@ -45,20 +47,23 @@ func TestSetCore(t *testing.T) {
 	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 4}), api.ReasonInvalid)
 	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3, Preferred: []string{"n9"}}), api.ReasonNotFound)
 	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3}, "If-Match", text(index-1)), api.ReasonPreconditionFailed)
-	if o := into[api.Outcome](t, g.ask("n2", "PUT", path+"?dry_run=1", api.Core{Size: 3})); !o.DryRun || !strings.Contains(o.Message, "downgraded") {
+	o := into[api.Outcome](t, g.ask("n2", "PUT", path+"?dry_run=1", api.Core{Size: 3}))
+	if !o.DryRun || !strings.Contains(o.Message, "downgraded") {
 		t.Errorf("dry run: got %+v, want a warning about downgrades", o)
 	}
 	wantMesh(t, g)
 
 	core := api.Core{Size: 3, Preferred: []string{"n4"}}
-	if o := into[api.Outcome](t, g.ask("n2", "PUT", path, core, "If-Match", text(index))); !strings.Contains(o.Message, "downgraded") {
+	if o := into[api.Outcome](t,
+		g.ask("n2", "PUT", path, core, "If-Match", text(index))); !strings.Contains(o.Message, "downgraded") {
 		t.Errorf("got %+v, want a warning about downgrades", o)
 	}
 	if o := into[api.Outcome](t, g.ask("n2", "PUT", path, core)); o.Outcome != "unchanged" {
 		t.Errorf("repeat: got %+v, want no change", o)
 	}
 	g.cluster.Tick()
-	if c := into[api.Cluster](t, g.ask("n2", "GET", "/v1/cluster", nil)); c.Core == nil || c.Core.Size != 3 || c.CommandSet != ring.CoreSet {
+	c := into[api.Cluster](t, g.ask("n2", "GET", "/v1/cluster", nil))
+	if c.Core == nil || c.Core.Size != 3 || c.CommandSet != ring.CoreSet {
 		t.Errorf("got %+v, want three core nodes", c)
 	}
 	for id, want := range map[string]string{"n3": api.RoleClient, "n4": api.RoleCore} {
@@ -66,7 +71,8 @@ func TestSetCore(t *testing.T) {
 			t.Errorf("%s: got the role %q, want %q", id, got, want)
 		}
 	}
-	if o := into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n4/remove", api.RemoveNode{Force: true})); !strings.Contains(o.Message, "another node a core node") {
+	if o := into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n4/remove",
+		api.RemoveNode{Force: true})); !strings.Contains(o.Message, "another node a core node") {
 		t.Errorf("removal of a core node: got %+v", o)
 	}
 }
@@ -78,7 +84,8 @@ func TestSetCoreIsRefused(t *testing.T) {
 
 	mixed := newMeshRig(t, "n1", "n2")
 	mixed.reregister("n2", func(n *clusterv1.Node) { n.CommandSet = ring.CoreSet - 1 })
-	if e := wantReason(t, mixed.ask("n1", "PUT", "/v1/cluster/core", api.Core{Size: 3}), api.ReasonUnsupported); !strings.Contains(e.Message, "n2") {
+	e := wantReason(t, mixed.ask("n1", "PUT", "/v1/cluster/core", api.Core{Size: 3}), api.ReasonUnsupported)
+	if !strings.Contains(e.Message, "n2") {
 		t.Errorf("got %q, want the older node", e.Message)
 	}
 	wantMesh(t, mixed)
@@ -100,7 +107,10 @@ func TestFourthNodeEnablesCoreNodes(t *testing.T) {
 		t.Errorf("got %v, want three core nodes and the client node n4", v.State)
 	}
 	// The next machine checks that it can reach each of these ports.
-	for _, m := range into[api.Enrollment](t, g.ask("n1", "POST", "/v1/enroll", api.Enroll{Token: token, Node: "n5"})).Members {
+	for _, m := range into[api.Enrollment](t, g.ask("n1", "POST", "/v1/enroll", api.Enroll{
+		Token: token,
+		Node:  "n5",
+	})).Members {
 		if (m.NATSRoute == "") != (m.ID == "n4") {
 			t.Errorf("got the member %+v, want a route port only on core nodes", m)
 		}
@@ -112,7 +122,8 @@ func TestJoinRefusesOutdatedRelease(t *testing.T) {
 	join := joinAs("n2", "")
 	join.Node.CommandSet = ring.OldestCommandSet - 1
 	for _, path := range []string{"/v1/raft/join?dry_run=1", "/v1/raft/join"} {
-		if e := wantReason(t, g.ask("n1", "POST", path, join), api.ReasonUnsupported); !strings.Contains(e.Message, "upgrade every node to 0.4.0 first") {
+		e := wantReason(t, g.ask("n1", "POST", path, join), api.ReasonUnsupported)
+		if !strings.Contains(e.Message, "upgrade every node to 0.4.0 first") {
 			t.Errorf("%s: got %q, want the steps to take", path, e.Message)
 		}
 	}

@@ -56,7 +56,13 @@ func addNodeLinks(t *api.Topology, r *api.Reachability) {
 		return
 	}
 	link := func(from, to, state, text string) {
-		t.Links = append(t.Links, api.Link{From: api.NodePart(from), To: api.NodePart(to), Kind: "messages", State: state, Text: text})
+		t.Links = append(t.Links, api.Link{
+			From:  api.NodePart(from),
+			To:    api.NodePart(to),
+			Kind:  "messages",
+			State: state,
+			Text:  text,
+		})
 	}
 	broken := checkup.BrokenLinks(r)
 	for _, ends := range broken {

@@ -16,7 +16,13 @@ import (
 func brokenLink(context.Context) []api.NodeReport {
 	return []api.NodeReport{
 		{ID: "n2", Reached: []string{"n1", "n3"}, NATSConnected: true},
-		{ID: "n3", Reached: []string{"n2"}, Unreachable: []api.FailedProbe{{Node: "n1"}}, NATSConnected: true, CoreNode: "n2"},
+		{
+			ID:            "n3",
+			Reached:       []string{"n2"},
+			Unreachable:   []api.FailedProbe{{Node: "n1"}},
+			NATSConnected: true,
+			CoreNode:      "n2",
+		},
 	}
 }
 
@@ -38,7 +44,10 @@ func TestBrokenLinkToLeader(t *testing.T) {
 	g = newRig(t, func(cfg *admin.Config, deps *admin.Deps) {
 		deps.Reachability = brokenLink
 		if cfg.NodeID == "n3" {
-			deps.Forward = cutTransport{deps.Forward, func(url string) bool { return strings.HasPrefix(url, g.url("n1")+"/") }}
+			deps.Forward = cutTransport{
+				deps.Forward,
+				func(url string) bool { return strings.HasPrefix(url, g.url("n1")+"/") },
+			}
 			deps.Intermediary = func(context.Context, string) string { return "n2" }
 		}
 	}, "n1", "n2", "n3")
@@ -46,7 +55,8 @@ func TestBrokenLinkToLeader(t *testing.T) {
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 200 {
 		t.Errorf("got the weight %d, want the change to reach the leader through n2", got)
 	}
-	if all := into[api.Checkup](t, g.ask("n3", "GET", "/v1/checkup", nil)).Findings; len(all) != 1 || !slices.Equal(all[0].Nodes(), []string{"n1", "n3"}) {
+	all := into[api.Checkup](t, g.ask("n3", "GET", "/v1/checkup", nil)).Findings
+	if len(all) != 1 || !slices.Equal(all[0].Nodes(), []string{"n1", "n3"}) {
 		t.Errorf("got %+v, want one finding that names both ends", all)
 	}
 	links := into[api.Topology](t, g.ask("n3", "GET", "/v1/topology", nil)).Links

@@ -122,10 +122,12 @@ func (c *call) forward() error {
 		return e
 	}
 	if leader == "" || leader == c.s.cfg.NodeID {
-		return api.Errorf(api.ReasonNoLeader, "%s is not in contact with a leader; a majority of the voters must be running", c.s.cfg.NodeID)
+		return api.Errorf(api.ReasonNoLeader,
+			"%s is not in contact with a leader; a majority of the voters must be running", c.s.cfg.NodeID)
 	}
 	if target == "" {
-		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin URL; set cluster.admin_url on the leader, or send the request directly to the leader", leader)
+		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin URL; "+
+			"set cluster.admin_url on the leader, or send the request directly to the leader", leader)
 	}
 	c.sentTo = leader
 	return c.relayToLeader(leader, target)
@@ -164,7 +166,8 @@ func (c *call) relayToLeader(leader, target string) error {
 		return errNotLeader
 	}
 	if err != nil && context.Cause(ctx) == errForwardTimeout {
-		return api.Errorf(api.ReasonForwardFailed, "%s did not respond, so the request may or may not have been executed; retry in a few seconds", leader)
+		return api.Errorf(api.ReasonForwardFailed,
+			"%s did not respond, so the request may or may not have been executed; retry in a few seconds", leader)
 	}
 	if err != nil {
 		return c.forwardError(leader, err)
@@ -232,7 +235,9 @@ func (c *call) forwardRequest(target string) (*http.Request, error) {
 	if c.r.ContentLength == 0 {
 		request.Body = http.NoBody
 	}
-	for _, name := range []string{"Authorization", "Content-Type", "Accept", "If-Match", "Idempotency-Key", headerCluster} {
+	for _, name := range []string{
+		"Authorization", "Content-Type", "Accept", "If-Match", "Idempotency-Key", headerCluster,
+	} {
 		if value := c.r.Header.Get(name); value != "" {
 			request.Header.Set(name, value)
 		}
@@ -259,7 +264,9 @@ func (c *call) signForward(h http.Header) {
 
 // copiedHeaders lists the headers of the leader's response that are passed on to the
 // caller.
-var copiedHeaders = []string{"Content-Type", "Content-Disposition", "Retry-After", "ETag", "WWW-Authenticate", "Content-Length"}
+var copiedHeaders = []string{
+	"Content-Type", "Content-Disposition", "Retry-After", "ETag", "WWW-Authenticate", "Content-Length",
+}
 
 // copyResponse passes the leader's response on to the caller. If that response is an error,
 // copyResponse also returns the error so that it can be recorded in the audit log.
@@ -284,7 +291,8 @@ func (c *call) copyResponse(response *http.Response) error {
 	}
 	var f api.Failure
 	if err := json.Unmarshal(said.Bytes(), &f); err != nil || f.Error.Reason == "" {
-		return api.Errorf(api.ReasonForwardFailed, "response %s did not come from hawser; check for a proxy between this node and the leader", response.Status)
+		return api.Errorf(api.ReasonForwardFailed,
+			"response %s did not come from hawser; check for a proxy between this node and the leader", response.Status)
 	}
 	return &f.Error
 }

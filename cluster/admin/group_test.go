@@ -42,7 +42,13 @@ func realVoter(t *testing.T) *rig {
 	cfg.NodeID, cfg.DataDir = "n1", t.TempDir()
 	offer := func(v *ring.View) {
 		s := v.State
-		follower.Offer(&clusterv1.RingUpdate{ClusterId: s.GetClusterId(), Term: s.GetTerm(), ModifyIndex: s.GetModifyIndex(), From: "n1", State: ring.Public(s)})
+		follower.Offer(&clusterv1.RingUpdate{
+			ClusterId:   s.GetClusterId(),
+			Term:        s.GetTerm(),
+			ModifyIndex: s.GetModifyIndex(),
+			From:        "n1",
+			State:       ring.Public(s),
+		})
 	}
 	group, err := placement.Open(t.Context(), cfg, placement.Deps{Layer: alone{listener}, OnView: offer})
 	if err != nil {
@@ -72,24 +78,31 @@ func TestRealVoter(t *testing.T) {
 	g := realVoter(t)
 	joined := into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2")}))
 	created := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", nil))
-	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n3"), Token: created.Secret}, "Idempotency-Key", "n3"))
-	again := into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n3"), Token: created.Secret}, "Idempotency-Key", "n3"))
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n3"), Token: created.Secret},
+		"Idempotency-Key", "n3"))
+	again := into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join",
+		api.Join{Node: joinNode("n3"), Token: created.Secret}, "Idempotency-Key", "n3"))
 	if again.ClusterID != joined.ClusterID || again.ClusterID == "" {
 		t.Errorf("got %+v and %+v", joined, again)
 	}
 	n := into[api.Node](t, g.ask("n1", "GET", "/v1/nodes/n2?consistency=linearizable", nil))
-	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, "If-Match", text(n.ModifyIndex)))
-	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "If-Match", text(n.ModifyIndex)), api.ReasonPreconditionFailed)
+	into[api.Outcome](t,
+		g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, "If-Match", text(n.ModifyIndex)))
+	wantReason(t,
+		g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "If-Match", text(n.ModifyIndex)),
+		api.ReasonPreconditionFailed)
 	backup := g.ask("n1", "GET", "/v1/raft/snapshot", nil)
 	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(70)}))
-	into[api.RaftDone](t, g.ask("n1", "PUT", "/v1/raft/snapshot", backup.body, "Content-Type", "application/octet-stream"))
+	into[api.RaftDone](t,
+		g.ask("n1", "PUT", "/v1/raft/snapshot", backup.body, "Content-Type", "application/octet-stream"))
 	n = into[api.Node](t, g.ask("n1", "GET", "/v1/nodes/n2?consistency=linearizable", nil))
 	if n.Weight != 50 {
 		t.Errorf("restored: got weight %d, want 50", n.Weight)
 	}
 	damaged := append([]byte(nil), backup.body...)
 	damaged[len(damaged)/2] ^= 1
-	wantReason(t, g.ask("n1", "PUT", "/v1/raft/snapshot", damaged, "Content-Type", "application/octet-stream"), api.ReasonInvalid)
+	wantReason(t,
+		g.ask("n1", "PUT", "/v1/raft/snapshot", damaged, "Content-Type", "application/octet-stream"), api.ReasonInvalid)
 	into[api.RaftDone](t, g.ask("n1", "POST", "/v1/raft/snapshot", nil))
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/transfer-leadership", nil), api.ReasonConflict)
 	servers := into[api.RaftServers](t, g.ask("n1", "GET", "/v1/raft/servers", nil))

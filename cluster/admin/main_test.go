@@ -47,7 +47,11 @@ type rig struct {
 // withTokens configures one token for each role.
 func withTokens(cfg *admin.Config, _ *admin.Deps) {
 	for _, role := range []access.Role{access.Viewer, access.Operator, access.Admin} {
-		cfg.Tokens = append(cfg.Tokens, access.Token{Name: "the-" + role.String(), Role: role, SHA256: tokenSum(role.String())})
+		cfg.Tokens = append(cfg.Tokens, access.Token{
+			Name:   "the-" + role.String(),
+			Role:   role,
+			SHA256: tokenSum(role.String()),
+		})
 	}
 }
 
@@ -96,13 +100,20 @@ func (g *rig) serve(id string, deps admin.Deps, change func(*admin.Config, *admi
 	deps.Logger, deps.Sessions, deps.Channels = slog.New(slog.DiscardHandler), &g.sessions, fakeChannels{}
 	deps.Retired = fakeChannels{}
 	deps.Settings = fakeSettings{}
-	deps.TakeOverOutbox = func(context.Context, bool) (*api.OutboxOwner, error) { return &api.OutboxOwner{Owner: "c1"}, nil }
+	deps.TakeOverOutbox = func(context.Context, bool) (*api.OutboxOwner, error) {
+		return &api.OutboxOwner{Owner: "c1"}, nil
+	}
 	deps.LiftTokenDemand = func(context.Context, string, string) (*api.LiftedTokenDemand, error) {
 		return &api.LiftedTokenDemand{Lifted: true}, nil
 	}
 	deps.Webhooks, deps.Backups = fakeWebhooks{}, fakeBackups{size: 1}
 	var err error
-	if deps.Tickets, err = tickets.New(tickets.Deps{Secret: "of all nodes", Fleet: func() []health.Status { return nil }, Log: conditions.NewLog(deps.Logger)}); err != nil {
+	deps.Tickets, err = tickets.New(tickets.Deps{
+		Secret: "of all nodes",
+		Fleet:  func() []health.Status { return nil },
+		Log:    conditions.NewLog(deps.Logger),
+	})
+	if err != nil {
 		g.t.Fatal(err)
 	}
 	transport := &http.Transport{}
@@ -204,7 +215,8 @@ func wantReason(t *testing.T, a answer, want api.Reason) api.Error {
 	if err := json.Unmarshal(a.body, &f); err != nil {
 		t.Fatalf("%d %s: %v", a.status, a.body, err)
 	}
-	if f.Error.Reason != want || a.status != want.Info().Status || f.Error.Code != a.status || f.Error.Temporary != want.Info().Temporary {
+	if f.Error.Reason != want || a.status != want.Info().Status || f.Error.Code != a.status ||
+		f.Error.Temporary != want.Info().Temporary {
 		t.Fatalf("got %d %s, want %s", a.status, a.body, want)
 	}
 	if f.Error.Message == "" || f.Error.RequestID == "" {

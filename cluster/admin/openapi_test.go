@@ -86,7 +86,8 @@ func TestReasons(t *testing.T) {
 			t.Errorf("%s: want it once, in the order of status, with a sentence", r.Reason)
 		}
 		seen[r.Reason], last = true, r.Status
-		if e := api.Errorf(r.Reason, "x"); e.Code != r.Status || e.Temporary != r.Temporary || !strings.Contains(e.Error(), string(r.Reason)) {
+		e := api.Errorf(r.Reason, "x")
+		if e.Code != r.Status || e.Temporary != r.Temporary || !strings.Contains(e.Error(), string(r.Reason)) {
 			t.Errorf("Errorf(%s): got %+v", r.Reason, e)
 		}
 		if http.StatusText(r.Status) == "" {

@@ -54,10 +54,27 @@ type parameter struct {
 }
 
 var (
-	paramConsistency = parameter{name: "consistency", kind: "string", enum: []string{"stale", "leader", "linearizable"},
-		text: "The required freshness of the response. By default, the leader responds if there is one. Otherwise, this node responds from its own state. With \"stale\", this node always responds, even without a quorum. With \"leader\", the leader responds. With \"linearizable\", the response reflects every previously acknowledged change. The last two levels fail with status 503 if there is no leader."}
-	paramDryRun  = parameter{name: "dry_run", kind: "boolean", text: "If 1, validate the request against the current state and return its effect without changing anything."}
-	paramTenant  = parameter{name: "tenant", kind: "string", required: true, text: "The tenant that the session belongs to."}
+	paramConsistency = parameter{
+		name: "consistency",
+		kind: "string",
+		enum: []string{"stale", "leader", "linearizable"},
+		text: "The required freshness of the response. By default, the leader responds if there is one. " +
+			"Otherwise, this node responds from its own state. With \"stale\", this node always responds, " +
+			"even without a quorum. With \"leader\", the leader responds. With \"linearizable\", " +
+			"the response reflects every previously acknowledged change. " +
+			"The last two levels fail with status 503 if there is no leader.",
+	}
+	paramDryRun = parameter{
+		name: "dry_run",
+		kind: "boolean",
+		text: "If 1, validate the request against the current state and return its effect without changing anything.",
+	}
+	paramTenant = parameter{
+		name:     "tenant",
+		kind:     "string",
+		required: true,
+		text:     "The tenant that the session belongs to.",
+	}
 	paramSession = parameter{name: "session", kind: "string", required: true, text: "The session ID."}
 )
 
@@ -76,9 +93,12 @@ func (o *operation) allParameters() []parameter {
 // operationTable returns the route table in documentation order.
 func operationTable() []operation {
 	var all []operation
-	for _, part := range [][]operation{clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, retiredOperations,
-		settingsOperations, tenantOperations, regionOperations, webhookOperations, outboxOperations, rebalanceOperations,
-		backupOperations, raftOperations, tokenOperations, enrollOperations, otherOperations} {
+	for _, part := range [][]operation{
+		clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, retiredOperations,
+		settingsOperations, tenantOperations, regionOperations, webhookOperations,
+		outboxOperations, rebalanceOperations, backupOperations, raftOperations, tokenOperations,
+		enrollOperations, otherOperations,
+	} {
 		all = append(all, part...)
 	}
 	return all

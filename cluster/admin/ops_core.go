@@ -36,7 +36,9 @@ func (s *Server) setCore(c *call) (any, error) {
 	}
 	outcome, err := c.submitCommand(cmd)
 	if err == nil {
-		outcome.Message = fmt.Sprintf("core nodes enable Raft command set %d, so nodes cannot be downgraded to a release without them", ring.CoreSet)
+		outcome.Message = fmt.Sprintf(
+			"core nodes enable Raft command set %d, so nodes cannot be downgraded to a release without them",
+			ring.CoreSet)
 	}
 	return outcome, err
 }
@@ -81,7 +83,9 @@ func (c *call) enableCoreForJoin(input *api.Join, register *clusterv1.Command) e
 func setCoreCommand(core api.Core) *clusterv1.Command {
 	return &clusterv1.Command{
 		CommandSet: ring.CoreSet,
-		Body:       &clusterv1.Command_SetCore{SetCore: &clusterv1.SetCore{Core: &clusterv1.Core{Size: core.Size, Preferred: core.Preferred}}},
+		Body: &clusterv1.Command_SetCore{
+			SetCore: &clusterv1.SetCore{Core: &clusterv1.Core{Size: core.Size, Preferred: core.Preferred}},
+		},
 	}
 }
 
@@ -99,7 +103,9 @@ func (c *call) recordVoterChoice(id string, isVoter bool) (note string, err erro
 	const kept = "the leader keeps this choice until you run hawser cluster core with arguments"
 	switch {
 	case isVoter && !ring.IsCore(n):
-		core.Voters, note = append(core.Voters, id), "the node is not a core node, and takes the vote of one if there are enough voters; "+kept
+		core.Voters, note =
+			append(core.Voters, id),
+			"the node is not a core node, and takes the vote of one if there are enough voters; "+kept
 	case !isVoter && ring.IsCore(n):
 		core.NonVoters, note = append(core.NonVoters, id), "the node is a core node; "+kept
 	case !wasChosen:
@@ -113,7 +119,8 @@ func (c *call) recordVoterChoice(id string, isVoter bool) (note string, err erro
 		return "", err
 	}
 	if raised {
-		note += fmt.Sprintf("; the choice enables Raft command set %d, so nodes cannot be downgraded to 0.4.0", ring.VoterChoiceSet)
+		note += fmt.Sprintf("; the choice enables Raft command set %d, so nodes cannot be downgraded to 0.4.0",
+			ring.VoterChoiceSet)
 	}
 	return note, c.prepare(&clusterv1.Command{
 		CommandSet: ring.VoterChoiceSet,

@@ -8,9 +8,19 @@ import (
 )
 
 var outboxOperations = []operation{
-	{id: "takeOverOutbox", method: http.MethodPost, path: "/v1/outbox/take-over", role: access.Admin, place: here, tag: "cluster", audited: true,
+	{
+		id:      "takeOverOutbox",
+		method:  http.MethodPost,
+		path:    "/v1/outbox/take-over",
+		role:    access.Admin,
+		place:   here,
+		tag:     "cluster",
+		audited: true,
 		summary: "Make this cluster the owner of the PostgreSQL outbox. The former owner runs no further rows.",
-		input:   api.TakeOverOutbox{}, output: api.OutboxOwner{}, serve: (*Server).takeOverOutbox},
+		input:   api.TakeOverOutbox{},
+		output:  api.OutboxOwner{},
+		serve:   (*Server).takeOverOutbox,
+	},
 }
 
 func (s *Server) takeOverOutbox(c *call) (any, error) {

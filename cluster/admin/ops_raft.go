@@ -19,27 +19,129 @@ import (
 const mediaSnapshot = "application/octet-stream"
 
 var raftOperations = []operation{
-	{id: "getRaftServers", method: http.MethodGet, path: "/v1/raft/servers", role: access.Viewer, place: reading, tag: "raft",
-		summary: "List the members of the Raft group.", output: api.RaftServers{}, serve: (*Server).getServers},
-	{id: "getRaftStats", method: http.MethodGet, path: "/v1/raft/stats", role: access.Viewer, place: here, tag: "raft",
-		summary: "Get the Raft statistics of the node that receives the request.", output: api.RaftStats{}, serve: (*Server).getStats},
-	{id: "getRaftAutopilot", method: http.MethodGet, path: "/v1/raft/autopilot", role: access.Viewer, place: reading, tag: "raft",
-		summary: "Get the leader's assessment of the health of each Raft member.", output: api.RaftAutopilot{}, serve: (*Server).getAutopilot},
-	{id: "removeRaftServer", method: http.MethodPost, path: "/v1/raft/remove", role: access.Admin, place: onLeader, tag: "raft",
+	{
+		id:      "getRaftServers",
+		method:  http.MethodGet,
+		path:    "/v1/raft/servers",
+		role:    access.Viewer,
+		place:   reading,
+		tag:     "raft",
+		summary: "List the members of the Raft group.",
+		output:  api.RaftServers{},
+		serve:   (*Server).getServers,
+	},
+	{
+		id:      "getRaftStats",
+		method:  http.MethodGet,
+		path:    "/v1/raft/stats",
+		role:    access.Viewer,
+		place:   here,
+		tag:     "raft",
+		summary: "Get the Raft statistics of the node that receives the request.",
+		output:  api.RaftStats{},
+		serve:   (*Server).getStats,
+	},
+	{
+		id:      "getRaftAutopilot",
+		method:  http.MethodGet,
+		path:    "/v1/raft/autopilot",
+		role:    access.Viewer,
+		place:   reading,
+		tag:     "raft",
+		summary: "Get the leader's assessment of the health of each Raft member.",
+		output:  api.RaftAutopilot{},
+		serve:   (*Server).getAutopilot,
+	},
+	{
+		id:      "removeRaftServer",
+		method:  http.MethodPost,
+		path:    "/v1/raft/remove",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "raft",
 		summary: "Remove a member from the Raft group. To remove the leader, transfer leadership first.",
-		input:   api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).removeServer},
-	{id: "promoteRaftServer", method: http.MethodPost, path: "/v1/raft/promote", role: access.Admin, place: onLeader, tag: "raft",
-		summary: "Promote a node to voter.", input: api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).promoteServer},
-	{id: "demoteRaftServer", method: http.MethodPost, path: "/v1/raft/demote", role: access.Admin, place: onLeader, tag: "raft",
-		summary: "Demote a voter to non-voter.", input: api.RaftMember{}, output: api.RaftDone{}, dry: true, serve: (*Server).demoteServer},
-	{id: "transferLeadership", method: http.MethodPost, path: "/v1/raft/transfer-leadership", role: access.Operator, place: onLeader, tag: "raft",
-		summary: "Transfer leadership to another voter.", input: api.RaftTransfer{}, output: api.RaftDone{}, dry: true, serve: (*Server).transferLeadership},
-	{id: "makeSnapshot", method: http.MethodPost, path: "/v1/raft/snapshot", role: access.Operator, place: onLeader, tag: "raft",
-		summary: "Write a snapshot to the leader's disk and compact its Raft log.", input: api.Note{}, output: api.RaftDone{}, serve: (*Server).makeSnapshot},
-	{id: "getSnapshot", method: http.MethodGet, path: "/v1/raft/snapshot", role: access.Admin, place: onLeader, tag: "raft", long: true,
-		summary: "Download a snapshot as a backup. It omits the stored settings.", media: mediaSnapshot, serve: (*Server).getSnapshot},
-	{id: "restoreSnapshot", method: http.MethodPut, path: "/v1/raft/snapshot", role: access.Admin, place: onLeader, tag: "raft", long: true,
-		summary: "Restore node weights, pinned sessions, ring settings, join tokens and tenants from a snapshot. Cluster membership does not change.", inputMedia: mediaSnapshot, output: api.RaftDone{}, serve: (*Server).restoreSnapshot},
+		input:   api.RaftMember{},
+		output:  api.RaftDone{},
+		dry:     true,
+		serve:   (*Server).removeServer,
+	},
+	{
+		id:      "promoteRaftServer",
+		method:  http.MethodPost,
+		path:    "/v1/raft/promote",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "raft",
+		summary: "Promote a node to voter.",
+		input:   api.RaftMember{},
+		output:  api.RaftDone{},
+		dry:     true,
+		serve:   (*Server).promoteServer,
+	},
+	{
+		id:      "demoteRaftServer",
+		method:  http.MethodPost,
+		path:    "/v1/raft/demote",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "raft",
+		summary: "Demote a voter to non-voter.",
+		input:   api.RaftMember{},
+		output:  api.RaftDone{},
+		dry:     true,
+		serve:   (*Server).demoteServer,
+	},
+	{
+		id:      "transferLeadership",
+		method:  http.MethodPost,
+		path:    "/v1/raft/transfer-leadership",
+		role:    access.Operator,
+		place:   onLeader,
+		tag:     "raft",
+		summary: "Transfer leadership to another voter.",
+		input:   api.RaftTransfer{},
+		output:  api.RaftDone{},
+		dry:     true,
+		serve:   (*Server).transferLeadership,
+	},
+	{
+		id:      "makeSnapshot",
+		method:  http.MethodPost,
+		path:    "/v1/raft/snapshot",
+		role:    access.Operator,
+		place:   onLeader,
+		tag:     "raft",
+		summary: "Write a snapshot to the leader's disk and compact its Raft log.",
+		input:   api.Note{},
+		output:  api.RaftDone{},
+		serve:   (*Server).makeSnapshot,
+	},
+	{
+		id:      "getSnapshot",
+		method:  http.MethodGet,
+		path:    "/v1/raft/snapshot",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "raft",
+		long:    true,
+		summary: "Download a snapshot as a backup. It omits the stored settings.",
+		media:   mediaSnapshot,
+		serve:   (*Server).getSnapshot,
+	},
+	{
+		id:     "restoreSnapshot",
+		method: http.MethodPut,
+		path:   "/v1/raft/snapshot",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "raft",
+		long:   true,
+		summary: "Restore node weights, pinned sessions, ring settings, join tokens and tenants from a snapshot. " +
+			"Cluster membership does not change.",
+		inputMedia: mediaSnapshot,
+		output:     api.RaftDone{},
+		serve:      (*Server).restoreSnapshot,
+	},
 }
 
 // requireVoter returns this node's interfaces to the Raft group, or an error if the node is not a
@@ -48,7 +150,8 @@ func (s *Server) requireVoter() (*Voter, error) {
 	if v := s.deps.Voter(); v != nil {
 		return v, nil
 	}
-	return nil, api.Errorf(api.ReasonUnsupported, "%s is not a member of the Raft group; send the request to a voter", s.cfg.NodeID)
+	return nil, api.Errorf(api.ReasonUnsupported, "%s is not a member of the Raft group; send the request to a voter",
+		s.cfg.NodeID)
 }
 
 func (s *Server) getServers(c *call) (any, error) {
@@ -60,7 +163,12 @@ func (s *Server) getServers(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := api.RaftServers{Servers: []api.RaftServer{}, Index: index, Pending: v.RaftNode.PendingVoterChange(), Source: c.source}
+	out := api.RaftServers{
+		Servers: []api.RaftServer{},
+		Index:   index,
+		Pending: v.RaftNode.PendingVoterChange(),
+		Source:  c.source,
+	}
 	health, leader, voters := s.healthOfMembers(v), s.leaderID(), 0
 	for _, m := range members {
 		if m.Voter {
@@ -104,9 +212,19 @@ func (s *Server) getAutopilot(c *call) (any, error) {
 		return nil, err
 	}
 	pilot := v.RaftNode.Autopilot()
-	out := api.RaftAutopilot{Healthy: pilot.Healthy, FailureTolerance: pilot.Tolerance, Servers: []api.AutopilotServer{}, Source: c.source}
+	out := api.RaftAutopilot{
+		Healthy:          pilot.Healthy,
+		FailureTolerance: pilot.Tolerance,
+		Servers:          []api.AutopilotServer{},
+		Source:           c.source,
+	}
 	for _, m := range pilot.Members {
-		out.Servers = append(out.Servers, api.AutopilotServer{ID: m.ID, Voter: m.Voter, Healthy: m.Healthy, Reason: m.Reason})
+		out.Servers = append(out.Servers, api.AutopilotServer{
+			ID:      m.ID,
+			Voter:   m.Voter,
+			Healthy: m.Healthy,
+			Reason:  m.Reason,
+		})
 	}
 	slices.SortFunc(out.Servers, func(a, b api.AutopilotServer) int { return cmp.Compare(a.ID, b.ID) })
 	return out, nil
@@ -150,7 +268,9 @@ func (c *call) changeMember(voter bool, do change) (any, error) {
 		return nil, err
 	}
 	if member.Index != 0 && member.Index != index {
-		return nil, api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration is at index %d, not %d; run hawser raft servers to review it before you retry", index, member.Index)
+		return nil, api.Errorf(api.ReasonPreconditionFailed,
+			"the Raft configuration is at index %d, not %d; run hawser raft servers to review it before you retry",
+			index, member.Index)
 	}
 	unchanged, err := c.checkMember(members, member.ID, voter)
 	if err != nil {
@@ -159,7 +279,8 @@ func (c *call) changeMember(voter bool, do change) (any, error) {
 	if n := c.view.Node(member.ID); !voter {
 		err = checkQuorumWithout(members, v.RaftNode.Autopilot(), member.ID)
 	} else if !unchanged && n != nil && !ring.IsUp(n) {
-		err = api.Errorf(api.ReasonConflict, "%s is not running, so its vote would lower the failure tolerance; start it first", member.ID)
+		err = api.Errorf(api.ReasonConflict,
+			"%s is not running, so its vote would lower the failure tolerance; start it first", member.ID)
 	}
 	if err != nil {
 		return nil, err
@@ -190,13 +311,16 @@ func raftDone(unchanged, dry bool) api.RaftDone {
 func (c *call) checkMember(members []placement.Server, id string, voter bool) (unchanged bool, err error) {
 	i := slices.IndexFunc(members, func(m placement.Server) bool { return m.ID == id })
 	if i < 0 && !voter {
-		return false, api.Errorf(api.ReasonNotFound, "%q is not a member of the Raft group; run hawser raft servers to list the members", access.Clip(id))
+		return false, api.Errorf(api.ReasonNotFound,
+			"%q is not a member of the Raft group; run hawser raft servers to list the members", access.Clip(id))
 	}
 	if i < 0 && c.view.Node(id) == nil {
-		return false, api.Errorf(api.ReasonNotFound, "node %q not found; it must join the cluster first", access.Clip(id))
+		return false, api.Errorf(api.ReasonNotFound, "node %q not found; it must join the cluster first",
+			access.Clip(id))
 	}
 	if !voter && id == c.s.cfg.NodeID {
-		return false, api.Errorf(api.ReasonConflict, "%s is the leader; run hawser raft transfer first, or use hawser node remove, which transfers leadership automatically", id)
+		return false, api.Errorf(api.ReasonConflict, "%s is the leader; run hawser raft transfer first, "+
+			"or use hawser node remove, which transfers leadership automatically", id)
 	}
 	demoted := c.op.id == "demoteRaftServer" && !members[max(i, 0)].Voter
 	promoted := voter && i >= 0 && members[i].Voter
@@ -245,7 +369,8 @@ func checkTransfer(members []placement.Server, self, to string) error {
 		}
 	}
 	if to != "" {
-		return api.Errorf(api.ReasonNotFound, "%q is not a voter; run hawser raft servers to list the voters", access.Clip(to))
+		return api.Errorf(api.ReasonNotFound, "%q is not a voter; run hawser raft servers to list the voters",
+			access.Clip(to))
 	}
 	if !other {
 		return api.Errorf(api.ReasonConflict, "%s is the only voter, so no other node can become the leader", self)
@@ -278,7 +403,9 @@ func (s *Server) getSnapshot(c *call) (any, error) {
 	}
 	defer snapshot.Close()
 	c.w.Header().Set("Content-Type", mediaSnapshot)
-	c.w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=\"hawser-%s-%d.snapshot\"", c.view.State.GetClusterId(), c.view.State.GetModifyIndex()))
+	c.w.Header().Set("Content-Disposition",
+		fmt.Sprintf("attachment; filename=\"hawser-%s-%d.snapshot\"",
+			c.view.State.GetClusterId(), c.view.State.GetModifyIndex()))
 	c.wrote = true
 	if _, err := io.Copy(c.w, snapshot); err != nil {
 		panic(http.ErrAbortHandler) // a truncated backup must not look complete
@@ -303,6 +430,19 @@ func recordOf(n api.JoinNode, voter bool) *clusterv1.Node {
 	if n.Weight != nil {
 		weight = *n.Weight
 	}
-	return &clusterv1.Node{Id: n.ID, Incarnation: n.Incarnation, PublicUrl: n.PublicURL, PeerAddr: n.PeerAddr, AdminUrl: n.AdminURL,
-		Zone: n.Zone, Pool: n.Pool, Program: n.Program, Weight: weight, MaxSessions: n.MaxSessions, CommandSet: n.CommandSet, NatsRoute: n.NATSRoute, VoterEligible: voter}
+	return &clusterv1.Node{
+		Id:            n.ID,
+		Incarnation:   n.Incarnation,
+		PublicUrl:     n.PublicURL,
+		PeerAddr:      n.PeerAddr,
+		AdminUrl:      n.AdminURL,
+		Zone:          n.Zone,
+		Pool:          n.Pool,
+		Program:       n.Program,
+		Weight:        weight,
+		MaxSessions:   n.MaxSessions,
+		CommandSet:    n.CommandSet,
+		NatsRoute:     n.NATSRoute,
+		VoterEligible: voter,
+	}
 }

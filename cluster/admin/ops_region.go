@@ -29,29 +29,69 @@ type Regions interface {
 
 const (
 	maxInvitationSeconds = 7 * 24 * 60 * 60
-	linkTimeout          = time.Minute // the operation is exempt from Config.Timeout, because it waits for another region
-	maxSummaryFindings   = 20
-	maxSummaryTextBytes  = 800
+	// The operation is exempt from Config.Timeout, because it waits for another region.
+	linkTimeout         = time.Minute
+	maxSummaryFindings  = 20
+	maxSummaryTextBytes = 800
 )
 
 var regionOperations = []operation{
-	{id: "listRegions", method: http.MethodGet, path: "/v1/regions", role: access.Viewer, place: reading, tag: "regions",
-		summary: "List this region and the linked regions, with the state of each link and each region's latest summary.",
-		output:  api.Regions{}, serve: (*Server).listRegions},
-	{id: "inviteRegion", method: http.MethodPost, path: "/v1/region-invitations", role: access.Admin, place: onLeader, tag: "regions",
-		summary: "Create a token with which one other region can link to this region. The first token enables Raft command set 3, which releases before 0.3.0 do not support.",
-		input:   api.InviteRegion{}, output: api.RegionInvitation{}, serve: (*Server).inviteRegion},
-	{id: "linkRegion", method: http.MethodPost, path: "/v1/regions", role: access.Admin, place: onLeader, tag: "regions", long: true,
-		summary: "Link this region to the region that created a token. The request can be repeated if its outcome is unknown.",
-		input:   api.LinkRegion{}, output: api.RegionOutcome{}, serve: (*Server).linkRegion},
-	{id: "unlinkRegion", method: http.MethodDelete, path: "/v1/regions/{region}", role: access.Admin, place: onLeader, tag: "regions",
+	{
+		id:     "listRegions",
+		method: http.MethodGet,
+		path:   "/v1/regions",
+		role:   access.Viewer,
+		place:  reading,
+		tag:    "regions",
+		summary: "List this region and the linked regions, with the state of each link and each region's " +
+			"latest summary.",
+		output: api.Regions{},
+		serve:  (*Server).listRegions,
+	},
+	{
+		id:     "inviteRegion",
+		method: http.MethodPost,
+		path:   "/v1/region-invitations",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "regions",
+		summary: "Create a token with which one other region can link to this region. " +
+			"The first token enables Raft command set 3, which releases before 0.3.0 do not support.",
+		input:  api.InviteRegion{},
+		output: api.RegionInvitation{},
+		serve:  (*Server).inviteRegion,
+	},
+	{
+		id:     "linkRegion",
+		method: http.MethodPost,
+		path:   "/v1/regions",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "regions",
+		long:   true,
+		summary: "Link this region to the region that created a token. " +
+			"The request can be repeated if its outcome is unknown.",
+		input:  api.LinkRegion{},
+		output: api.RegionOutcome{},
+		serve:  (*Server).linkRegion,
+	},
+	{
+		id:      "unlinkRegion",
+		method:  http.MethodDelete,
+		path:    "/v1/regions/{region}",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "regions",
 		summary: "Remove this region's side of a link. The other region is disconnected and cannot connect again.",
-		output:  api.RegionOutcome{}, serve: (*Server).unlinkRegion},
+		output:  api.RegionOutcome{},
+		serve:   (*Server).unlinkRegion,
+	},
 }
 
 func (s *Server) requireRegions() error {
 	if s.deps.Regions == nil {
-		return api.Errorf(api.ReasonRefused, "this cluster has no region name; set region.name and region.secret on every node, including the leader %s, and restart the nodes", s.cfg.NodeID)
+		return api.Errorf(api.ReasonRefused, "this cluster has no region name; set region.name and region.secret on "+
+			"every node, including the leader %s, and restart the nodes", s.cfg.NodeID)
 	}
 	return nil
 }
@@ -66,7 +106,11 @@ func (s *Server) listRegions(c *call) (any, error) {
 
 // Summarize returns the summary that the leader sends to the linked regions.
 func (s *Server) Summarize() *api.RegionSummary {
-	return s.summarize(&call{s: s, view: s.deps.Feed.View(), source: api.Source{Node: s.cfg.NodeID, Consistency: "leader"}})
+	return s.summarize(&call{
+		s:      s,
+		view:   s.deps.Feed.View(),
+		source: api.Source{Node: s.cfg.NodeID, Consistency: "leader"},
+	})
 }
 
 func (s *Server) summarize(c *call) *api.RegionSummary {
@@ -75,8 +119,13 @@ func (s *Server) summarize(c *call) *api.RegionSummary {
 		return nil
 	}
 	found := state.Diagnose().Findings
-	summary := &api.RegionSummary{Leader: state.Cluster.Leader, Nodes: len(state.Nodes.Nodes), ActiveNodes: state.Cluster.Nodes["active"],
-		Problems: len(found), Findings: []api.Finding{}}
+	summary := &api.RegionSummary{
+		Leader:      state.Cluster.Leader,
+		Nodes:       len(state.Nodes.Nodes),
+		ActiveNodes: state.Cluster.Nodes["active"],
+		Problems:    len(found),
+		Findings:    []api.Finding{},
+	}
 	for _, n := range state.Nodes.Nodes {
 		if n.Status != nil && n.State != "down" && n.State != "left" {
 			summary.Connections += uint64(n.Status.Connections)
@@ -96,7 +145,8 @@ func (s *Server) inviteRegion(c *call) (any, error) {
 		return nil, err
 	}
 	if input.TTLSeconds > maxInvitationSeconds {
-		return nil, api.Errorf(api.ReasonInvalid, "the token's lifetime must be at most 7 days (%d seconds)", maxInvitationSeconds)
+		return nil, api.Errorf(api.ReasonInvalid, "the token's lifetime must be at most 7 days (%d seconds)",
+			maxInvitationSeconds)
 	}
 	if err := s.requireRegions(); err != nil {
 		return nil, err

@@ -17,12 +17,29 @@ type RetiredStreams interface {
 }
 
 var retiredOperations = []operation{
-	{id: "listRetiredStreams", method: http.MethodGet, path: "/v1/retired-streams", role: access.Viewer, place: here, tag: "channels",
+	{
+		id:      "listRetiredStreams",
+		method:  http.MethodGet,
+		path:    "/v1/retired-streams",
+		role:    access.Viewer,
+		place:   here,
+		tag:     "channels",
 		summary: "List the streams that no channel rule uses any more.",
-		output:  api.RetiredStreams{}, serve: (*Server).listRetiredStreams},
-	{id: "deleteRetiredStream", method: http.MethodDelete, path: "/v1/retired-streams/{stream}", role: access.Admin, place: onLeader, tag: "channels",
+		output:  api.RetiredStreams{},
+		serve:   (*Server).listRetiredStreams,
+	},
+	{
+		id:      "deleteRetiredStream",
+		method:  http.MethodDelete,
+		path:    "/v1/retired-streams/{stream}",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "channels",
 		summary: "Delete a retired stream with its history or state.",
-		output:  api.DeletedStream{}, audited: true, serve: (*Server).deleteRetiredStream},
+		output:  api.DeletedStream{},
+		audited: true,
+		serve:   (*Server).deleteRetiredStream,
+	},
 }
 
 func (s *Server) listRetiredStreams(c *call) (any, error) {

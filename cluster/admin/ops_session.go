@@ -14,33 +14,104 @@ import (
 )
 
 var sessionOperations = []operation{
-	{id: "listSessions", method: http.MethodGet, path: "/v1/sessions", role: access.Viewer, place: here, tag: "sessions",
+	{
+		id:      "listSessions",
+		method:  http.MethodGet,
+		path:    "/v1/sessions",
+		role:    access.Viewer,
+		place:   here,
+		tag:     "sessions",
 		summary: "List connected sessions, one page at a time. Queries every node.",
 		query: []parameter{
 			{name: "tenant", kind: "string", text: "Return only the sessions of this tenant."},
 			{name: "user", kind: "string", text: "Return only the sessions of this user."},
 			{name: "node", kind: "string", text: "Return only the sessions on this node. Other nodes are not queried."},
-			{name: "after", kind: "string", text: "The pagination cursor. Use the value of the \"next\" field in the previous response."},
+			{
+				name: "after",
+				kind: "string",
+				text: "The pagination cursor. Use the value of the \"next\" field in the previous response.",
+			},
 			{name: "limit", kind: "integer", text: "The page size. The default is 100 and the maximum is 1000."}},
-		output: api.Sessions{}, serve: (*Server).listSessions},
-	{id: "getSession", method: http.MethodGet, path: "/v1/sessions/{tenant}/{id}", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Get a connected session. For a disconnected session, get its connection history from the autopsy endpoint instead.", output: api.Session{}, serve: (*Server).getSession},
-	{id: "kickSession", method: http.MethodPost, path: "/v1/sessions/{tenant}/{id}/kick", role: access.Operator, place: here, tag: "sessions", audited: true,
-		summary: "End a session. Its connection is closed with the cause \"kicked\". All nodes then refuse to resume the session until the resume window has passed.",
-		input:   api.Note{}, output: api.Kicked{}, serve: (*Server).kickSession},
-	{id: "liftTokenDemand", method: http.MethodPost, path: "/v1/token-demands/lift", role: access.Admin, place: here, tag: "sessions", audited: true,
-		summary: "Accept the tokens of a user again that the backend has revoked with new_token, also in the linked regions.",
-		input:   api.LiftTokenDemand{}, output: api.LiftedTokenDemand{}, serve: (*Server).liftTokenDemand},
-	{id: "getAutopsy", method: http.MethodGet, path: "/v1/sessions/{tenant}/{id}/autopsy", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Get the connection history of a session. This scans the whole session journal, which can take several seconds.",
-		output:  api.Autopsy{}, serve: (*Server).getAutopsy},
-	{id: "auditJournal", method: http.MethodGet, path: "/v1/journal/audit", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Check that the session journal has a complete record of every connection. This scans the whole journal, which can take several seconds.",
-		output:  api.Audit{}, serve: (*Server).auditJournal},
-	{id: "getLosses", method: http.MethodGet, path: "/v1/journal/losses", role: access.Viewer, place: here, tag: "sessions",
-		summary: "Group recently lost connections by common factors, such as the network, the node or the age of the connection.",
-		query:   []parameter{{name: "since", kind: "duration", text: "How far back to look. The default is 1h."}},
-		output:  api.Losses{}, serve: (*Server).getLosses},
+		output: api.Sessions{},
+		serve:  (*Server).listSessions,
+	},
+	{
+		id:     "getSession",
+		method: http.MethodGet,
+		path:   "/v1/sessions/{tenant}/{id}",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "sessions",
+		summary: "Get a connected session. For a disconnected session, get its connection history from the autopsy " +
+			"endpoint instead.",
+		output: api.Session{},
+		serve:  (*Server).getSession,
+	},
+	{
+		id:      "kickSession",
+		method:  http.MethodPost,
+		path:    "/v1/sessions/{tenant}/{id}/kick",
+		role:    access.Operator,
+		place:   here,
+		tag:     "sessions",
+		audited: true,
+		summary: "End a session. Its connection is closed with the cause \"kicked\". " +
+			"All nodes then refuse to resume the session until the resume window has passed.",
+		input:  api.Note{},
+		output: api.Kicked{},
+		serve:  (*Server).kickSession,
+	},
+	{
+		id:      "liftTokenDemand",
+		method:  http.MethodPost,
+		path:    "/v1/token-demands/lift",
+		role:    access.Admin,
+		place:   here,
+		tag:     "sessions",
+		audited: true,
+		summary: "Accept the tokens of a user again that the backend has revoked with new_token, " +
+			"also in the linked regions.",
+		input:  api.LiftTokenDemand{},
+		output: api.LiftedTokenDemand{},
+		serve:  (*Server).liftTokenDemand,
+	},
+	{
+		id:     "getAutopsy",
+		method: http.MethodGet,
+		path:   "/v1/sessions/{tenant}/{id}/autopsy",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "sessions",
+		summary: "Get the connection history of a session. This scans the whole session journal, " +
+			"which can take several seconds.",
+		output: api.Autopsy{},
+		serve:  (*Server).getAutopsy,
+	},
+	{
+		id:     "auditJournal",
+		method: http.MethodGet,
+		path:   "/v1/journal/audit",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "sessions",
+		summary: "Check that the session journal has a complete record of every connection. " +
+			"This scans the whole journal, which can take several seconds.",
+		output: api.Audit{},
+		serve:  (*Server).auditJournal,
+	},
+	{
+		id:     "getLosses",
+		method: http.MethodGet,
+		path:   "/v1/journal/losses",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "sessions",
+		summary: "Group recently lost connections by common factors, such as the network, " +
+			"the node or the age of the connection.",
+		query:  []parameter{{name: "since", kind: "duration", text: "How far back to look. The default is 1h."}},
+		output: api.Losses{},
+		serve:  (*Server).getLosses,
+	},
 }
 
 // requireSessions returns the Sessions dependency, or an error if there is none.
@@ -67,8 +138,13 @@ func (s *Server) listSessions(c *call) (any, error) {
 	if limit == 0 {
 		limit = defaultPage
 	}
-	return sessions.List(c.r.Context(), api.SessionQuery{Tenant: q.Get("tenant"), User: q.Get("user"), Node: q.Get("node"),
-		After: q.Get("after"), Limit: min(limit, maxPage)})
+	return sessions.List(c.r.Context(), api.SessionQuery{
+		Tenant: q.Get("tenant"),
+		User:   q.Get("user"),
+		Node:   q.Get("node"),
+		After:  q.Get("after"),
+		Limit:  min(limit, maxPage),
+	})
 }
 
 // sessionFromPath returns the validated tenant and session ID from the request path.
@@ -78,7 +154,8 @@ func (c *call) sessionFromPath() (tenant, id string, err error) {
 		return "", "", api.Errorf(api.ReasonBadRequest, "%v", err)
 	}
 	if !names.IsToken(id) || len(id) > maxSessionID {
-		return "", "", api.Errorf(api.ReasonBadRequest, "invalid session ID %q: must contain only letters, digits, underscores and hyphens", access.Clip(id))
+		return "", "", api.Errorf(api.ReasonBadRequest,
+			"invalid session ID %q: must contain only letters, digits, underscores and hyphens", access.Clip(id))
 	}
 	return tenant, id, nil
 }

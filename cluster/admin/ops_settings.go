@@ -17,7 +17,8 @@ type Settings interface {
 	Describe(ctx context.Context) (*api.Settings, error)
 	// Export returns settings from this node's copy.
 	Export(r api.ExportSettings) (*api.SettingsDocument, error)
-	// Change has all running nodes validate a change, commits it and waits until they use it. It works only on the leader.
+	// Change has all running nodes validate a change, commits it and waits until they use it. It works only
+	// on the leader.
 	Change(ctx context.Context, r SettingsChange) (*api.SettingsOutcome, error)
 }
 
@@ -36,13 +37,37 @@ var settingsOperations = []operation{
 	{id: "getSettings", method: http.MethodGet, path: "/v1/settings", role: access.Viewer, place: here, tag: "settings",
 		summary: "List the recent versions of the shared settings, and the version that each node uses.",
 		output:  api.Settings{}, serve: (*Server).getSettings},
-	{id: "changeSettings", method: http.MethodPost, path: "/v1/settings", role: access.Admin, place: onLeader, tag: "settings",
-		summary: "Validate new shared settings on every node, store them and wait until they are in effect. The request supports Idempotency-Key. " +
+	{
+		id:     "changeSettings",
+		method: http.MethodPost,
+		path:   "/v1/settings",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "settings",
+		summary: "Validate new shared settings on every node, store them and wait until they are in effect. " +
+			"The request supports Idempotency-Key. " +
 			"The first change enables Raft command set 4, which releases before 0.4.0 do not support.",
-		input: api.ChangeSettings{}, output: api.SettingsOutcome{}, dry: true, long: true, unlimited: true, serve: (*Server).changeSettings},
-	{id: "exportSettings", method: http.MethodPost, path: "/v1/settings-export", role: access.Admin, place: here, tag: "settings",
-		summary: "Get the text of the shared settings. The response can contain secrets, so the request is recorded in the audit log.",
-		input:   api.ExportSettings{}, output: api.SettingsDocument{}, audited: true, serve: (*Server).exportSettings},
+		input:     api.ChangeSettings{},
+		output:    api.SettingsOutcome{},
+		dry:       true,
+		long:      true,
+		unlimited: true,
+		serve:     (*Server).changeSettings,
+	},
+	{
+		id:     "exportSettings",
+		method: http.MethodPost,
+		path:   "/v1/settings-export",
+		role:   access.Admin,
+		place:  here,
+		tag:    "settings",
+		summary: "Get the text of the shared settings. The response can contain secrets, " +
+			"so the request is recorded in the audit log.",
+		input:   api.ExportSettings{},
+		output:  api.SettingsDocument{},
+		audited: true,
+		serve:   (*Server).exportSettings,
+	},
 }
 
 var errNoSettings = api.Errorf(api.ReasonUnsupported, "this node does not manage stored settings")
@@ -106,7 +131,8 @@ func (c *call) checkSettingsChange(r api.ChangeSettings) error {
 	case c.s.deps.Settings == nil:
 		return errNoSettings
 	case cluster != "" && cluster != c.view.State.GetClusterId():
-		return api.Errorf(api.ReasonRefused, "wrong cluster: this is cluster %s, but the request is for %q", c.view.State.GetClusterId(), access.Clip(cluster))
+		return api.Errorf(api.ReasonRefused, "wrong cluster: this is cluster %s, but the request is for %q",
+			c.view.State.GetClusterId(), access.Clip(cluster))
 	case c.r.Header.Get("If-Match") != "":
 		return api.Errorf(api.ReasonBadRequest, `this operation does not support If-Match; use the field "if_version"`)
 	case hasText == (r.Rollback || r.UseFiles), r.Rollback && r.UseFiles:
@@ -116,9 +142,11 @@ func (c *call) checkSettingsChange(r api.ChangeSettings) error {
 	case r.Revoke && !hasText:
 		return api.Errorf(api.ReasonInvalid, `"revoke" requires "text"`)
 	case len(r.Reason) > ring.MaxTextBytes:
-		return api.Errorf(api.ReasonInvalid, "the reason is %d bytes long, but the maximum is %d", len(r.Reason), ring.MaxTextBytes)
+		return api.Errorf(api.ReasonInvalid, "the reason is %d bytes long, but the maximum is %d",
+			len(r.Reason), ring.MaxTextBytes)
 	case len(r.Text) > settings.MaxTextBytes:
-		return api.Errorf(api.ReasonTooLarge, "the settings are %d bytes long, but the maximum is %d", len(r.Text), settings.MaxTextBytes)
+		return api.Errorf(api.ReasonTooLarge, "the settings are %d bytes long, but the maximum is %d",
+			len(r.Text), settings.MaxTextBytes)
 	}
 	return nil
 }

@@ -44,47 +44,169 @@ const (
 )
 
 var tenantOperations = []operation{
-	{id: "listTenants", method: http.MethodGet, path: "/v1/tenants", role: access.Viewer, place: reading, tag: "tenants",
+	{
+		id:      "listTenants",
+		method:  http.MethodGet,
+		path:    "/v1/tenants",
+		role:    access.Viewer,
+		place:   reading,
+		tag:     "tenants",
 		summary: "List the tenants with their settings and usage. Secrets are replaced by placeholders.",
 		query: []parameter{
 			{name: "prefix", kind: "string", text: "Return only the tenants whose names start with this text."},
-			{name: "state", kind: "string", enum: []string{api.TenantActive, api.TenantSuspended, api.TenantRemoved}, text: "Return only the tenants in this state. By default, active and suspended tenants are returned."},
+			{
+				name: "state",
+				kind: "string",
+				enum: []string{api.TenantActive, api.TenantSuspended, api.TenantRemoved},
+				text: "Return only the tenants in this state. By default, active and suspended tenants are returned.",
+			},
 			{name: "after", kind: "string", text: "The value of \"next\" in the previous page."},
-			{name: "limit", kind: "integer", text: "The maximum number of tenants to return. The default is 100, and values above 1000 are treated as 1000."}},
-		output: api.Tenants{}, serve: (*Server).listTenants},
+			{
+				name: "limit",
+				kind: "integer",
+				text: "The maximum number of tenants to return. " +
+					"The default is 100, and values above 1000 are treated as 1000.",
+			},
+		},
+		output: api.Tenants{},
+		serve:  (*Server).listTenants,
+	},
 	{id: "addTenant", method: http.MethodPost, path: "/v1/tenants", role: access.Admin, place: onLeader, tag: "tenants",
-		summary: "Register a tenant. The request fails if the tenant exists. The first tenant enables Raft command set 3, which releases before 0.3.0 do not support.",
-		input:   api.AddTenant{}, output: api.TenantOutcome{}, command: true, serve: (*Server).addTenant},
-	{id: "getTenant", method: http.MethodGet, path: "/v1/tenants/{tenant}", role: access.Viewer, place: reading, tag: "tenants",
-		summary: "Get a tenant's settings and usage. Secrets are replaced by placeholders.", output: api.Tenant{}, serve: (*Server).getTenant},
-	{id: "putTenant", method: http.MethodPut, path: "/v1/tenants/{tenant}", role: access.Admin, place: onLeader, tag: "tenants",
-		summary: "Register a tenant or replace all of its settings. A suspended tenant stays suspended unless the settings include \"suspended\".",
-		input:   api.TenantSettings{}, output: api.TenantOutcome{}, command: true, serve: (*Server).putTenant},
-	{id: "patchTenant", method: http.MethodPatch, path: "/v1/tenants/{tenant}", role: access.Admin, place: onLeader, tag: "tenants",
-		summary: "Change some of a tenant's settings with a JSON merge patch (RFC 7396). A null value removes a setting, and a list replaces the whole list.",
+		summary: "Register a tenant. The request fails if the tenant exists. " +
+			"The first tenant enables Raft command set 3, which releases before 0.3.0 do not support.",
+		input: api.AddTenant{}, output: api.TenantOutcome{}, command: true, serve: (*Server).addTenant},
+	{
+		id:      "getTenant",
+		method:  http.MethodGet,
+		path:    "/v1/tenants/{tenant}",
+		role:    access.Viewer,
+		place:   reading,
+		tag:     "tenants",
+		summary: "Get a tenant's settings and usage. Secrets are replaced by placeholders.",
+		output:  api.Tenant{},
+		serve:   (*Server).getTenant,
+	},
+	{
+		id:     "putTenant",
+		method: http.MethodPut,
+		path:   "/v1/tenants/{tenant}",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "tenants",
+		summary: "Register a tenant or replace all of its settings. " +
+			"A suspended tenant stays suspended unless the settings include \"suspended\".",
+		input:   api.TenantSettings{},
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).putTenant,
+	},
+	{
+		id:     "patchTenant",
+		method: http.MethodPatch,
+		path:   "/v1/tenants/{tenant}",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "tenants",
+		summary: "Change some of a tenant's settings with a JSON merge patch (RFC 7396). " +
+			"A null value removes a setting, and a list replaces the whole list.",
 		query:   []parameter{paramRevoke},
-		input:   api.TenantSettings{}, output: api.TenantOutcome{}, command: true, serve: (*Server).patchTenant},
-	{id: "deleteTenant", method: http.MethodDelete, path: "/v1/tenants/{tenant}", role: access.Admin, place: onLeader, tag: "tenants",
-		summary: "Remove a tenant and its data. Clients that use its name are rejected until the name is registered again or purged.",
-		output:  api.TenantOutcome{}, command: true, serve: (*Server).deleteTenant},
-	{id: "suspendTenant", method: http.MethodPost, path: "/v1/tenants/{tenant}/suspend", role: access.Operator, place: onLeader, tag: "tenants",
+		input:   api.TenantSettings{},
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).patchTenant,
+	},
+	{
+		id:     "deleteTenant",
+		method: http.MethodDelete,
+		path:   "/v1/tenants/{tenant}",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "tenants",
+		summary: "Remove a tenant and its data. Clients that use its name are rejected until the name is registered " +
+			"again or purged.",
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).deleteTenant,
+	},
+	{
+		id:      "suspendTenant",
+		method:  http.MethodPost,
+		path:    "/v1/tenants/{tenant}/suspend",
+		role:    access.Operator,
+		place:   onLeader,
+		tag:     "tenants",
 		summary: "Disconnect a tenant's clients and reject new ones. The tenant's settings and data are kept.",
-		input:   api.Note{}, output: api.TenantOutcome{}, command: true, serve: (*Server).suspendTenant},
-	{id: "resumeTenant", method: http.MethodPost, path: "/v1/tenants/{tenant}/resume", role: access.Operator, place: onLeader, tag: "tenants",
-		summary: "End the suspension of a tenant.", input: api.Note{}, output: api.TenantOutcome{}, command: true, serve: (*Server).resumeTenant},
-	{id: "purgeTenant", method: http.MethodPost, path: "/v1/tenants/{tenant}/purge", role: access.Admin, place: onLeader, tag: "tenants",
+		input:   api.Note{},
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).suspendTenant,
+	},
+	{
+		id:      "resumeTenant",
+		method:  http.MethodPost,
+		path:    "/v1/tenants/{tenant}/resume",
+		role:    access.Operator,
+		place:   onLeader,
+		tag:     "tenants",
+		summary: "End the suspension of a tenant.",
+		input:   api.Note{},
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).resumeTenant,
+	},
+	{
+		id:      "purgeTenant",
+		method:  http.MethodPost,
+		path:    "/v1/tenants/{tenant}/purge",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "tenants",
 		summary: "Delete the record of a removed tenant. The node-wide settings then apply to its name.",
-		output:  api.TenantOutcome{}, command: true, serve: (*Server).purgeTenant},
-	{id: "matchTenant", method: http.MethodPost, path: "/v1/tenants/{tenant}/match", role: access.Admin, place: onLeader, tag: "tenants",
-		summary: "Declare that a tenant is the same customer as the tenant of that name in a linked region, so that the regions share its data.",
-		input:   api.MatchTenant{}, output: api.TenantOutcome{}, command: true, serve: (*Server).matchTenant},
-	{id: "exportTenants", method: http.MethodPost, path: "/v1/tenants-export", role: access.Admin, place: onLeader, tag: "tenants",
-		summary: "Download all tenants for a backup. The response contains their secrets, so the request is recorded in the audit log.",
-		query:   []parameter{{name: "tenant", kind: "string", text: "Export only this tenant."}},
-		media:   mediaSnapshot, serve: (*Server).exportTenants},
-	{id: "importTenants", method: http.MethodPost, path: "/v1/tenants-import", role: access.Admin, place: onLeader, tag: "tenants",
-		summary:    "Restore the tenants in an export, and keep all other tenants. The request fails if one of the names belongs to a tenant that was registered separately.",
-		inputMedia: mediaSnapshot, output: api.TenantOutcome{}, dry: true, serve: (*Server).importTenants},
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).purgeTenant,
+	},
+	{
+		id:     "matchTenant",
+		method: http.MethodPost,
+		path:   "/v1/tenants/{tenant}/match",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "tenants",
+		summary: "Declare that a tenant is the same customer as the tenant of that name in a linked region, " +
+			"so that the regions share its data.",
+		input:   api.MatchTenant{},
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).matchTenant,
+	},
+	{
+		id:     "exportTenants",
+		method: http.MethodPost,
+		path:   "/v1/tenants-export",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "tenants",
+		summary: "Download all tenants for a backup. The response contains their secrets, " +
+			"so the request is recorded in the audit log.",
+		query: []parameter{{name: "tenant", kind: "string", text: "Export only this tenant."}},
+		media: mediaSnapshot,
+		serve: (*Server).exportTenants,
+	},
+	{
+		id:     "importTenants",
+		method: http.MethodPost,
+		path:   "/v1/tenants-import",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "tenants",
+		summary: "Restore the tenants in an export, and keep all other tenants. " +
+			"The request fails if one of the names belongs to a tenant that was registered separately.",
+		inputMedia: mediaSnapshot,
+		output:     api.TenantOutcome{},
+		dry:        true,
+		serve:      (*Server).importTenants,
+	},
 }
 
 // tenantRecords returns the records for a read. The view of a stale read has only their hash, and
@@ -138,7 +260,8 @@ func (s *Server) getTenant(c *call) (any, error) {
 }
 
 func tenantNotFound(name string) error {
-	return api.Errorf(api.ReasonNotFound, "tenant %q not found; run hawser tenant ls to see the registered tenants", access.Clip(name))
+	return api.Errorf(api.ReasonNotFound, "tenant %q not found; run hawser tenant ls to see the registered tenants",
+		access.Clip(name))
 }
 
 // tenantNotRegistered is like tenantNotFound, but recognizes the record of a removed tenant.
@@ -146,7 +269,8 @@ func tenantNotRegistered(name string, r *clusterv1.TenantRecord) error {
 	if !r.GetRemoved() {
 		return tenantNotFound(name)
 	}
-	return api.Errorf(api.ReasonNotFound, "tenant %s has been removed; run hawser tenant add %[1]s to register the name as a new tenant", name)
+	return api.Errorf(api.ReasonNotFound,
+		"tenant %s has been removed; run hawser tenant add %[1]s to register the name as a new tenant", name)
 }
 
 func stateOf(r *clusterv1.TenantRecord) string {
@@ -170,8 +294,14 @@ func matchesState(r *clusterv1.TenantRecord, state string) bool {
 
 // describeTenant converts a record to its API form, which has no secrets.
 func (s *Server) describeTenant(r *clusterv1.TenantRecord) *api.Tenant {
-	t := &api.Tenant{Name: r.GetName(), State: stateOf(r), Created: time.UnixMilli(r.GetCreatedMs()).UTC(), ModifyIndex: r.GetModifyIndex(),
-		Settings: api.TenantSettings{}, Differences: s.findDifferences(r)}
+	t := &api.Tenant{
+		Name:        r.GetName(),
+		State:       stateOf(r),
+		Created:     time.UnixMilli(r.GetCreatedMs()).UTC(),
+		ModifyIndex: r.GetModifyIndex(),
+		Settings:    api.TenantSettings{},
+		Differences: s.findDifferences(r),
+	}
 	if r.GetRemoved() {
 		return t
 	}

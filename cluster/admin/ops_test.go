@@ -25,9 +25,12 @@ func TestEveryOperation(t *testing.T) {
 		deps.Enrollment, deps.Reachability = fixedEnrollment{}, brokenLink
 	}, "n1", "n2", "n3")
 	const at = "n2"
-	for _, path := range []string{"/v1/cluster", "/v1/ring", "/v1/ring?from=1", "/v1/ring/lookup?tenant=acme&session=s1", "/v1/nodes", "/v1/nodes/n1",
-		"/v1/nodes/n1/drain", "/v1/rebalance", "/v1/raft/servers", "/v1/raft/stats", "/v1/raft/autopilot", "/v1/tokens",
-		"/v1/explain?tenant=acme&session=s1", "/v1/openapi.json", "/v1/ring?consistency=stale", "/v1/nodes?consistency=linearizable"} {
+	for _, path := range []string{
+		"/v1/cluster", "/v1/ring", "/v1/ring?from=1", "/v1/ring/lookup?tenant=acme&session=s1",
+		"/v1/nodes", "/v1/nodes/n1", "/v1/nodes/n1/drain", "/v1/rebalance", "/v1/raft/servers", "/v1/raft/stats",
+		"/v1/raft/autopilot", "/v1/tokens", "/v1/explain?tenant=acme&session=s1", "/v1/openapi.json",
+		"/v1/ring?consistency=stale", "/v1/nodes?consistency=linearizable",
+	} {
 		if a := g.ask(at, "GET", path, nil); a.status != 200 {
 			t.Errorf("GET %s: got %d %s", path, a.status, a.body)
 		}
@@ -38,10 +41,23 @@ func TestEveryOperation(t *testing.T) {
 		method, path string
 		body         any
 	}{
-		{"POST", "/v1/ring/simulate", api.Simulate{Changes: []api.Change{{Op: "add", Node: "n9"}, {Op: "remove", Node: "n1"}, {Op: "weight", Node: "n2", Weight: weight(50)},
-			{Op: "health", Node: "n2", HealthPermille: weight(500)}, {Op: "drain", Node: "n3"}, {Op: "config", Config: &api.RingConfig{PointsPerWeight100: 80}}}}},
+		{
+			"POST",
+			"/v1/ring/simulate",
+			api.Simulate{
+				Changes: []api.Change{
+					{Op: "add", Node: "n9"},
+					{Op: "remove", Node: "n1"},
+					{Op: "weight", Node: "n2", Weight: weight(50)},
+					{Op: "health", Node: "n2", HealthPermille: weight(500)},
+					{Op: "drain", Node: "n3"},
+					{Op: "config", Config: &api.RingConfig{PointsPerWeight100: 80}},
+				},
+			},
+		},
 		{"PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(200)}},
-		{"POST", "/v1/nodes/n2/drain", api.StartDrain{Rate: new(uint32(10)), TimeoutSeconds: new(uint32(60)), Reason: "new kernel"}},
+		{"POST", "/v1/nodes/n2/drain",
+			api.StartDrain{Rate: new(uint32(10)), TimeoutSeconds: new(uint32(60)), Reason: "new kernel"}},
 		{"POST", "/v1/nodes/n2/undrain", nil},
 		{"POST", "/v1/nodes/n3/upgrade", api.UpgradeNode{Reason: "new program"}},
 		{"GET", "/v1/nodes/n3/upgrade", nil},
@@ -115,17 +131,22 @@ func TestEveryOperation(t *testing.T) {
 	second := into[api.CreatedToken](t, g.ask(at, "POST", "/v1/tokens", nil))
 	into[api.Outcome](t, g.ask(at, "DELETE", "/v1/tokens/"+second.Token.ID, nil))
 	export := g.ask(at, "POST", "/v1/tenants-export", nil)
-	into[api.TenantOutcome](t, g.ask(at, "POST", "/v1/tenants-import", export.body, "Content-Type", "application/octet-stream"))
+	into[api.TenantOutcome](t,
+		g.ask(at, "POST", "/v1/tenants-import", export.body, "Content-Type", "application/octet-stream"))
 	backup := g.ask(at, "GET", "/v1/raft/snapshot", nil)
 	restored := g.ask(at, "PUT", "/v1/raft/snapshot", backup.body, "Content-Type", "application/octet-stream")
 	into[api.RaftDone](t, restored)
 	data := g.ask(at, "POST", "/v1/backup", nil)
-	into[api.Restored](t, g.ask(at, "POST", "/v1/restore?overwrite=1", data.body, "Content-Type", "application/octet-stream"))
+	into[api.Restored](t,
+		g.ask(at, "POST", "/v1/restore?overwrite=1", data.body, "Content-Type", "application/octet-stream"))
 	retired := into[api.RetiredStreams](t, g.ask(at, "GET", "/v1/retired-streams", nil))
 	into[api.DeletedStream](t, g.ask(at, "DELETE", "/v1/retired-streams/"+retired.Streams[0].Name, nil))
 	g.cluster.EmbedNATS()
 	into[api.Outcome](t, g.ask(at, "PUT", "/v1/cluster/core", api.Core{Size: 3, Preferred: []string{"n1"}}))
-	for _, id := range []string{"getEvents", "watchMessages", "trace", "listRegions", "inviteRegion", "linkRegion", "unlinkRegion", "matchTenant"} {
+	for _, id := range []string{
+		"getEvents", "watchMessages", "trace", "listRegions", "inviteRegion", "linkRegion",
+		"unlinkRegion", "matchTenant",
+	} {
 		g.seen[id] = true // covered by TestEvents, TestLive, TestRegions and TestMatchTenant
 	}
 	for _, id := range admin.OperationIDs() {
@@ -136,14 +157,21 @@ func TestEveryOperation(t *testing.T) {
 }
 
 func joinNode(id string) api.JoinNode {
-	return api.JoinNode{ID: id, Incarnation: 1, PublicURL: "ws://" + id + ".invalid:8080", PeerAddr: id + ".invalid:7946",
-		AdminURL: "http://" + id + ".invalid:8090", CommandSet: ring.CommandSet}
+	return api.JoinNode{
+		ID:          id,
+		Incarnation: 1,
+		PublicURL:   "ws://" + id + ".invalid:8080",
+		PeerAddr:    id + ".invalid:7946",
+		AdminURL:    "http://" + id + ".invalid:8090",
+		CommandSet:  ring.CommandSet,
+	}
 }
 
 func TestCluster(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	c := into[api.Cluster](t, g.ask("n2", "GET", "/v1/cluster", nil))
-	if c.ClusterID != "c1" || c.Leader != "n1" || c.Nodes["active"] != 2 || c.Sessions != 2000 || c.Source.Node != "n1" || c.Source.Consistency != "leader" {
+	if c.ClusterID != "c1" || c.Leader != "n1" || c.Nodes["active"] != 2 || c.Sessions != 2000 ||
+		c.Source.Node != "n1" || c.Source.Consistency != "leader" {
 		t.Errorf("got %+v", c)
 	}
 	c = into[api.Cluster](t, g.ask("n2", "GET", "/v1/cluster?consistency=stale", nil))
@@ -160,7 +188,8 @@ func TestRingUpdate(t *testing.T) {
 		t.Fatal(err)
 	}
 	view := g.cluster.View()
-	if update.GetClusterId() != "c1" || update.GetModifyIndex() != view.State.GetModifyIndex() || update.GetState().GetRingHash() != view.Ring.Hash() {
+	if update.GetClusterId() != "c1" || update.GetModifyIndex() != view.State.GetModifyIndex() ||
+		update.GetState().GetRingHash() != view.Ring.Hash() {
 		t.Errorf("got %v", &update)
 	}
 	index := view.State.GetModifyIndex()
@@ -197,7 +226,9 @@ func TestLongPollLimit(t *testing.T) {
 		}
 		done <- a
 	}()
-	if !testkit.Poll(func() bool { return g.ask("n1", "GET", "/v1/ring?wait=1ms&from="+text(index), nil).status == 429 }) {
+	if !testkit.Poll(func() bool {
+		return g.ask("n1", "GET", "/v1/ring?wait=1ms&from="+text(index), nil).status == 429
+	}) {
 		t.Fatal("a second long poll was never refused")
 	}
 	if err := g.servers["n1"].Close(); err != nil {
@@ -213,7 +244,10 @@ func TestLookup(t *testing.T) {
 	if l.Key != "acme/s1" || len(l.Owners) != 2 || l.Pinned != "n3" || len(l.Hash) != 16 {
 		t.Errorf("got %+v", l)
 	}
-	for _, query := range []string{"tenant=acme", "tenant=acme&session=s.1", "tenant=a.b&session=s1", "tenant=acme&session=s1&n=x", "tenant=acme&session=s1&n=0"} {
+	for _, query := range []string{
+		"tenant=acme", "tenant=acme&session=s.1", "tenant=a.b&session=s1", "tenant=acme&session=s1&n=x",
+		"tenant=acme&session=s1&n=0",
+	} {
 		if a := g.ask("n1", "GET", "/v1/ring/lookup?"+query, nil); a.status != 400 {
 			t.Errorf("%s: got %d %s, want 400", query, a.status, a.body)
 		}
@@ -223,7 +257,9 @@ func TestLookup(t *testing.T) {
 func TestSimulate(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2", "n3", "n4")
 	before := g.cluster.View()
-	sim := into[api.Simulation](t, g.ask("n3", "POST", "/v1/ring/simulate", api.Simulate{Changes: []api.Change{{Op: "remove", Node: "n4"}}}))
+	sim := into[api.Simulation](t, g.ask("n3", "POST", "/v1/ring/simulate", api.Simulate{
+		Changes: []api.Change{{Op: "remove", Node: "n4"}},
+	}))
 	if sim.Effect.MovedPercent < 15 || sim.Effect.MovedPercent > 35 {
 		t.Errorf("got %v percent moved, want about 25", sim.Effect.MovedPercent)
 	}
@@ -233,7 +269,9 @@ func TestSimulate(t *testing.T) {
 		}
 	}
 	for w, want := range map[uint32]float64{100: 0, 300: 25} { // n1 owns 1/4 of the keys, or 3/6 with triple weight
-		sim = into[api.Simulation](t, g.ask("n3", "POST", "/v1/ring/simulate", api.Simulate{Changes: []api.Change{{Op: "add", Node: "n1", Weight: weight(w)}}}))
+		sim = into[api.Simulation](t, g.ask("n3", "POST", "/v1/ring/simulate", api.Simulate{
+			Changes: []api.Change{{Op: "add", Node: "n1", Weight: weight(w)}},
+		}))
 		if got := sim.Effect.MovedPercent; got < want*0.6 || got > want*1.4 {
 			t.Errorf("n1 comes back with weight %d: got %v percent moved, want about %v", w, got, want)
 		}
@@ -241,10 +279,17 @@ func TestSimulate(t *testing.T) {
 	if g.cluster.View() != before {
 		t.Error("a simulation changed the ring")
 	}
-	for _, change := range []string{`{"op":"weight","node":"n1"}`, `{"op":"health","node":"n1"}`, `{"op":"config"}`, `{"op":"fly","node":"n1"}`, `{"op":"weight","node":"n1","weight":10001}`} {
+	for _, change := range []string{
+		`{"op":"weight","node":"n1"}`,
+		`{"op":"health","node":"n1"}`,
+		`{"op":"config"}`,
+		`{"op":"fly","node":"n1"}`,
+		`{"op":"weight","node":"n1","weight":10001}`,
+	} {
 		wantReason(t, g.ask("n1", "POST", "/v1/ring/simulate", `{"changes":[`+change+`]}`), api.ReasonInvalid)
 	}
-	wantReason(t, g.ask("n1", "POST", "/v1/ring/simulate", `{"changes":[{"op":"remove","node":"n9"}]}`), api.ReasonNotFound)
+	wantReason(t,
+		g.ask("n1", "POST", "/v1/ring/simulate", `{"changes":[{"op":"remove","node":"n9"}]}`), api.ReasonNotFound)
 	wantReason(t, g.ask("n1", "POST", "/v1/ring/simulate", `{"changes":[]}`), api.ReasonInvalid)
 }
 
@@ -257,7 +302,8 @@ func TestSimulateBounded(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		changes = append(changes, api.Change{Op: "add", Node: id, Weight: weight(10_000)})
 	}
-	refused := wantReason(t, g.ask("n1", "POST", "/v1/ring/simulate", api.Simulate{Changes: changes}), api.ReasonInvalid)
+	refused := wantReason(t,
+		g.ask("n1", "POST", "/v1/ring/simulate", api.Simulate{Changes: changes}), api.ReasonInvalid)
 	if !strings.Contains(refused.Message, "the limit is 4000000") {
 		t.Errorf("got %q, want the bound", refused.Message)
 	}
@@ -284,7 +330,8 @@ func TestDryRun(t *testing.T) {
 	if !o.DryRun || o.Outcome != "ok" || o.Effect == nil || o.Effect.MovedPercent <= 0 || len(o.Effect.Shares) != 2 {
 		t.Errorf("got %+v", o)
 	}
-	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n1/weight?dry_run=1", api.SetWeight{Weight: weight(20_000)}), api.ReasonInvalid)
+	wantReason(t,
+		g.ask("n1", "PUT", "/v1/nodes/n1/weight?dry_run=1", api.SetWeight{Weight: weight(20_000)}), api.ReasonInvalid)
 	for _, path := range []string{"/v1/nodes/n2/drain", "/v1/freeze", "/v1/tokens", "/v1/raft/transfer-leadership"} {
 		if a := g.ask("n1", "POST", path+"?dry_run=1", nil); a.status != 200 {
 			t.Errorf("%s: got %d %s", path, a.status, a.body)
@@ -293,7 +340,8 @@ func TestDryRun(t *testing.T) {
 	if leader, _ := g.cluster.Member("n1").Leader(); g.cluster.View() != before || leader != "n1" {
 		t.Error("a dry run changed something")
 	}
-	wantReason(t, g.ask("n1", "PUT", "/v1/nodes/n1/weight?dry-run=1", api.SetWeight{Weight: weight(50)}), api.ReasonBadRequest)
+	wantReason(t,
+		g.ask("n1", "PUT", "/v1/nodes/n1/weight?dry-run=1", api.SetWeight{Weight: weight(50)}), api.ReasonBadRequest)
 }
 
 func TestIfMatch(t *testing.T) {
@@ -304,8 +352,10 @@ func TestIfMatch(t *testing.T) {
 		t.Errorf("got ETag %s, want %d", etag, n.ModifyIndex)
 	}
 	into[api.Outcome](t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, "If-Match", etag))
-	wantReason(t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "If-Match", etag), api.ReasonPreconditionFailed)
-	wantReason(t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "If-Match", "soon"), api.ReasonBadRequest)
+	wantReason(t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "If-Match", etag),
+		api.ReasonPreconditionFailed)
+	wantReason(t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "If-Match", "soon"),
+		api.ReasonBadRequest)
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 50 {
 		t.Errorf("got weight %d, want 50", got)
 	}
@@ -313,24 +363,29 @@ func TestIfMatch(t *testing.T) {
 
 func TestIdempotencyKey(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
-	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, "Idempotency-Key", "k1"))
+	into[api.Outcome](t,
+		g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, "Idempotency-Key", "k1"))
 	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(70)}))
-	again := into[api.Outcome](t, g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, "Idempotency-Key", "k1"))
+	again := into[api.Outcome](t,
+		g.ask("n2", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(50)}, "Idempotency-Key", "k1"))
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 70 || again.Outcome != "ok" {
 		t.Errorf("got weight %d and %+v: a repeat must change nothing and get the first answer", got, again)
 	}
 	// A different request with the same key is not treated as a retry.
-	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "Idempotency-Key", "k1"))
+	into[api.Outcome](t,
+		g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(60)}, "Idempotency-Key", "k1"))
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 60 {
 		t.Errorf("got weight %d, want 60", got)
 	}
-	wantReason(t, g.ask("n1", "POST", "/v1/freeze", nil, "Idempotency-Key", string(slices.Repeat([]byte("k"), 300))), api.ReasonBadRequest)
+	wantReason(t, g.ask("n1", "POST", "/v1/freeze", nil, "Idempotency-Key", string(slices.Repeat([]byte("k"), 300))),
+		api.ReasonBadRequest)
 }
 
 func TestLostAnswer(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	g.cluster.LoseAnswer()
-	wantReason(t, g.ask("n2", "POST", "/v1/freeze", api.Note{Reason: "x"}, "Idempotency-Key", "k2"), api.ReasonUnknownOutcome)
+	wantReason(t, g.ask("n2", "POST", "/v1/freeze", api.Note{Reason: "x"}, "Idempotency-Key", "k2"),
+		api.ReasonUnknownOutcome)
 	index := g.cluster.View().State.GetModifyIndex()
 	o := into[api.Outcome](t, g.ask("n2", "POST", "/v1/freeze", api.Note{Reason: "x"}, "Idempotency-Key", "k2"))
 	if o.Outcome != "ok" || o.ModifyIndex != index {
@@ -340,12 +395,16 @@ func TestLostAnswer(t *testing.T) {
 
 func TestDrainProgress(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
-	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Rate: new(uint32(250)), Leave: new(true)}))
+	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{
+		Rate:  new(uint32(250)),
+		Leave: new(true),
+	}))
 	p := into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil))
 	if p.State != "draining" || p.Pending != 1000 || p.ETASeconds != 4 || p.Percent != 0 {
 		t.Errorf("got %+v", p)
 	}
-	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Rate: new(uint32(500))})) // raise the rate
+	// Raise the rate.
+	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Rate: new(uint32(500))}))
 	g.cluster.Tick()
 	p = into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil))
 	if p.Pending != 500 || p.Done != 500 || p.Percent != 50 || p.ETASeconds != 1 {
@@ -367,7 +426,8 @@ func TestDrainETA(t *testing.T) {
 	g.cluster.SetSessions("n2", 100_000)
 	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", nil))
 	for left := uint64(50); left > 0; left-- {
-		if p := into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil)); p.Rate != 2000 || p.ETASeconds != left {
+		p := into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil))
+		if p.Rate != 2000 || p.ETASeconds != left {
 			t.Fatalf("got %+v, want rate 2000 and %d s left", p, left)
 		}
 		g.cluster.Tick()
@@ -387,10 +447,12 @@ func TestChangeDrain(t *testing.T) {
 	if timed.GetId() != first.GetId() || timed.GetRate() != 1 || !timed.GetLeave() || timed.GetDeadlineMs() == 0 {
 		t.Errorf("another deadline: got %v, want it beside rate 1 and leave", timed)
 	}
-	if faster := change(api.StartDrain{Rate: new(uint32(0))}); faster.GetRate() != 0 || !faster.GetLeave() || faster.GetDeadlineMs() != timed.GetDeadlineMs() {
+	faster := change(api.StartDrain{Rate: new(uint32(0))})
+	if faster.GetRate() != 0 || !faster.GetLeave() || faster.GetDeadlineMs() != timed.GetDeadlineMs() {
 		t.Errorf("the default rate: got %v, want the rest of %v", faster, timed)
 	}
-	if stays := change(api.StartDrain{TimeoutSeconds: new(uint32(0)), Leave: new(false)}); stays.GetLeave() || stays.GetDeadlineMs() != 0 {
+	stays := change(api.StartDrain{TimeoutSeconds: new(uint32(0)), Leave: new(false)})
+	if stays.GetLeave() || stays.GetDeadlineMs() != 0 {
 		t.Errorf("neither deadline nor leave: got %v", stays)
 	}
 }
@@ -420,9 +482,12 @@ func TestChangeDrainRace(t *testing.T) {
 	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Rate: new(uint32(1))}))
 	before = func() {
 		drain := &clusterv1.Drain{Id: g.cluster.View().Node("n2").GetDrain().GetId(), Rate: 7}
-		g.cluster.Apply(&clusterv1.Command{Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: "n2", Drain: drain}}})
+		g.cluster.Apply(&clusterv1.Command{
+			Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: "n2", Drain: drain}},
+		})
 	}
-	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Leave: new(true)}), api.ReasonPreconditionFailed)
+	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n2/drain", api.StartDrain{Leave: new(true)}),
+		api.ReasonPreconditionFailed)
 	if got := g.cluster.View().Node("n2").GetDrain(); got.GetRate() != 7 {
 		t.Errorf("got %v, want rate 7", got)
 	}
@@ -437,11 +502,14 @@ func TestRebalance(t *testing.T) {
 	g.cluster.SetSessions("n1", 3000)
 	a := g.ask("n2", "POST", "/v1/rebalance/plan", nil)
 	plan, etag := into[api.RebalancePlan](t, a), a.header.Get("ETag")
-	if plan.Sessions < 900 || plan.Sessions > 1000 || len(plan.Transfers) != 1 || plan.Rate != 200 || plan.Nodes[0].Share != 2000 {
+	if plan.Sessions < 900 || plan.Sessions > 1000 || len(plan.Transfers) != 1 || plan.Rate != 200 ||
+		plan.Nodes[0].Share != 2000 {
 		t.Errorf("got %+v", plan)
 	}
-	into[api.Outcome](t, g.ask("n2", "POST", "/v1/rebalance", api.StartRebalance{Transfers: plan.Transfers, Rate: 500}, "If-Match", etag))
-	wantReason(t, g.ask("n2", "POST", "/v1/rebalance", api.StartRebalance{Transfers: plan.Transfers}), api.ReasonConflict)
+	into[api.Outcome](t, g.ask("n2", "POST", "/v1/rebalance",
+		api.StartRebalance{Transfers: plan.Transfers, Rate: 500}, "If-Match", etag))
+	wantReason(t,
+		g.ask("n2", "POST", "/v1/rebalance", api.StartRebalance{Transfers: plan.Transfers}), api.ReasonConflict)
 	g.cluster.Tick()
 	r := into[api.RebalanceStatus](t, g.ask("n2", "GET", "/v1/rebalance", nil)).Rebalance
 	if r.State != "running" || r.Moved != 500 || r.ETASeconds != 1 {
@@ -462,15 +530,18 @@ func TestRebalance(t *testing.T) {
 func TestMembership(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2", "n3")
 	servers := into[api.RaftServers](t, g.ask("n2", "GET", "/v1/raft/servers", nil))
-	if servers.Quorum != 2 || len(servers.Servers) != 3 || !servers.Servers[0].Leader || servers.Servers[0].Addr != "n1.invalid:7946" {
+	if servers.Quorum != 2 || len(servers.Servers) != 3 || !servers.Servers[0].Leader ||
+		servers.Servers[0].Addr != "n1.invalid:7946" {
 		t.Errorf("got %+v", servers)
 	}
-	wantReason(t, g.ask("n1", "POST", "/v1/raft/remove", api.RaftMember{ID: "n2", Index: servers.Index + 1}), api.ReasonPreconditionFailed)
+	wantReason(t, g.ask("n1", "POST", "/v1/raft/remove", api.RaftMember{ID: "n2", Index: servers.Index + 1}),
+		api.ReasonPreconditionFailed)
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/remove", api.RaftMember{ID: "n1"}), api.ReasonConflict)
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/demote", api.RaftMember{ID: "n9"}), api.ReasonNotFound)
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/promote", api.RaftMember{ID: "n9"}), api.ReasonNotFound)
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/transfer-leadership", api.RaftTransfer{To: "n9"}), api.ReasonNotFound)
-	if done := into[api.RaftDone](t, g.ask("n1", "POST", "/v1/raft/promote", api.RaftMember{ID: "n2"})); done.Outcome != "unchanged" {
+	done := into[api.RaftDone](t, g.ask("n1", "POST", "/v1/raft/promote", api.RaftMember{ID: "n2"}))
+	if done.Outcome != "unchanged" {
 		t.Errorf("promote a voter: got %+v", done)
 	}
 	into[api.RaftDone](t, g.ask("n1", "POST", "/v1/raft/demote", api.RaftMember{ID: "n2", Index: servers.Index}))
@@ -495,7 +566,8 @@ func TestNoVoter(t *testing.T) {
 
 func TestCommandSet(t *testing.T) {
 	g := newRig(t, nil, "n1")
-	wantReason(t, g.ask("n1", "PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: ring.CommandSet + 1}), api.ReasonUnsupported)
+	wantReason(t, g.ask("n1", "PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: ring.CommandSet + 1}),
+		api.ReasonUnsupported)
 	wantReason(t, g.ask("n1", "PUT", "/v1/cluster/command-set", api.CommandSet{}), api.ReasonConflict)
 }
 
@@ -520,10 +592,13 @@ func TestSnapshot(t *testing.T) {
 		t.Fatalf("got %d %v", backup.status, backup.header)
 	}
 	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(100)}))
-	into[api.RaftDone](t, g.ask("n1", "PUT", "/v1/raft/snapshot", backup.body, "Content-Type", "application/octet-stream"))
+	into[api.RaftDone](t,
+		g.ask("n1", "PUT", "/v1/raft/snapshot", backup.body, "Content-Type", "application/octet-stream"))
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 7 {
 		t.Errorf("got weight %d, want that of the backup", got)
 	}
-	wantReason(t, g.ask("n1", "PUT", "/v1/raft/snapshot", []byte("nonsense"), "Content-Type", "application/octet-stream"), api.ReasonInvalid)
+	wantReason(t,
+		g.ask("n1", "PUT", "/v1/raft/snapshot", []byte("nonsense"), "Content-Type", "application/octet-stream"),
+		api.ReasonInvalid)
 	wantReason(t, g.ask("n1", "PUT", "/v1/raft/snapshot", backup.body), api.ReasonMediaType)
 }

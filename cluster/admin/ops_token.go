@@ -26,14 +26,36 @@ const (
 
 var tokenOperations = []operation{
 	{id: "join", method: http.MethodPost, path: "/v1/raft/join", role: access.None, place: onLeader, tag: "join",
-		summary: "Add a node to the cluster. Requires a join token, the node's own certificate or the operator role. It is safe to repeat the request with the same incarnation number, which identifies one run of the node.",
-		input:   api.Join{}, output: api.Joined{}, command: true, serve: (*Server).join},
+		summary: "Add a node to the cluster. Requires a join token, the node's own certificate or the operator role. " +
+			"It is safe to repeat the request with the same incarnation number, which identifies one run of the node.",
+		input: api.Join{}, output: api.Joined{}, command: true, serve: (*Server).join},
 	{id: "listTokens", method: http.MethodGet, path: "/v1/tokens", role: access.Admin, place: onLeader, tag: "join",
 		summary: "List the join tokens. Secrets are not included.", output: api.Tokens{}, serve: (*Server).listTokens},
-	{id: "createToken", method: http.MethodPost, path: "/v1/tokens", role: access.Admin, place: onLeader, tag: "join",
-		summary: "Create a join token. The token's secret appears in this response and cannot be retrieved later.", input: api.CreateToken{}, output: api.CreatedToken{}, command: true, serve: (*Server).createToken},
-	{id: "deleteToken", method: http.MethodDelete, path: "/v1/tokens/{id}", role: access.Admin, place: onLeader, tag: "join",
-		summary: "Delete a join token.", output: api.Outcome{}, command: true, serve: (*Server).deleteToken},
+	{
+		id:      "createToken",
+		method:  http.MethodPost,
+		path:    "/v1/tokens",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "join",
+		summary: "Create a join token. The token's secret appears in this response and cannot be retrieved later.",
+		input:   api.CreateToken{},
+		output:  api.CreatedToken{},
+		command: true,
+		serve:   (*Server).createToken,
+	},
+	{
+		id:      "deleteToken",
+		method:  http.MethodDelete,
+		path:    "/v1/tokens/{id}",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "join",
+		summary: "Delete a join token.",
+		output:  api.Outcome{},
+		command: true,
+		serve:   (*Server).deleteToken,
+	},
 }
 
 // A join token has the form hwj_<id>_<secret>. The cluster stores only the ID and the
@@ -60,7 +82,8 @@ func (s *Server) createToken(c *call) (any, error) {
 		ttl = defaultTokenTTL
 	}
 	if ttl > maxTokenTTL {
-		return nil, api.Errorf(api.ReasonInvalid, "the \"ttl_seconds\" field is %d, but must be at most %d", input.TTLSeconds, int(maxTokenTTL/time.Second))
+		return nil, api.Errorf(api.ReasonInvalid, "the \"ttl_seconds\" field is %d, but must be at most %d",
+			input.TTLSeconds, int(maxTokenTTL/time.Second))
 	}
 	uses := uint32(1)
 	if input.Uses != nil {
@@ -72,7 +95,9 @@ func (s *Server) createToken(c *call) (any, error) {
 	if err := c.addJoinArguments(&created); err != nil {
 		return nil, err
 	}
-	outcome, err := c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_PutJoinToken{PutJoinToken: &clusterv1.PutJoinToken{Token: token}}})
+	outcome, err := c.submitCommand(&clusterv1.Command{
+		Body: &clusterv1.Command_PutJoinToken{PutJoinToken: &clusterv1.PutJoinToken{Token: token}},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +129,8 @@ func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 		}
 	}
 	return api.Errorf(api.ReasonConflict,
-		"an earlier attempt of this request already created a token, and its secret cannot be shown again; delete that token and create a new one")
+		"an earlier attempt of this request already created a token, and its secret cannot be shown again; "+
+			"delete that token and create a new one")
 }
 
 // newJoinToken generates a join token with a 256-bit secret.
@@ -120,7 +146,12 @@ func (s *Server) newJoinToken() (secret string, token *clusterv1.JoinToken) {
 }
 
 func tokenOf(t *clusterv1.JoinToken) api.Token {
-	return api.Token{ID: t.GetId(), Expires: timeFromMillis(t.GetExpiresMs()), UsesLeft: t.GetUsesLeft(), Voter: t.GetVoter()}
+	return api.Token{
+		ID:       t.GetId(),
+		Expires:  timeFromMillis(t.GetExpiresMs()),
+		UsesLeft: t.GetUsesLeft(),
+		Voter:    t.GetVoter(),
+	}
 }
 
 func (s *Server) listTokens(c *call) (any, error) {
@@ -135,7 +166,9 @@ func (s *Server) listTokens(c *call) (any, error) {
 }
 
 func (s *Server) deleteToken(c *call) (any, error) {
-	return c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}}})
+	return c.submitCommand(&clusterv1.Command{
+		Body: &clusterv1.Command_DeleteJoinToken{DeleteJoinToken: &clusterv1.DeleteJoinToken{Id: c.r.PathValue("id")}},
+	})
 }
 
 // join registers a node with the cluster. If the node asks to be a voter, it is first added
@@ -175,8 +208,15 @@ func (s *Server) join(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return api.Joined{ClusterID: c.view.State.GetClusterId(), ModifyIndex: outcome.ModifyIndex, Version: outcome.Version,
-		Leader: s.leaderID(), Member: member, Voters: c.voterAddresses(members), DryRun: outcome.DryRun}, nil
+	return api.Joined{
+		ClusterID:   c.view.State.GetClusterId(),
+		ModifyIndex: outcome.ModifyIndex,
+		Version:     outcome.Version,
+		Leader:      s.leaderID(),
+		Member:      member,
+		Voters:      c.voterAddresses(members),
+		DryRun:      outcome.DryRun,
+	}, nil
 }
 
 // admitJoin authorizes a join and returns the join token that was used. The token is nil
@@ -185,7 +225,9 @@ func (s *Server) join(c *call) (any, error) {
 // command is applied.
 func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 	if ours := c.s.cfg.PeerCluster; input.Cluster != "" && ours != "" && input.Cluster != ours {
-		return nil, api.Errorf(api.ReasonRefused, "node %s is configured for cluster %q, but this is cluster %q; correct cluster.name or cluster.join on the joining node", access.Clip(input.Node.ID), access.Clip(input.Cluster), ours)
+		return nil, api.Errorf(api.ReasonRefused, "node %s is configured for cluster %q, but this is cluster %q; "+
+			"correct cluster.name or cluster.join on the joining node",
+			access.Clip(input.Node.ID), access.Clip(input.Cluster), ours)
 	}
 	if input.Token == "" {
 		hasOwnCertificate := c.actor.Node != "" && c.actor.Node == input.Node.ID
@@ -193,20 +235,27 @@ func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 			if err := c.beginJoin(); err != nil || c.actor.Via == "" || c.actor.Role >= access.Operator {
 				return nil, err
 			}
-			return nil, checkTakeover(c.view.Node(input.Node.ID), input.Node) // the request was forwarded by another node
+			// The request was forwarded by another node.
+			return nil, checkTakeover(c.view.Node(input.Node.ID), input.Node)
 		}
-		return nil, api.Errorf(api.ReasonUnauthorized, "joining requires a join token, the node's own certificate or the operator role; create a token with hawser token join, and set it in HAWSER_CLUSTER_JOIN_TOKEN on the joining node")
+		return nil, api.Errorf(api.ReasonUnauthorized,
+			"joining requires a join token, the node's own certificate or the operator role; "+
+				"create a token with hawser token join, and set it in HAWSER_CLUSTER_JOIN_TOKEN on the joining node")
 	}
 	token := c.joinToken(input.Token)
 	if token == nil {
-		return nil, api.Errorf(api.ReasonUnauthorized, "invalid join token: the token has been used up, has expired or has been deleted; create a new token with hawser token join")
+		return nil, api.Errorf(api.ReasonUnauthorized,
+			"invalid join token: the token has been used up, has expired or has been deleted; "+
+				"create a new token with hawser token join")
 	}
 	c.actor = access.Actor{Name: "join:" + token.GetId(), Role: access.None, Via: c.actor.Via}
 	if err := c.beginJoin(); err != nil {
 		return nil, err
 	}
 	if input.Voter && !token.GetVoter() {
-		return nil, api.Errorf(api.ReasonRefused, "join token %s does not allow voters; create a token that allows voting, or join as a non-voter", token.GetId())
+		return nil, api.Errorf(api.ReasonRefused,
+			"join token %s does not allow voters; create a token that allows voting, or join as a non-voter",
+			token.GetId())
 	}
 	return token, checkTakeover(c.view.Node(input.Node.ID), input.Node)
 }
@@ -226,13 +275,16 @@ func (c *call) beginJoin() error {
 // bearer tokens, to a new address.
 func checkTakeover(old *clusterv1.Node, asked api.JoinNode) error {
 	switch old.GetState() {
-	case clusterv1.NodeState_NODE_STATE_UNSPECIFIED, clusterv1.NodeState_NODE_STATE_DOWN, clusterv1.NodeState_NODE_STATE_LEFT:
+	case clusterv1.NodeState_NODE_STATE_UNSPECIFIED, clusterv1.NodeState_NODE_STATE_DOWN,
+		clusterv1.NodeState_NODE_STATE_LEFT:
 		return nil
 	}
 	if old.GetPeerAddr() == asked.PeerAddr && old.GetAdminUrl() == asked.AdminURL {
 		return nil
 	}
-	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, present the node's own certificate to the leader, join as an operator, or remove the node first", old.GetId(), old.GetPeerAddr())
+	return api.Errorf(api.ReasonConflict, "node %s is already a member at %s; to change its address, "+
+		"present the node's own certificate to the leader, join as an operator, or remove the node first",
+		old.GetId(), old.GetPeerAddr())
 }
 
 // joinToken returns the unexpired join token with the given secret, or nil if there is

@@ -39,21 +39,32 @@ func (s *Server) removeNode(c *call) (any, error) {
 	id := c.r.PathValue("id")
 	n := c.view.Node(id)
 	if n != nil && len(c.view.State.GetNodes()) == 1 {
-		return nil, api.Errorf(api.ReasonConflict, "%s is the only node in the cluster, so removing it would destroy the ring and the streams; "+
-			"to migrate to another machine, add that machine first; to shut down the cluster, stop the process", id)
+		return nil, api.Errorf(api.ReasonConflict,
+			"%s is the only node in the cluster, so removing it would destroy the ring and the streams; "+
+				"to migrate to another machine, add that machine first; to shut down the cluster, stop the process", id)
 	}
 	if n == nil && s.hasNATSServer(id) {
 		return s.finishNATSRemoval(c, id, input.Abandon), nil
 	}
 	if n == nil && c.isRepeatedRemoval(input) {
-		return &api.Outcome{Outcome: "ok", ModifyIndex: c.view.State.GetModifyIndex(), Version: c.view.State.GetVersion(), DryRun: c.dryRun()}, nil
+		return &api.Outcome{
+			Outcome:     "ok",
+			ModifyIndex: c.view.State.GetModifyIndex(),
+			Version:     c.view.State.GetVersion(),
+			DryRun:      c.dryRun(),
+		}, nil
 	}
-	cmd := &clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: id, Force: input.Force || s.isDrained(n)}}}
+	cmd := &clusterv1.Command{
+		Body: &clusterv1.Command_RemoveNode{
+			RemoveNode: &clusterv1.RemoveNode{Id: id, Force: input.Force || s.isDrained(n)},
+		},
+	}
 	if err := s.checkRemoval(c, cmd, id); err != nil {
 		return nil, err
 	}
 	if id == s.cfg.NodeID {
-		input.Force = cmd.GetRemoveNode().GetForce() // the heartbeat that reports the end of the drain may not have reached a new voter yet
+		// The heartbeat that reports the end of the drain may not have reached a new voter yet.
+		input.Force = cmd.GetRemoveNode().GetForce()
 		if relayed, err := s.removeLeader(c, input); relayed || err != nil {
 			return nil, err
 		}
@@ -70,10 +81,12 @@ func (s *Server) removeNode(c *call) (any, error) {
 		said = append(said, "the leader will make another node a core node")
 	}
 	if err := s.removeVoter(c, id); err != nil {
-		said = append(said, fmt.Sprintf("the node is still in the Raft group, and the autopilot will remove it: %v", err))
+		said = append(said,
+			fmt.Sprintf("the node is still in the Raft group, and the autopilot will remove it: %v", err))
 	}
 	if pending := s.removeNATSServer(c.r.Context(), id, input.Abandon); pending != "" {
-		said = append(said, "the node's NATS server is still a member of JetStream, and the leader will remove it as soon as possible: "+pending)
+		said = append(said, "the node's NATS server is still a member of JetStream, "+
+			"and the leader will remove it as soon as possible: "+pending)
 	}
 	outcome.Message = strings.Join(said, "; ")
 	return outcome, nil
@@ -107,7 +120,8 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 	}
 	leader, err := v.RaftNode.HandOver(c.r.Context(), c.dryRun())
 	if errors.Is(err, placement.ErrNoSuccessor) {
-		return false, api.Errorf(api.ReasonConflict, "%s is the leader and no other node can take over: %s", id, explainNoSuccessor(c.view, id))
+		return false, api.Errorf(api.ReasonConflict, "%s is the leader and no other node can take over: %s",
+			id, explainNoSuccessor(c.view, id))
 	}
 	if err != nil || c.dryRun() {
 		return false, err
@@ -125,10 +139,13 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 // explainNoSuccessor explains why no node can replace the leader and how to fix the
 // problem.
 func explainNoSuccessor(view *ring.View, leader string) string {
-	if slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() != leader && n.GetVoterEligible() }) {
-		return "all other eligible voters are stopped, leaving or unreachable; start one of them, and run hawser raft servers to check its health"
+	if slices.ContainsFunc(view.State.GetNodes(),
+		func(n *clusterv1.Node) bool { return n.GetId() != leader && n.GetVoterEligible() }) {
+		return "all other eligible voters are stopped, leaving or unreachable; " +
+			"start one of them, and run hawser raft servers to check its health"
 	}
-	return "no other node is eligible to vote; restart a node with cluster.voter set to true, or add a node using a join token that allows voting (hawser token join)"
+	return "no other node is eligible to vote; restart a node with cluster.voter set to true, " +
+		"or add a node using a join token that allows voting (hawser token join)"
 }
 
 // isDrained reports whether a draining node has no sessions left. Such a node can be
@@ -185,10 +202,13 @@ func checkQuorumWithout(members []placement.Server, pilot placement.Autopilot, i
 	if votes && others == 0 { // removeLeader promotes another node first
 		return nil
 	}
-	if !votes || len(healthy) == 0 || up >= others/2+1 { // without health data, rely on Raft to reject a change that it cannot commit
+	if !votes || len(healthy) == 0 || up >= others/2+1 {
+		// Without health data, rely on Raft to reject a change that it cannot commit.
 		return nil
 	}
-	return api.Errorf(api.ReasonConflict, "removing the vote of %s would lose the quorum because only %d of the %d other voters are healthy; first start the failed voters, or remove any that are permanently gone", id, up, others)
+	return api.Errorf(api.ReasonConflict, "removing the vote of %s would lose the quorum because only %d of the %d "+
+		"other voters are healthy; first start the failed voters, or remove any that are permanently gone",
+		id, up, others)
 }
 
 // removeVoter removes a node from the Raft group, so that it no longer counts toward the
@@ -238,7 +258,12 @@ func (s *Server) hasNATSServer(id string) bool {
 // finishNATSRemoval continues the removal of a node that has left the ring but whose NATS
 // server is still a member of JetStream.
 func (s *Server) finishNATSRemoval(c *call, id string, abandon bool) *api.Outcome {
-	outcome := &api.Outcome{Outcome: "ok", ModifyIndex: c.view.State.GetModifyIndex(), Version: c.view.State.GetVersion(), DryRun: c.dryRun()}
+	outcome := &api.Outcome{
+		Outcome:     "ok",
+		ModifyIndex: c.view.State.GetModifyIndex(),
+		Version:     c.view.State.GetVersion(),
+		DryRun:      c.dryRun(),
+	}
 	if outcome.DryRun {
 		return outcome
 	}

@@ -46,7 +46,8 @@ func (s *Server) restoreSnapshot(c *call) (any, error) {
 	}
 	done := raftDone(false, false)
 	if len(absent) > 0 {
-		done.Message = "skipped the weights and pinned sessions of these nodes because they are not cluster members: " + strings.Join(absent, ", ")
+		done.Message = "skipped the weights and pinned sessions of these nodes because they are not cluster members: " +
+			strings.Join(absent, ", ")
 	}
 	return done, nil
 }
@@ -62,7 +63,8 @@ func readBackup(body io.Reader) (*clusterv1.State, error) {
 	case err != nil:
 		return nil, api.Errorf(api.ReasonInvalid, "cannot read the backup: %v", err)
 	case state.GetClusterId() == "":
-		return nil, api.Errorf(api.ReasonInvalid, "the backup is empty because it was saved before its cluster was bootstrapped")
+		return nil, api.Errorf(api.ReasonInvalid,
+			"the backup is empty because it was saved before its cluster was bootstrapped")
 	}
 	return state, nil
 }

@@ -156,7 +156,9 @@ func (c *call) removeTenant(purge bool) (any, error) {
 				return nil, err
 			}
 		}
-		return &clusterv1.Command{Body: &clusterv1.Command_RemoveTenant{RemoveTenant: &clusterv1.RemoveTenant{Name: name, Purge: purge}}}, nil
+		return &clusterv1.Command{
+			Body: &clusterv1.Command_RemoveTenant{RemoveTenant: &clusterv1.RemoveTenant{Name: name, Purge: purge}},
+		}, nil
 	})
 }
 
@@ -183,10 +185,15 @@ func (c *call) parseSettings(name string, body []byte) (tenants.Settings, error)
 	}
 	keys := dottedKeys("", fields)
 	// Package json matches keys in any case, but a merge patch does not.
-	if i := slices.IndexFunc(keys, func(key string) bool { return key != strings.ToLower(key) || key == identityKey }); i >= 0 {
+	i := slices.IndexFunc(keys, func(key string) bool { return key != strings.ToLower(key) || key == identityKey })
+	if i >= 0 {
 		return settings, api.Errorf(api.ReasonInvalid, "unknown setting %q", keys[i])
 	}
-	c.detail = tenantAudit{Tenant: name[:min(len(name), ring.MaxKeyBytes)], Changed: keys, Settings: settings.Redact(nil)}
+	c.detail = tenantAudit{
+		Tenant:   name[:min(len(name), ring.MaxKeyBytes)],
+		Changed:  keys,
+		Settings: settings.Redact(nil),
+	}
 	return settings, nil
 }
 
@@ -215,7 +222,11 @@ func patchRecord(name string, old *clusterv1.TenantRecord, patch []byte) ([]byte
 
 // putCommand validates settings and returns the command that stores them. The command
 // registers a new tenant unless "old" is the record of a registered tenant.
-func (s *Server) putCommand(name string, settings tenants.Settings, old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
+func (s *Server) putCommand(
+	name string,
+	settings tenants.Settings,
+	old *clusterv1.TenantRecord,
+) (*clusterv1.Command, error) {
 	var stored tenants.Settings
 	if ring.IsRegistered(old) {
 		stored = tenants.FromRecord(old).Settings
@@ -241,7 +252,11 @@ func (s *Server) putCommand(name string, settings tenants.Settings, old *cluster
 	}
 	if !ring.IsRegistered(old) {
 		salt, _ := hex.DecodeString(s.randomID(ring.TenantSaltBytes)) // the ID is valid hexadecimal
-		return &clusterv1.Command{Body: &clusterv1.Command_PutTenant{PutTenant: &clusterv1.PutTenant{Name: name, Document: document, Create: true, Salt: salt}}}, nil
+		return &clusterv1.Command{
+			Body: &clusterv1.Command_PutTenant{
+				PutTenant: &clusterv1.PutTenant{Name: name, Document: document, Create: true, Salt: salt},
+			},
+		}, nil
 	}
 	if bytes.Equal(document, stored.Encode()) {
 		document = old.GetDocument() // the stored document may have another order of keys
@@ -251,7 +266,12 @@ func (s *Server) putCommand(name string, settings tenants.Settings, old *cluster
 
 // replaceCommand returns a command that replaces a document unless the record has changed.
 func replaceCommand(old *clusterv1.TenantRecord, document []byte) *clusterv1.Command {
-	return &clusterv1.Command{IfModifyIndex: old.GetModifyIndex(), Body: &clusterv1.Command_PutTenant{PutTenant: &clusterv1.PutTenant{Name: old.GetName(), Document: document}}}
+	return &clusterv1.Command{
+		IfModifyIndex: old.GetModifyIndex(),
+		Body: &clusterv1.Command_PutTenant{
+			PutTenant: &clusterv1.PutTenant{Name: old.GetName(), Document: document},
+		},
+	}
 }
 
 func invalidSettings(err error) error {
@@ -259,12 +279,16 @@ func invalidSettings(err error) error {
 }
 
 func settingsTooLarge(size int) error {
-	return api.Errorf(api.ReasonTooLarge, "the settings are %d bytes long, but the maximum is %d", size, tenants.MaxSettingsBytes)
+	return api.Errorf(api.ReasonTooLarge, "the settings are %d bytes long, but the maximum is %d",
+		size, tenants.MaxSettingsBytes)
 }
 
 // changeTenant commits the command that "build" derives from a tenant's current record, and
 // waits until the change is in effect.
-func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord) (*clusterv1.Command, error)) (*api.TenantOutcome, error) {
+func (c *call) changeTenant(
+	name string,
+	build func(old *clusterv1.TenantRecord) (*clusterv1.Command, error),
+) (*api.TenantOutcome, error) {
 	var result *api.TenantOutcome
 	var old *clusterv1.TenantRecord
 	err := c.withTenantLock(func() error {
@@ -293,7 +317,8 @@ func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord)
 		}
 		result = &api.TenantOutcome{Outcome: outcome.Outcome, Message: note, DryRun: outcome.DryRun}
 		describeEffect(result, name, old, c.view)
-		result.Warnings = append(result.Warnings, c.s.findNewWarnings(old, ring.FindTenant(c.view.State.GetTenants(), name))...)
+		result.Warnings = append(result.Warnings,
+			c.s.findNewWarnings(old, ring.FindTenant(c.view.State.GetTenants(), name))...)
 		return nil
 	})
 	if err != nil {
@@ -357,7 +382,9 @@ func (c *call) enableTenants(withProtocols bool) (note string, err error) {
 	if raised, err := c.raiseCommandSet(set, feature); err != nil || !raised {
 		return "", err
 	}
-	return fmt.Sprintf("the first %s enables Raft command set %d, so nodes cannot be downgraded to a release without %s", first, set, feature), nil
+	return fmt.Sprintf(
+		"the first %s enables Raft command set %d, so nodes cannot be downgraded to a release without %s",
+		first, set, feature), nil
 }
 
 // distributeTenants returns the nodes on which the committed changes are not in effect yet.

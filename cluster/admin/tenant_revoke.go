@@ -13,7 +13,8 @@ import (
 var paramRevoke = parameter{
 	name: "revoke",
 	kind: "boolean",
-	text: "If true, the signing secrets, Pusher secrets, API keys and NATS passwords that the change removes never become valid again.",
+	text: "If true, the signing secrets, Pusher secrets, API keys and NATS passwords that the change removes never " +
+		"become valid again.",
 }
 
 func settingsIn(put *clusterv1.PutTenant) tenants.Settings {
@@ -26,7 +27,8 @@ func (c *call) checkRevoked(put *clusterv1.PutTenant, old *clusterv1.TenantRecor
 		return nil
 	}
 	if name := tenants.RevokedIn(c.view.State).FindAdded(settingsOf(old), settingsIn(put)); name != "" {
-		return api.Errorf(api.ReasonInvalid, "%s was revoked and can never be used again; the settings are probably outdated", name)
+		return api.Errorf(api.ReasonInvalid,
+			"%s was revoked and can never be used again; the settings are probably outdated", name)
 	}
 	return nil
 }
@@ -40,11 +42,18 @@ func (c *call) revokeRemoved(put *clusterv1.PutTenant, old *clusterv1.TenantReco
 	}
 	raised, err := c.raiseCommandSet(ring.RevocationSet, "permanent revocations")
 	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Reason == api.ReasonUnsupported {
-		return []string{"the credential is removed, but a restore or an outdated file could bring it back, because " + refusal.Message}, nil
+		return []string{
+			"the credential is removed, but a restore or an outdated file could bring it back, because " +
+				refusal.Message,
+		}, nil
 	}
 	put.Revoke = removed
 	if raised {
-		warnings = []string{fmt.Sprintf("the first revoked credential enables Raft command set %d, so nodes cannot be downgraded to 0.4.0", ring.RevocationSet)}
+		warnings = []string{
+			fmt.Sprintf(
+				"the first revoked credential enables Raft command set %d, so nodes cannot be downgraded to 0.4.0",
+				ring.RevocationSet),
+		}
 	}
 	return warnings, err
 }

@@ -94,12 +94,14 @@ func TestTripledCloseRate(t *testing.T) {
 				foundCloses := len(found) == 1 && found[0].Signal == Closes
 				hasWrongCause := foundCloses && kind == 0 && !slices.Equal(found[0].Causes, []string{"peer_lost"})
 				if !foundCloses || hasWrongCause {
-					t.Errorf("%v closes a minute, fault %d: got %v, want closes with their cause", c.perMinute, i, found)
+					t.Errorf("%v closes a minute, fault %d: got %v, want closes with their cause",
+						c.perMinute, i, found)
 				}
 				delays = append(delays, elapsed-StepLength+first+firstRequest)
 			}
 			slices.Sort(delays)
-			t.Logf("%v closes a minute, %s: median %v, maximum %v", c.perMinute, []string{"one cause", "all causes"}[kind], delays[faults/2], delays[faults-1])
+			t.Logf("%v closes a minute, %s: median %v, maximum %v",
+				c.perMinute, []string{"one cause", "all causes"}[kind], delays[faults/2], delays[faults-1])
 			if delays[faults-1] > limit {
 				t.Errorf("%v closes a minute: got a delay of %v, want at most %v", c.perMinute, delays[faults-1], limit)
 			}
@@ -122,7 +124,8 @@ func TestSignals(t *testing.T) {
 		{"slow NATS", func(s *Step) { s.LatencyMS = 80 }, RoundTrips, false},
 		{"new cause", func(s *Step) { s.Closed["slow_consumer"] = 10 }, Closes, false},
 		{"rise while a node is missing", func(s *Step) { s.Partial, s.Closed["peer_lost"] = true, 200 }, Closes, false},
-		{"rise during occasional moves", func(s *Step) { s.Closed["moved"], s.Closed["peer_lost"] = 2, 200 }, Closes, false},
+		{"rise during occasional moves",
+			func(s *Step) { s.Closed["moved"], s.Closed["peer_lost"] = 2, 200 }, Closes, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			g := newSynthetic(1, 100_000)
@@ -160,11 +163,13 @@ func TestEmptyClusterStaysUnusualForAnHour(t *testing.T) {
 func TestHarmlessChanges(t *testing.T) {
 	shrink := func(s *Step) { s.Delivered, s.Refused = s.Delivered/20, s.Refused+100 }
 	for name, change := range map[string]func(s *Step, i int){
-		"the busiest node is missing": func(s *Step, _ int) { s.Partial, s.Connections, s.Opened, s.Delivered = true, s.Connections/5, 0, 0 },
-		"one small burst":             func(s *Step, i int) { s.Closed["peer_lost"] += 2000 * uint64(max(0, 1-i)) },
-		"announced suspension":        func(s *Step, i int) { s.TenantsChanged = i == 0; shrink(s) },
-		"suspension with retries":     func(s *Step, _ int) { s.Closed["tenant_suspended"] = 100; shrink(s) },
-		"endless moves":               func(s *Step, _ int) { s.Closed["moved"], s.Opened = 500, s.Opened+500 },
+		"the busiest node is missing": func(s *Step, _ int) {
+			s.Partial, s.Connections, s.Opened, s.Delivered = true, s.Connections/5, 0, 0
+		},
+		"one small burst":         func(s *Step, i int) { s.Closed["peer_lost"] += 2000 * uint64(max(0, 1-i)) },
+		"announced suspension":    func(s *Step, i int) { s.TenantsChanged = i == 0; shrink(s) },
+		"suspension with retries": func(s *Step, _ int) { s.Closed["tenant_suspended"] = 100; shrink(s) },
+		"endless moves":           func(s *Step, _ int) { s.Closed["moved"], s.Opened = 500, s.Opened+500 },
 		"in-place upgrade": func(s *Step, i int) {
 			s.Planned = i == 2
 			if i < 12 {
@@ -179,7 +184,8 @@ func TestHarmlessChanges(t *testing.T) {
 			if found, elapsed := feed(d, 90*time.Minute, next); found != nil {
 				t.Fatalf("false alarm after %v: %v", elapsed, found)
 			}
-			if found, _ := feed(d, 25*time.Second, func() Step { s := next(); s.Closed["internal"] = 100; return s }); len(found) != 1 {
+			found, _ := feed(d, 25*time.Second, func() Step { s := next(); s.Closed["internal"] = 100; return s })
+			if len(found) != 1 {
 				t.Errorf("got %v, want the later fault", found)
 			}
 		})

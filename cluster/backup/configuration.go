@@ -61,7 +61,8 @@ func (r *restore) planConfiguration(ctx context.Context) error {
 	saved, isWanted := r.backup.configuration, r.request.Settings == api.RestoreSettings
 	if saved == nil {
 		if isWanted {
-			return api.Errorf(api.ReasonConflict, "the backup does not contain the shared settings, so restore it without --settings")
+			return api.Errorf(api.ReasonConflict,
+				"the backup does not contain the shared settings, so restore it without --settings")
 		}
 		return nil
 	}
@@ -69,32 +70,38 @@ func (r *restore) planConfiguration(ctx context.Context) error {
 	c, err := r.Settings.Compare(saved)
 	if err != nil {
 		if isWanted || mustChoose {
-			return api.Errorf(api.ReasonConflict, "cannot use the settings in the backup: %v; to restore only the data, add --settings keep", err)
+			return api.Errorf(api.ReasonConflict,
+				"cannot use the settings in the backup: %v; to restore only the data, add --settings keep", err)
 		}
 		r.warn("cannot compare the settings in the backup with those of the cluster: %v", err)
 		return nil
 	}
 	r.result.Differences, r.result.Warnings = c.Differences, append(r.result.Warnings, c.Warnings...)
 	if isWanted && c.HasOutbox {
-		r.warn("the restored settings include outbox.url; if this cluster replaces the outbox's owner, run hawser outbox take-over, " +
+		r.warn("the restored settings include outbox.url; if this cluster replaces the outbox's owner, " +
+			"run hawser outbox take-over, " +
 			"and if it is only a copy, remove outbox.url")
 	}
-	const choices = "add --settings restore to use the settings and keys in the backup, or --settings keep to restore only the data"
+	const choices = "add --settings restore to use the settings and keys in the backup, " +
+		"or --settings keep to restore only the data"
 	isEitherStored := c.IsStored || saved.IsStored
 	wantsStoredSettings := isWanted && isEitherStored
 	switch {
 	case len(c.Differences) == 0 && !wantsStoredSettings:
 		return nil
 	case mustChoose && !r.request.DryRun:
-		return api.Errorf(api.ReasonConflict, "the backup has other values of %s, which --dry-run shows; %s", summarizeKeys(c.Differences), choices)
+		return api.Errorf(api.ReasonConflict, "the backup has other values of %s, which --dry-run shows; %s",
+			summarizeKeys(c.Differences), choices)
 	case mustChoose:
 		r.warn("this dry run assumes that you restore the settings; %s", choices)
 	case !isWanted:
-		r.warn("the cluster keeps its settings, although the backup has other values of %s; to use those, add --settings restore", summarizeKeys(c.Differences))
+		r.warn("the cluster keeps its settings, although the backup has other values of %s; "+
+			"to use those, add --settings restore", summarizeKeys(c.Differences))
 		return nil
 	case len(c.Missing) > 0:
 		return api.Errorf(api.ReasonConflict, "the backup has no secrets, and the cluster has no value for %s; "+
-			"run hawser backup verify --save-settings DIR, replace the placeholders, and run hawser config apply", summarize(c.Missing))
+			"run hawser backup verify --save-settings DIR, replace the placeholders, and run hawser config apply",
+			summarize(c.Missing))
 	}
 	return r.planChange(ctx, c)
 }
@@ -106,10 +113,16 @@ func (r *restore) planChange(ctx context.Context, c *Comparison) error {
 		IfVersion: &c.Version,
 		Reason:    "restored from the backup of " + r.backup.Created.Format(time.RFC3339),
 	}
-	outcome, err := r.Settings.Change(ctx, admin.SettingsChange{ChangeSettings: *r.change, Author: r.request.Author, DryRun: true})
+	outcome, err := r.Settings.Change(ctx, admin.SettingsChange{
+		ChangeSettings: *r.change,
+		Author:         r.request.Author,
+		DryRun:         true,
+	})
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Reason == api.ReasonInvalid {
 		// The settings may depend on keys that only the nodes' files can set, such as region.name.
-		reasons := slices.Concat([]string{refused.Message}, c.Warnings, []string{"to restore only the data, use --settings keep"})
+		reasons := slices.Concat([]string{refused.Message}, c.Warnings, []string{
+			"to restore only the data, use --settings keep",
+		})
 		return api.Errorf(api.ReasonInvalid, "%s", strings.Join(reasons, "; "))
 	}
 	if err != nil {
@@ -117,13 +130,15 @@ func (r *restore) planChange(ctx context.Context, c *Comparison) error {
 	}
 	r.result.SettingsRestored, r.result.Warnings = true, append(r.result.Warnings, outcome.Warnings...)
 	if !c.IsStored {
-		r.warn("after the restore, the cluster stores its settings and ignores the shared settings and secrets in the nodes' files; " +
+		r.warn("after the restore, the cluster stores its settings and ignores the shared settings and secrets in " +
+			"the nodes' files; " +
 			"start your next change from hawser config show")
 	}
 	if !r.backup.configuration.HasSecrets {
 		r.warn("the backup has no node-wide secrets, so the cluster keeps its own secrets and API keys")
 	} else if len(c.Differences) > 0 {
-		r.warn("the keys in the backup replace those of the cluster, including keys that were removed without --revoke or in another cluster")
+		r.warn("the keys in the backup replace those of the cluster, including keys that were removed without " +
+			"--revoke or in another cluster")
 	}
 	return nil
 }

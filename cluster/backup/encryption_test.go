@@ -23,7 +23,8 @@ func TestEncryption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	public, private := must(ParseRecipients(identity.Recipient().String())), must(ParseIdentities("# a comment\n"+identity.String()))
+	public := must(ParseRecipients(identity.Recipient().String()))
+	private := must(ParseIdentities("# a comment\n" + identity.String()))
 	phrase, wrong := must(ParsePassphrase("correct horse\r\n")), must(ParsePassphrase("wrong"))
 	phrase.recipients[0].(*age.ScryptRecipient).SetWorkFactor(1)
 	for encrypts, decrypts := range map[*Key]*Key{public: private, phrase: must(ParsePassphrase("correct horse"))} {

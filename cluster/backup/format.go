@@ -147,12 +147,14 @@ func (r *frameReader) readStart() error {
 	case string(start[:n]) == ageMagic || string(start[:n]) == armorMagic:
 		return invalid("the backup is encrypted; give its key with --passphrase-file or --identity-file")
 	case string(start[:seen]) != magic[:seen]:
-		return invalid("the file is not a hawser backup; decrypt or decompress it if necessary, or use hawser raft restore if hawser raft snapshot save wrote it")
+		return invalid("the file is not a hawser backup; decrypt or decompress it if necessary, " +
+			"or use hawser raft restore if hawser raft snapshot save wrote it")
 	case err != nil:
 		return r.explainError(err)
 	}
 	if format := binary.BigEndian.Uint32(start[len(magic):]); format != Format {
-		return invalid("the backup has format version %d, but this release reads only version %d; use the release that wrote it, or a later one", format, Format)
+		return invalid("the backup has format version %d, but this release reads only version %d; "+
+			"use the release that wrote it, or a later one", format, Format)
 	}
 	return nil
 }
@@ -190,7 +192,8 @@ func (r *frameReader) fill(p []byte) error {
 func (r *frameReader) explainError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		// A damaged frame length can also point past the end of the file.
-		return invalid("the backup is truncated or corrupted: it ends after %d bytes, before its final checksum", r.offset)
+		return invalid("the backup is truncated or corrupted: it ends after %d bytes, before its final checksum",
+			r.offset)
 	}
 	return err
 }

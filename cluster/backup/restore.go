@@ -50,7 +50,12 @@ func (s *Service) Restore(ctx context.Context, from io.Reader, request admin.Res
 		return nil, err
 	}
 	defer end()
-	r := &restore{Service: s, id: rand.Text(), request: request, result: api.Restored{DryRun: request.DryRun, Warnings: []string{}}}
+	r := &restore{
+		Service: s,
+		id:      rand.Text(),
+		request: request,
+		result:  api.Restored{DryRun: request.DryRun, Warnings: []string{}},
+	}
 	if r.backup, err = receive(from, s.DataDir); err != nil {
 		return nil, err
 	}
@@ -69,7 +74,9 @@ func (s *Service) Restore(ctx context.Context, from io.Reader, request admin.Res
 		return nil, err
 	}
 	s.update(func() { s.stats.Restores++ })
-	s.Log.Info("backup restored", "created", r.backup.Created, "streams", len(r.plans), "took", time.Since(began).Round(time.Millisecond).String())
+	s.Log.Info("backup restored",
+		"created", r.backup.Created, "streams", len(r.plans),
+		"took", time.Since(began).Round(time.Millisecond).String())
 	return &r.result, nil
 }
 
@@ -83,7 +90,8 @@ func (r *restore) refusal(err error) error {
 		reason = api.ReasonConflict
 	}
 	if version := r.result.SettingsVersion; version > 0 {
-		message += fmt.Sprintf("; the settings were restored as version %d, but the data was not, so repeat the restore", version)
+		message += fmt.Sprintf(
+			"; the settings were restored as version %d, but the data was not, so repeat the restore", version)
 	} else if !strings.Contains(message, "nothing was changed") { // a refused change of the settings already says so
 		message += "; nothing was changed"
 	}
@@ -115,17 +123,22 @@ func (r *restore) plan(ctx context.Context) error {
 	r.result.Backup = *b.describe()
 	switch {
 	case b.Cluster != r.Cluster:
-		return api.Errorf(api.ReasonConflict, "the backup belongs to the cluster %.64q, but cluster.name is %q", b.Cluster, r.Cluster)
+		return api.Errorf(api.ReasonConflict, "the backup belongs to the cluster %.64q, but cluster.name is %q",
+			b.Cluster, r.Cluster)
 	case b.Prefix != r.Prefix:
-		return api.Errorf(api.ReasonConflict, "the backup uses the subject prefix %.64q, but nats.prefix is %q", b.Prefix, r.Prefix)
+		return api.Errorf(api.ReasonConflict, "the backup uses the subject prefix %.64q, but nats.prefix is %q",
+			b.Prefix, r.Prefix)
 	}
 	if err := r.planConfiguration(ctx); err != nil {
 		return err
 	}
 	if b.settings.GetClusterId() != r.View().State.GetClusterId() {
 		if r.change != nil {
-			r.warn("a backup has no CA, admin tokens, TLS certificates or listen addresses, so this cluster keeps its own")
-			r.warn("this cluster will call any webhooks and hooks in the restored settings; for a drill, block its access to them")
+			r.warn(
+				"a backup has no CA, admin tokens, TLS certificates or listen addresses, so this cluster keeps its own",
+			)
+			r.warn("this cluster will call any webhooks and hooks in the restored settings; " +
+				"for a drill, block its access to them")
 		}
 		if len(b.settings.GetRegions().GetLinks()) > 0 {
 			r.warn("the links to other regions are not restored; link this cluster to them again")
@@ -139,7 +152,8 @@ func (r *restore) plan(ctx context.Context) error {
 func (r *restore) planData(ctx context.Context) (err error) {
 	b := r.backup
 	r.closeStore() // it has the channel rules of the time at which it was opened
-	r.plans, r.journal, r.result.Replaced, r.result.Warnings = nil, nil, []string{}, r.result.Warnings[:r.firstDataWarning]
+	r.plans, r.journal, r.result.Replaced, r.result.Warnings =
+		nil, nil, []string{}, r.result.Warnings[:r.firstDataWarning]
 	isChannelStream := func(s *snapshots.Stream) bool { return s.Kind() != snapshots.KindJournal }
 	willUseJetStream := r.change != nil && slices.ContainsFunc(b.Streams, isChannelStream)
 	if r.usesJetStream() || willUseJetStream {
@@ -152,9 +166,13 @@ func (r *restore) planData(ctx context.Context) (err error) {
 	}
 	switch {
 	case len(b.Streams) > 0 && r.store == nil:
-		return api.Errorf(api.ReasonConflict, "the backup contains streams, but this cluster has no journal and no channel rule with history or state")
-	case slices.ContainsFunc(b.Streams, func(s *snapshots.Stream) bool { return !s.Opaque }) && !r.store.ReadsMessages():
-		return api.Errorf(api.ReasonConflict, "the backup was taken with nats-server %.32s, and version %s cannot read its snapshots; upgrade NATS", b.NATSVersion, r.store.ServerVersion())
+		return api.Errorf(api.ReasonConflict,
+			"the backup contains streams, but this cluster has no journal and no channel rule with history or state")
+	case slices.ContainsFunc(b.Streams, func(s *snapshots.Stream) bool { return !s.Opaque }) &&
+		!r.store.ReadsMessages():
+		return api.Errorf(api.ReasonConflict,
+			"the backup was taken with nats-server %.32s, and version %s cannot read its snapshots; upgrade NATS",
+			b.NATSVersion, r.store.ServerVersion())
 	}
 	now, merged, absent, err := r.mergeSettings(ctx, b.settings)
 	if err != nil {
@@ -163,11 +181,13 @@ func (r *restore) planData(ctx context.Context) (err error) {
 	if n := countChangedTenants(now, merged); n > 0 {
 		r.result.Replaced = append(r.result.Replaced, "the settings of "+countOf(uint64(n), "tenant"))
 	}
-	if now.GetClusterId() == b.settings.GetClusterId() && changesPlacement(now, merged) { // a new cluster has only defaults
+	if now.GetClusterId() == b.settings.GetClusterId() && changesPlacement(now, merged) {
+		// A new cluster has only defaults.
 		r.result.Replaced = append(r.result.Replaced, "the placement settings")
 	}
 	if len(absent) > 0 {
-		r.warn("the weights and pinned sessions of these nodes are skipped because they are not in the cluster: %s", summarize(absent))
+		r.warn("the weights and pinned sessions of these nodes are skipped because they are not in the cluster: %s",
+			summarize(absent))
 	}
 	for _, saved := range b.Streams {
 		if err := r.planStream(ctx, saved); err != nil {
@@ -207,7 +227,8 @@ func (r *restore) planStream(ctx context.Context, saved *snapshots.Stream) error
 	case err != nil:
 		return err
 	case isJournal && p.Continues:
-		r.warn("the journal does not need to be restored, because this cluster still has the same journal with all later events")
+		r.warn("the journal does not need to be restored, because this cluster still has the same journal with all " +
+			"later events")
 		return nil
 	case isJournal:
 		r.journal = p
@@ -221,10 +242,12 @@ func (r *restore) planStream(ctx context.Context, saved *snapshots.Stream) error
 		r.result.Replaced = append(r.result.Replaced, "all messages in stream "+saved.Name()+" (not responding)")
 	}
 	if p.Unused {
-		r.warn("no channel rule uses stream %s; its channels become available, and it gets its other replicas, when you add the rule", saved.Name())
+		r.warn("no channel rule uses stream %s; its channels become available, and it gets its other replicas, "+
+			"when you add the rule", saved.Name())
 	}
 	if p.Expiring {
-		r.warn("stream %s contains messages that are older than its retention period; they expire immediately", saved.Name())
+		r.warn("stream %s contains messages that are older than its retention period; they expire immediately",
+			saved.Name())
 	}
 	return nil
 }
@@ -259,7 +282,8 @@ func (r *restore) apply(ctx context.Context) error {
 		if r.store != nil {
 			r.store.Abandon(ctx, r.plans)
 		}
-		return api.Errorf(api.ReasonUnavailable, "the restore is incomplete, and some streams may be empty until you repeat it: %v", err)
+		return api.Errorf(api.ReasonUnavailable,
+			"the restore is incomplete, and some streams may be empty until you repeat it: %v", err)
 	}
 	// The data is in place, and the cluster completes the remaining work by itself if necessary.
 	if err := errors.Join(release(), r.finishJournal(ctx)); err != nil {
@@ -319,13 +343,16 @@ func (r *restore) finishJournal(ctx context.Context) error {
 		if r.Marks == nil {
 			break
 		}
-		if err := retry(ctx, func(ctx context.Context) error { return r.Marks.Replace(ctx, reader, mark) }); err != nil {
+		err := retry(ctx, func(ctx context.Context) error { return r.Marks.Replace(ctx, reader, mark) })
+		if err != nil {
 			return fmt.Errorf("cannot restore the progress of the webhooks, so they receive only new events: %w", err)
 		}
 	}
 	for _, c := range r.segments {
-		if err := retry(ctx, func(ctx context.Context) error { _, err := r.Journal.Seal(ctx, c); return err }); err != nil {
-			return fmt.Errorf("the journal lists connections from the backup as open until the leader closes them: %w", err)
+		err := retry(ctx, func(ctx context.Context) error { _, err := r.Journal.Seal(ctx, c); return err })
+		if err != nil {
+			return fmt.Errorf("the journal lists connections from the backup as open until the leader closes them: %w",
+				err)
 		}
 	}
 	return nil

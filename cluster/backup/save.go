@@ -26,14 +26,17 @@ func (s *Service) Save(ctx context.Context, out io.Writer, withSecrets bool) err
 		return err
 	}
 	defer end()
-	c := &contents{Manifest: Manifest{Created: time.Now().UTC(), Cluster: s.Cluster, Prefix: s.Prefix, Version: s.Version}}
+	c := &contents{
+		Manifest: Manifest{Created: time.Now().UTC(), Cluster: s.Cluster, Prefix: s.Prefix, Version: s.Version},
+	}
 	if err := s.save(ctx, c, out, withSecrets); err != nil {
 		s.update(func() { s.stats.FailedBackups++ })
 		s.Log.Warn("backup failed", "err", err)
 		return api.Errorf(api.ReasonUnavailable, "the backup failed: %v", err)
 	}
 	s.recordBackup(c.Created)
-	s.Log.Info("backup written", "streams", len(c.Streams), "bytes", c.size, "took", time.Since(c.Created).Round(time.Millisecond).String())
+	s.Log.Info("backup written",
+		"streams", len(c.Streams), "bytes", c.size, "took", time.Since(c.Created).Round(time.Millisecond).String())
 	return nil
 }
 
@@ -66,7 +69,8 @@ func (s *Service) save(ctx context.Context, c *contents, out io.Writer, withSecr
 		err = s.saveConfiguration(c, withSecrets)
 	}
 	if err == nil {
-		c.settings, c.lists = s.Group.StateForBackup(), s.Access.Export() // after the streams, so that every stream has its tenant
+		// After the streams, so that every stream has its tenant.
+		c.settings, c.lists = s.Group.StateForBackup(), s.Access.Export()
 		err = c.finish(w)
 	}
 	if err != nil {
@@ -90,7 +94,9 @@ func (s *Service) describeRetired(ctx context.Context) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"the backup omits the retired streams, which hold the data of earlier channel rules: " + summarize(names)}
+	return []string{
+		"the backup omits the retired streams, which hold the data of earlier channel rules: " + summarize(names),
+	}
 }
 
 func (s *Service) usesJetStream() bool { return s.Journal != nil || s.Fabric.HasStreams() }
@@ -111,7 +117,12 @@ func (c *contents) finish(w *writer) error {
 
 // writeStreams writes the listed streams, and then those that have been created in the meantime. A
 // tenant's new stream may have the only copy of state that was in a shared stream at first.
-func (c *contents) writeStreams(w *writer, listed []string, list func() ([]string, error), saveStream func(name string) (*snapshots.Stream, error)) error {
+func (c *contents) writeStreams(
+	w *writer,
+	listed []string,
+	list func() ([]string, error),
+	saveStream func(name string) (*snapshots.Stream, error),
+) error {
 	if err := c.writeEach(w, listed, saveStream); err != nil {
 		return err
 	}
@@ -125,7 +136,11 @@ func (c *contents) writeStreams(w *writer, listed []string, list func() ([]strin
 	}), saveStream)
 }
 
-func (c *contents) writeEach(w *writer, streams []string, saveStream func(name string) (*snapshots.Stream, error)) error {
+func (c *contents) writeEach(
+	w *writer,
+	streams []string,
+	saveStream func(name string) (*snapshots.Stream, error),
+) error {
 	for _, name := range streams {
 		w.begin(streamPrefix + name)
 		saved, err := saveStream(name)

@@ -15,7 +15,10 @@ import (
 
 // mergeSettings returns the current cluster state and the state that results from the backup. It
 // also returns the nodes that exist only in the backup.
-func (s *Service) mergeSettings(ctx context.Context, backup *clusterv1.State) (now, merged *clusterv1.State, absent []string, err error) {
+func (s *Service) mergeSettings(
+	ctx context.Context,
+	backup *clusterv1.State,
+) (now, merged *clusterv1.State, absent []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepPatience)
 	defer cancel()
 	view, _, err := s.Group.Read(ctx, placement.Linearizable)
@@ -72,7 +75,13 @@ func countChangedTenants(now, merged *clusterv1.State) (n int) {
 // changesPlacement reports whether a restore changes weights, pinned sessions or ring settings.
 func changesPlacement(now, merged *clusterv1.State) bool {
 	placementOf := func(s *clusterv1.State) *clusterv1.State {
-		return &clusterv1.State{Nodes: s.GetNodes(), Pins: s.GetPins(), Config: s.GetConfig(), Health: s.GetHealth(), Frozen: s.GetFrozen()}
+		return &clusterv1.State{
+			Nodes:  s.GetNodes(),
+			Pins:   s.GetPins(),
+			Config: s.GetConfig(),
+			Health: s.GetHealth(),
+			Frozen: s.GetFrozen(),
+		}
 	}
 	return !proto.Equal(placementOf(now), placementOf(merged))
 }

@@ -91,7 +91,8 @@ func (s *Service) changeHold(st step) error {
 		return errors.New("another restore is running")
 	}
 	if s.heldBy != st.Restore && st.Journal && s.CheckDrain() != nil {
-		return errors.New("the node is draining; wait until it has stopped, or run hawser node undrain") // a new incarnation would cancel the drain
+		// A new incarnation would cancel the drain.
+		return errors.New("the node is draining; wait until it has stopped, or run hawser node undrain")
 	}
 	s.heldBy = st.Restore
 	s.Hold.extend()
@@ -147,7 +148,14 @@ func (s *Service) liveNodes() (all []string) {
 }
 
 func (r *restore) encodeStep(name, node string) []byte {
-	data, _ := json.Marshal(step{Name: name, Restore: r.id, From: r.Node, Journal: r.journal != nil, Incarnation: r.incarnations[node]}) // cannot fail
+	// Cannot fail.
+	data, _ := json.Marshal(step{
+		Name:        name,
+		Restore:     r.id,
+		From:        r.Node,
+		Journal:     r.journal != nil,
+		Incarnation: r.incarnations[node],
+	})
 	return data
 }
 
@@ -224,7 +232,8 @@ func (r *restore) holdStreams(ctx context.Context) (release func() error, err er
 			return r.runStep(ctx, stepRelease)
 		}
 		for node := range hold { // waiting for the node that refused would delay the error
-			_ = r.Fabric.Tell(nodecall.Subject(stepCall, node), r.encodeStep(stepRelease, node)) // otherwise the hold expires
+			// Otherwise the hold expires.
+			_ = r.Fabric.Tell(nodecall.Subject(stepCall, node), r.encodeStep(stepRelease, node))
 		}
 		return nil
 	}), err

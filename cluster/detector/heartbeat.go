@@ -89,7 +89,8 @@ func (c *Monitor) handleAck(ack *clusterv1.HeartbeatAck) {
 func (c *Monitor) handleHeartbeat(subject string, data []byte, reply func([]byte)) {
 	b := new(clusterv1.Heartbeat)
 	state := c.deps.View().State
-	if err := proto.Unmarshal(data, b); err != nil || subject != "hb."+b.GetNode() || b.GetClusterId() != state.GetClusterId() {
+	err := proto.Unmarshal(data, b)
+	if err != nil || subject != "hb."+b.GetNode() || b.GetClusterId() != state.GetClusterId() {
 		c.count.ignored.Add(1)
 		c.noteStranger(b.GetClusterId(), state.GetClusterId())
 		return
@@ -137,7 +138,12 @@ func (c *Monitor) acknowledge(state *clusterv1.State, reply func([]byte)) {
 // broadcastLoads sends the session count of every node to all nodes.
 func (c *Monitor) broadcastLoads(p Placement, fleet []health.Status) {
 	state := c.deps.View().State
-	loads := &clusterv1.Loads{ClusterId: state.GetClusterId(), From: c.cfg.NodeID, Term: p.Term(), Nodes: health.PolicyOf(state.GetHealth()).Loads(fleet)}
+	loads := &clusterv1.Loads{
+		ClusterId: state.GetClusterId(),
+		From:      c.cfg.NodeID,
+		Term:      p.Term(),
+		Nodes:     health.PolicyOf(state.GetHealth()).Loads(fleet),
+	}
 	addCapacities(loads, fleet)
 	if data, err := proto.Marshal(loads); err == nil {
 		_ = c.deps.Gossip.Tell("loads", data) // if this load report is lost, the next report replaces it

@@ -78,8 +78,16 @@ func Open(cfg Config, deps Deps) (*Monitor, error) {
 		echoes: health.NewEchoes(cfg.EchoInterval),
 	}
 	c.log, c.stop = conditions.Of(deps.Conditions, deps.Logger)
-	c.proposalFailure = c.log.New(conditions.Kind{Began: "cannot apply a failure detector command; retrying", Grace: conditions.DefaultGrace, Quiet: time.Minute})
-	c.rejoinFailure = c.log.New(conditions.Kind{Began: "cannot register again after eviction; retrying", Grace: conditions.DefaultGrace}, "node", cfg.NodeID)
+	c.proposalFailure = c.log.New(conditions.Kind{
+		Began: "cannot apply a failure detector command; retrying",
+		Grace: conditions.DefaultGrace,
+		Quiet: time.Minute,
+	})
+	c.rejoinFailure = c.log.New(conditions.Kind{
+		Began: "cannot register again after eviction; retrying",
+		Grace: conditions.DefaultGrace,
+	},
+		"node", cfg.NodeID)
 	// The context outlives the call to Open and is canceled by Close.
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	if err := c.listenAlways(); err != nil {

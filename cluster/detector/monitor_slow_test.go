@@ -72,7 +72,8 @@ func (w *world) checkFleet() {
 		if leader, ok := m.control.Leader(); !ok || leader != w.leader {
 			w.t.Errorf("%s takes %q for the leader", m.id, leader)
 		}
-		if l := m.loads.Load(); len(l.GetNodes()) != len(w.nodes) || l.GetNodes()[0].GetSessions() != 7 || l.GetTerm() != w.term {
+		l := m.loads.Load()
+		if len(l.GetNodes()) != len(w.nodes) || l.GetNodes()[0].GetSessions() != 7 || l.GetTerm() != w.term {
 			w.t.Errorf("%s was told the loads %v", m.id, l)
 		}
 	}
@@ -244,7 +245,8 @@ func TestRandomFaults(t *testing.T) {
 			w.until(fmt.Sprint(m.id, " down after fault ", how), evictLimit, w.isDown(m.id))
 			m.become(up)
 			w.until(m.id+" back", 6*time.Minute, func() bool { return w.isActive(m.id) })
-			w.pass(time.Duration(31+w.rng.IntN(60)) * time.Second) // otherwise three faults within 30 seconds would freeze the ring
+			// Otherwise three faults within 30 seconds would freeze the ring.
+			w.pass(time.Duration(31+w.rng.IntN(60)) * time.Second)
 			for _, o := range w.nodes {
 				if !w.isActive(o.id) {
 					t.Fatalf("%s is out: %v", o.id, w.told())

@@ -93,7 +93,8 @@ func TestPaused(t *testing.T) {
 		w.until("n3 back", 20*time.Second, func() bool { return w.isActive("n3") })
 		w.pass(10 * time.Second)
 		if m.evictions.Load() != 1 || m.incarnation.Load() != 2 || m.behind.Load() == 0 {
-			t.Errorf("%d evictions, start %d, behind %d times, want 1, 2 and some", m.evictions.Load(), m.incarnation.Load(), m.behind.Load())
+			t.Errorf("%d evictions, start %d, behind %d times, want 1, 2 and some",
+				m.evictions.Load(), m.incarnation.Load(), m.behind.Load())
 		}
 		if s := m.control.Fleet(); s != nil {
 			t.Errorf("n3 votes: %v", s)
@@ -233,7 +234,13 @@ func TestDuplicateID(t *testing.T) {
 		double.GetRegisterNode().Node.PeerAddr = "elsewhere:7"
 		w.must(double)
 		for seq := range uint64(60) {
-			beat, err := proto.Marshal(&clusterv1.Heartbeat{ClusterId: "c1", Node: "n4", Incarnation: 2, Seq: seq + 1, Ready: true})
+			beat, err := proto.Marshal(&clusterv1.Heartbeat{
+				ClusterId:   "c1",
+				Node:        "n4",
+				Incarnation: 2,
+				Seq:         seq + 1,
+				Ready:       true,
+			})
 			if err == nil {
 				err = w.node(3).Tell("hb.n4", beat) // in the name of the second process
 			}

@@ -79,7 +79,13 @@ func (n *node) control() {
 		Gossip: n.fabric, Prober: n.port, View: n.group.View,
 		Placement: func() Placement { return groupPlacement{n.group} },
 		Self: func() *clusterv1.Heartbeat {
-			return &clusterv1.Heartbeat{ClusterId: n.group.ClusterID(), Node: n.id, Incarnation: n.port.Incarnation(), Ready: true, Sessions: 3}
+			return &clusterv1.Heartbeat{
+				ClusterId:   n.group.ClusterID(),
+				Node:        n.id,
+				Incarnation: n.port.Incarnation(),
+				Ready:       true,
+				Sessions:    3,
+			}
 		},
 		OnEvicted: func(reason string) { n.evicted <- reason },
 	})
@@ -144,9 +150,11 @@ func startCluster(t *testing.T) []*node {
 	}
 	for i, n := range nodes {
 		n.control()
-		propose(t, nodes, &clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
-			Id: n.id, Incarnation: 1, PeerAddr: voters[i].Addr, Weight: 100, CommandSet: 1, VoterEligible: true,
-		}}}})
+		propose(t, nodes, &clusterv1.Command{
+			Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
+				Id: n.id, Incarnation: 1, PeerAddr: voters[i].Addr, Weight: 100, CommandSet: 1, VoterEligible: true,
+			}}},
+		})
 	}
 	for _, n := range nodes {
 		testkit.Eventually(t, n.id+" hears all", func() bool {

@@ -66,7 +66,9 @@ func (c *Monitor) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time)
 		return
 	}
 	w.replaced = true
-	c.emit(Replaced, c.cfg.NodeID, fmt.Sprintf("the ring has incarnation %d of this node, but this process is incarnation %d: another process uses the same node ID or data directory; stop one of the two processes", theirs, own))
+	c.emit(Replaced, c.cfg.NodeID,
+		fmt.Sprintf("the ring has incarnation %d of this node, but this process is incarnation %d: "+
+			"another process uses the same node ID or data directory; stop one of the two processes", theirs, own))
 	if c.deps.OnReplaced != nil {
 		c.deps.OnReplaced(theirs)
 	}

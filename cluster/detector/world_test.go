@@ -96,7 +96,14 @@ func inWorld(t *testing.T, n, voters int, story func(w *world)) {
 }
 
 func newWorld(t *testing.T, rng *rand.Rand, n, voters int) *world {
-	w := &world{t: t, rng: rng, cuts: map[[2]string]bool{}, leader: "n0", term: 1, latest: ring.NewView(&clusterv1.State{})}
+	w := &world{
+		t:      t,
+		rng:    rng,
+		cuts:   map[[2]string]bool{},
+		leader: "n0",
+		term:   1,
+		latest: ring.NewView(&clusterv1.State{}),
+	}
 	for i := range n {
 		m := &member{w: w, id: fmt.Sprint("n", i), listeners: map[*listener]bool{}}
 		m.incarnation.Store(1)
@@ -114,9 +121,16 @@ func newWorld(t *testing.T, rng *rand.Rand, n, voters int) *world {
 }
 
 func (m *member) registration() *clusterv1.Command {
-	return &clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
-		Id: m.id, Incarnation: m.incarnation.Load(), PublicUrl: "ws://" + m.id + ":80", PeerAddr: m.id + ":7", Weight: 100, CommandSet: 1,
-	}}}}
+	return &clusterv1.Command{
+		Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
+			Id:          m.id,
+			Incarnation: m.incarnation.Load(),
+			PublicUrl:   "ws://" + m.id + ":80",
+			PeerAddr:    m.id + ":7",
+			Weight:      100,
+			CommandSet:  1,
+		}}},
+	}
 }
 
 // start opens the member's Monitor.

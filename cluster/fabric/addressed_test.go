@@ -19,11 +19,14 @@ func homeInName(others ...string) func(*Config) {
 	}
 }
 
-// sendNumbers starts n messages to a session. The result waits for them, and checks that they arrive on a node once and in order.
+// sendNumbers starts n messages to a session. The result waits for them, and checks that they arrive on a
+// node once and in order.
 func sendNumbers(t *testing.T, from *Fabric, session string, n int) (wantOn func(*recorder)) {
 	results := make(chan bool, n)
 	for i := range n {
-		from.SendSession("demo", session, []byte(strconv.Itoa(i)), func(isDelivered bool, err error) { results <- isDelivered && err == nil })
+		from.SendSession("demo", session, []byte(strconv.Itoa(i)), func(isDelivered bool, err error) {
+			results <- isDelivered && err == nil
+		})
 	}
 	return func(r *recorder) {
 		t.Helper()
@@ -57,7 +60,8 @@ func TestSessionMessagesReachOneNode(t *testing.T) {
 
 	sendNumbers(t, b, "n1-home", 50)(first)
 	if s := b.Stats(); s.DirectsAddressed != 50 || s.DirectsSearched != 0 || s.MessagesIn != 0 {
-		t.Errorf("got %d addressed, %d searched and %d received messages, want 50, 0 and 0", s.DirectsAddressed, s.DirectsSearched, s.MessagesIn)
+		t.Errorf("got %d addressed, %d searched and %d received messages, want 50, 0 and 0",
+			s.DirectsAddressed, s.DirectsSearched, s.MessagesIn)
 	}
 	sendNumbers(t, b, "n2-away", 50)(first)
 	if n := b.Stats().DirectsSearched; n != 1 {
@@ -72,7 +76,9 @@ func TestSessionMessagesReachOneNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		natstest.Eventually(t, "the subscription has spread", func() bool { return b.role.Interest("hw.session.demo.n1-home") > before })
+		natstest.Eventually(t, "the subscription has spread", func() bool {
+			return b.role.Interest("hw.session.demo.n1-home") > before
+		})
 		sendNumbers(t, b, "n1-home", 1)(first)
 		if m := natstest.Take(t, filter, heard); m.Subject != "hw.session.demo.n1-home" {
 			t.Errorf("%s: got %s", filter, m.Subject)
@@ -80,7 +86,9 @@ func TestSessionMessagesReachOneNode(t *testing.T) {
 		if err := subscription.Unsubscribe(); err != nil {
 			t.Fatal(err)
 		}
-		natstest.Eventually(t, "the subscription has ended", func() bool { return b.role.Interest("hw.session.demo.n1-home") == before })
+		natstest.Eventually(t, "the subscription has ended", func() bool {
+			return b.role.Interest("hw.session.demo.n1-home") == before
+		})
 	}
 }
 
@@ -95,7 +103,8 @@ func TestSessionMessagesSurviveSilence(t *testing.T) {
 	second.hold("demo", "n9-moved", 1)
 	sendNumbers(t, b, "n9-moved", 5)(second)
 	if s := b.Stats(); s.DirectsSearched == 0 || b.endpoint.Requests.InFlight() != 0 {
-		t.Errorf("got %d searches and %d open requests, want some and none", s.DirectsSearched, b.endpoint.Requests.InFlight())
+		t.Errorf("got %d searches and %d open requests, want some and none",
+			s.DirectsSearched, b.endpoint.Requests.InFlight())
 	}
 
 	first.hold("demo", "n1-paused", 1)
@@ -109,7 +118,8 @@ func TestSessionMessagesSurviveSilence(t *testing.T) {
 	natstest.Eventually(t, "the pause is known", func() bool { return b.peers.State().AwaitsCatchUp })
 	closeFabric(t, a)
 	searches := b.Stats().DirectsSearched
-	b.SendSession("demo", "n1-paused", []byte("during"), func(bool, error) {}) // the result depends on the length of the pause
+	// The result depends on the length of the pause.
+	b.SendSession("demo", "n1-paused", []byte("during"), func(bool, error) {})
 	natstest.Eventually(t, "the search has begun", func() bool { return b.Stats().DirectsSearched > searches })
 	plan := a.ExportReplay()
 	c.receiver = first

@@ -16,7 +16,13 @@ import (
 // cannot delay other messages. The caller must close the store before it closes the fabric. The
 // journal is nil if the node has none.
 func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
-	l := &bus.Link{Name: "backup", Log: f.endpoint.Log, InOrder: true, OnConnect: func() {}, OnSlow: func(*nats.Subscription) {}}
+	l := &bus.Link{
+		Name:      "backup",
+		Log:       f.endpoint.Log,
+		InOrder:   true,
+		OnConnect: func() {},
+		OnSlow:    func(*nats.Subscription) {},
+	}
 	if err := l.Open(f.busAccess()); err != nil {
 		return nil, err
 	}

@@ -46,7 +46,9 @@ func openRestoreCluster(t *testing.T) *restoreCluster {
 	c.release()
 	awaitCopies(t, c.nodes[0], 3)
 	for range restoredMessages {
-		natstest.Eventually(t, "the tenant publishes", func() bool { return publish(c.nodes[0], "acme", "h.a", padded("saved", 1000)) == nil })
+		natstest.Eventually(t, "the tenant publishes", func() bool {
+			return publish(c.nodes[0], "acme", "h.a", padded("saved", 1000)) == nil
+		})
 	}
 	c.openStore()
 	var err error
@@ -115,8 +117,10 @@ func (c *restoreCluster) stopStreamLeader() string {
 func (c *restoreCluster) wantStoredEverywhere() {
 	c.t.Helper()
 	for _, f := range c.nodes {
-		if through, err := core.ServerOf(f.role).StoredThrough(c.t.Context(), f.cfg.NodeID); err != nil || through[c.name] < restoredMessages {
-			c.t.Errorf("%s: got %d messages and error %v, want %d", f.cfg.NodeID, through[c.name], err, restoredMessages)
+		through, err := core.ServerOf(f.role).StoredThrough(c.t.Context(), f.cfg.NodeID)
+		if err != nil || through[c.name] < restoredMessages {
+			c.t.Errorf("%s: got %d messages and error %v, want %d",
+				f.cfg.NodeID, through[c.name], err, restoredMessages)
 		}
 	}
 }
@@ -134,7 +138,9 @@ func TestRestoreWaitsForReplicas(t *testing.T) {
 	c.wantStoredEverywhere()
 	c.stopStreamLeader()
 	c.release()
-	natstest.Eventually(t, "the stream survives its leader", func() bool { return publish(c.nodes[0], "acme", "h.a", nil) == nil })
+	natstest.Eventually(t, "the stream survives its leader", func() bool {
+		return publish(c.nodes[0], "acme", "h.a", nil) == nil
+	})
 	c.wantStoredEverywhere()
 }
 
@@ -164,7 +170,9 @@ func TestLossOfOnlyRestoredCopy(t *testing.T) {
 		lost := c.stopStreamLeader()
 		var blocked *embedded.RemovalBlockedError
 		natstest.Eventually(t, "the removal names the stream", func() bool {
-			return errors.As(c.nodes[0].role.RemoveServer(t.Context(), lost, embedded.RemovalOptions{DryRun: true}), &blocked) && strings.Contains(blocked.Reason, c.name)
+			return errors.As(c.nodes[0].role.RemoveServer(t.Context(), lost, embedded.RemovalOptions{DryRun: true}),
+				&blocked) &&
+				strings.Contains(blocked.Reason, c.name)
 		})
 		expel(t, c.nodes[0], lost, embedded.RemovalOptions{Abandon: true})
 		c.release()

@@ -262,12 +262,13 @@ func BenchmarkStore(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		slots <- struct{}{}
-		f.PublishChannel("acme", &clientv1.Publication{Channel: "room.0", Data: data}, func(_ *clientv1.Position, err error) {
-			if err != nil {
-				b.Error(err)
-			}
-			<-slots
-		})
+		f.PublishChannel("acme", &clientv1.Publication{Channel: "room.0", Data: data},
+			func(_ *clientv1.Position, err error) {
+				if err != nil {
+					b.Error(err)
+				}
+				<-slots
+			})
 	}
 	for range cap(slots) {
 		slots <- struct{}{}
@@ -305,12 +306,13 @@ func BenchmarkFetch(b *testing.B) {
 				c := n % channels
 				n++
 				since := &clientv1.Position{Incarnation: at.Incarnation, Seq: first[c]}
-				f.Fetch("acme", fmt.Sprintf("room.c%d", c), since, func(pubs []*clientv1.Publication, recovered bool, err error) {
-					if err != nil || !recovered || len(pubs) != 10 {
-						b.Errorf("got %d, recovered %v, %v", len(pubs), recovered, err)
-					}
-					<-slots
-				})
+				f.Fetch("acme", fmt.Sprintf("room.c%d", c), since,
+					func(pubs []*clientv1.Publication, recovered bool, err error) {
+						if err != nil || !recovered || len(pubs) != 10 {
+							b.Errorf("got %d, recovered %v, %v", len(pubs), recovered, err)
+						}
+						<-slots
+					})
 			}
 			for range cap(slots) {
 				slots <- struct{}{}

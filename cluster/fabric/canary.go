@@ -87,7 +87,8 @@ func (f *Fabric) Ready() error {
 		return status.ErrStopping
 	}
 	now := time.Now()
-	if err := core.ServerOf(f.role).Ready(now); err != nil && !f.role.IsChanging() { // the server is then joining or leaving
+	if err := core.ServerOf(f.role).Ready(now); err != nil && !f.role.IsChanging() {
+		// The server is then joining or leaving.
 		return err
 	}
 	for _, l := range f.allLinks() {
@@ -119,7 +120,8 @@ func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 		return fmt.Errorf("NATS link %s: no test message (canary) has been received yet", n.Link.Name)
 	}
 	if age := now.Sub(f.endpoint.Start) - back; age > f.cfg.CanaryTimeout {
-		return fmt.Errorf("NATS link %s: the last test message (canary) was received %s ago, and the limit is %s; NATS or this node may be overloaded",
+		return fmt.Errorf("NATS link %s: the last test message (canary) was received %s ago, and the limit is %s; "+
+			"NATS or this node may be overloaded",
 			n.Link.Name, age.Round(100*time.Millisecond), f.cfg.CanaryTimeout)
 	}
 	return nil

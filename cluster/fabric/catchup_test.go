@@ -54,7 +54,8 @@ func TestPauseNeedsNoStandIn(t *testing.T) {
 			t.Fatalf("step %d: %v", i, err)
 		}
 		for _, text := range []string{strconv.Itoa(i), "=", "="} {
-			if backend.Publish("hw.fire.demo.news", []byte(text)) != nil || backend.Publish("hw.user.demo.ann", []byte(text)) != nil {
+			if backend.Publish("hw.fire.demo.news", []byte(text)) != nil ||
+				backend.Publish("hw.user.demo.ann", []byte(text)) != nil {
 				t.Fatal("cannot publish")
 			}
 		}
@@ -70,7 +71,8 @@ func TestPauseNeedsNoStandIn(t *testing.T) {
 		got[d.name] += d.data
 	}
 	if got["news"] != all || got["ann"] != all || a.live.TakeLosses() != nil || b.Stats().BacklogMessages != 0 {
-		t.Errorf("got %v and %d recorded messages, want %s for each, no loss and no stand-in", got, b.Stats().BacklogMessages, all)
+		t.Errorf("got %v and %d recorded messages, want %s for each, no loss and no stand-in",
+			got, b.Stats().BacklogMessages, all)
 	}
 }
 
@@ -79,7 +81,9 @@ func TestPausedNodeIsAwaited(t *testing.T) {
 	if err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	natstest.Eventually(t, "the other node withholds its verdicts", func() bool { return b.peers.State().AwaitsCatchUp })
+	natstest.Eventually(t, "the other node withholds its verdicts", func() bool {
+		return b.peers.State().AwaitsCatchUp
+	})
 	plan := a.ExportReplay()
 	a = c.open("n1", func(cfg *Config) { memberOf("n2")(cfg); cfg.Replay = plan })
 	eventuallyReady(t, a)
@@ -96,14 +100,19 @@ func TestClosingNodeServesAPausedOne(t *testing.T) {
 	c, a, b := pausingPair(t)
 	other := c.open("n3", memberOf("n1", "n2")) // keeps a majority
 	eventuallyReady(t, other)
-	if err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context()), publish(b, "demo", "news", []byte("last"))); err != nil {
+	err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context()),
+		publish(b, "demo", "news", []byte("last")))
+	if err != nil {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the node knows of the pause", func() bool { return b.peers.State().AwaitsCatchUp })
 	var closing sync.WaitGroup
 	defer closing.Wait()
 	closing.Go(func() { closeFabric(t, b) })
-	natstest.Eventually(t, "the node has left", func() bool { _, isLinked := other.peers.State().Cores["n2"]; return !isLinked })
+	natstest.Eventually(t, "the node has left", func() bool {
+		_, isLinked := other.peers.State().Cores["n2"]
+		return !isLinked
+	})
 
 	plan := a.ExportReplay()
 	a = c.open("n1", func(cfg *Config) { memberOf("n3")(cfg); cfg.Replay = plan })
@@ -141,7 +150,8 @@ func TestPausesOverlap(t *testing.T) {
 	eventuallyReady(t, a)
 	eventuallyReady(t, b)
 	subscribe(t, a, "demo", "news")
-	if err := errors.Join(b.EndPause(testkit.Context(t), noSessions, true), publish(b, "demo", "news", []byte("after"))); err != nil {
+	if err := errors.Join(b.EndPause(testkit.Context(t), noSessions, true),
+		publish(b, "demo", "news", []byte("after"))); err != nil {
 		t.Fatal(err)
 	}
 	if err := a.EndPause(testkit.Context(t), noSessions, true); err != nil {
@@ -162,14 +172,16 @@ func TestPausesOverlap(t *testing.T) {
 	}
 }
 
-// TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides on its direct messages.
+// TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides
+// on its direct messages.
 func TestOriginNeedsNoOtherNode(t *testing.T) {
 	t.Parallel()
 	c := &inside{t: t}
 	open := func(id, other string) *Fabric {
 		return c.open(id, func(cfg *Config) {
 			memberOf(other)(cfg)
-			cfg.Classes, cfg.Forward = history.Classes{{Rule: channelrule.Rule{Pattern: ">"}}}, func() bool { return false }
+			cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: ">"}}}
+			cfg.Forward = func() bool { return false }
 		})
 	}
 	a, b := open("n1", "n2"), open("n2", "n1")
@@ -179,7 +191,10 @@ func TestOriginNeedsNoOtherNode(t *testing.T) {
 	backend := natstest.Connect(t, b.URL())
 	const requests = 20
 	for range requests {
-		for subject, want := range map[string]string{"hw.pub.demo.news": writes.AckNotStored, "hw.user.demo.nobody": responseGone} {
+		for subject, want := range map[string]string{
+			"hw.pub.demo.news":    writes.AckNotStored,
+			"hw.user.demo.nobody": responseGone,
+		} {
 			if m, err := backend.Request(subject, nil, testkit.Patience); err != nil || string(m.Data) != want {
 				t.Fatalf("%s: got %v, %v, want %s", subject, m, err, want)
 			}
@@ -201,7 +216,8 @@ func TestUnnumberedMessagesAffectOnlyTheirChannels(t *testing.T) {
 	natstest.Take(t, "the publication", received(a))
 	state := a.peers.State()
 	a.live.HandlePeers(state, &peers.State{Losses: state.Losses + 1})
-	if isAffected := a.live.TakeLosses(); isAffected == nil || !isAffected("demo", "republished") || isAffected("demo", "news") {
+	isAffected := a.live.TakeLosses()
+	if isAffected == nil || !isAffected("demo", "republished") || isAffected("demo", "news") {
 		t.Error("want a loss only on the channel with the unnumbered message")
 	}
 }

@@ -29,7 +29,9 @@ func (n *liveNode) eventsOf(channel string) []string {
 }
 
 func runJetStream(t *testing.T) string {
-	return natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	return natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 }
 
 // flow subscribes all nodes to a channel and keeps publishing. Its result stops that, and verifies
@@ -74,7 +76,9 @@ func (n *liveNode) recovers(t *testing.T, channel string, since *clientv1.Positi
 		n.History("acme", &clientv1.GetHistory{Channel: channel, Since: since, Limit: 1}, done)
 	})
 	recovered, fetchErr := awaitCallback(t.Context(), func(done func(bool, error)) {
-		n.Fetch("acme", channel, since, func(_ []*clientv1.Publication, recovered bool, err error) { done(recovered, err) })
+		n.Fetch("acme", channel, since, func(_ []*clientv1.Publication, recovered bool, err error) {
+			done(recovered, err)
+		})
 	})
 	if err != nil || fetchErr != nil || h.Gap == recovered {
 		t.Fatalf("%s: got the page %v, %v and the recovery %v, %v", channel, h, err, recovered, fetchErr)
@@ -85,10 +89,14 @@ func (n *liveNode) recovers(t *testing.T, channel string, since *clientv1.Positi
 // TestRulesChangeUnderTraffic verifies that no publication is refused, lost or repeated, and that
 // only the channels that have been elsewhere cannot recover.
 func TestRulesChangeUnderTraffic(t *testing.T) {
-	all, orders, plain := retaining(">", 10_000), retaining("orders.>", 10_000), history.Class{Rule: channelrule.Rule{Pattern: "orders.>"}}
+	all, orders, plain :=
+		retaining(">", 10_000), retaining("orders.>", 10_000),
+		history.Class{Rule: channelrule.Rule{Pattern: "orders.>"}}
 	for name, open := range map[string]func(*testing.T) *liveCluster{
 		"embedded": func(t *testing.T) *liveCluster { return newLiveCluster(t, 3, "", history.Classes{all}) },
-		"external": func(t *testing.T) *liveCluster { return newLiveCluster(t, 2, runJetStream(t), history.Classes{all}) },
+		"external": func(t *testing.T) *liveCluster {
+			return newLiveCluster(t, 2, runJetStream(t), history.Classes{all})
+		},
 		"entry": func(t *testing.T) *liveCluster {
 			return newLiveCluster(t, 3, "", history.Classes{all}, tenantOf("acme", 0))
 		},
@@ -114,7 +122,8 @@ func TestRulesChangeUnderTraffic(t *testing.T) {
 			retired := n.store(t, "orders.quiet")
 			c.apply(c.nodes, plain, retaining(">", 20_000))
 			c.apply(c.nodes, all)
-			if !n.recovers(t, "quiet", stayed) || n.recovers(t, "orders.quiet", moved) || !n.recovers(t, "orders.quiet", n.store(t, "orders.quiet")) {
+			if !n.recovers(t, "quiet", stayed) || n.recovers(t, "orders.quiet", moved) ||
+				!n.recovers(t, "orders.quiet", n.store(t, "orders.quiet")) {
 				t.Error("want a gap only for the position from before the channel's absence")
 			}
 			c.apply(c.nodes, orders, all)
@@ -141,7 +150,9 @@ func TestOutdatedNodes(t *testing.T) {
 		t.Error("a node that is catching up maintains the streams")
 	}
 	away.isCatchingUp.Store(false)
-	natstest.Eventually(t, "the older rules count", func() bool { return others[0].rules.Check("a.1") == rules.ErrDiffer })
+	natstest.Eventually(t, "the older rules count", func() bool {
+		return others[0].rules.Check("a.1") == rules.ErrDiffer
+	})
 	if away.maintainsStreams() {
 		t.Error("a node with an older version maintains the streams")
 	}
@@ -152,7 +163,9 @@ func TestOutdatedNodes(t *testing.T) {
 	closeFabric(t, away.Fabric)
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
-	natstest.Eventually(t, "the change waits for a leader", func() bool { return strings.Contains(others[0].rules.Await(expired).Error(), "leader") })
+	natstest.Eventually(t, "the change waits for a leader", func() bool {
+		return strings.Contains(others[0].rules.Await(expired).Error(), "leader")
+	})
 	if faults := others[0].HistoryFaults(); len(faults) > 0 {
 		t.Errorf("got the faults %v, want none", faults)
 	}

@@ -58,7 +58,10 @@ func (n *liveNode) Suspend(selects func(string) bool) bool {
 }
 
 func (n *liveNode) Resume() bool {
-	n.suspended = slices.DeleteFunc(n.suspended, func(channel string) bool { _, err := n.join(channel); return err == nil })
+	n.suspended = slices.DeleteFunc(n.suspended, func(channel string) bool {
+		_, err := n.join(channel)
+		return err == nil
+	})
 	return len(n.suspended) == 0
 }
 
@@ -73,14 +76,27 @@ type liveCluster struct {
 	hasNoForwarder atomic.Bool
 }
 
-func newLiveCluster(t *testing.T, size int, url string, classes history.Classes, registered ...*tenants.Tenant) *liveCluster {
+func newLiveCluster(
+	t *testing.T,
+	size int,
+	url string,
+	classes history.Classes,
+	registered ...*tenants.Tenant,
+) *liveCluster {
 	c := &liveCluster{inside: inside{t: t}, url: url}
 	for i := range size {
 		n := &liveNode{recorder: newRecorder(), events: map[string][]string{}}
 		configure := func(cfg *Config) {
-			cfg.NodeID, cfg.URL, cfg.Classes, cfg.Tenants = fmt.Sprint("n", i), url, classes, tenants.NewRegistry(registered...)
-			cfg.Subscribers, cfg.IsCatchingUp, cfg.CanaryInterval, cfg.CanaryTimeout = n, n.isCatchingUp.Load, time.Second, testkit.Patience
-			cfg.Reconcile, cfg.Forward = func() bool { return c.leader.Load() == int64(i) }, func() bool { return i == size-1 && !c.hasNoForwarder.Load() }
+			cfg.NodeID = fmt.Sprint("n", i)
+			cfg.URL = url
+			cfg.Classes = classes
+			cfg.Tenants = tenants.NewRegistry(registered...)
+			cfg.Subscribers = n
+			cfg.IsCatchingUp = n.isCatchingUp.Load
+			cfg.CanaryInterval = time.Second
+			cfg.CanaryTimeout = testkit.Patience
+			cfg.Reconcile = func() bool { return c.leader.Load() == int64(i) }
+			cfg.Forward = func() bool { return i == size-1 && !c.hasNoForwarder.Load() }
 		}
 		c.receiver = n
 		if url == "" && size > 1 {
@@ -138,17 +154,22 @@ func TestCheckClasses(t *testing.T) {
 	c := newLiveCluster(t, 1, "", history.Classes{historyClass("old.>"), historyClass("a.b")})
 	c.apply(c.nodes, historyClass("a.b"))
 	for want, change := range map[string]func(*history.Class){
-		"<nil>":                                func(c *history.Class) { c.HistoryBytes *= 2 },
-		"storage type of stream HW_hw_a_b":     func(c *history.Class) { c.Storage = channelrule.InMemory },
-		"storage type of stream HW_hw_old_all": func(c *history.Class) { c.Pattern, c.Storage = "old.>", channelrule.InMemory },
-		"needs 3 replicas":                     func(c *history.Class) { c.Replicas = 3 },
-		"the same stream name":                 func(c *history.Class) { c.Pattern = "a_b" },
-		"deletes them: HW_hw_old_all":          func(c *history.Class) { c.HistoryBytes = DefaultMaxStoreBytes },
-		"nats.max_memory":                      func(c *history.Class) { c.Pattern, c.Storage, c.HistoryBytes = "m", channelrule.InMemory, 1<<40 },
+		"<nil>":                            func(c *history.Class) { c.HistoryBytes *= 2 },
+		"storage type of stream HW_hw_a_b": func(c *history.Class) { c.Storage = channelrule.InMemory },
+		"storage type of stream HW_hw_old_all": func(c *history.Class) {
+			c.Pattern, c.Storage = "old.>", channelrule.InMemory
+		},
+		"needs 3 replicas":            func(c *history.Class) { c.Replicas = 3 },
+		"the same stream name":        func(c *history.Class) { c.Pattern = "a_b" },
+		"deletes them: HW_hw_old_all": func(c *history.Class) { c.HistoryBytes = DefaultMaxStoreBytes },
+		"nats.max_memory": func(c *history.Class) {
+			c.Pattern, c.Storage, c.HistoryBytes = "m", channelrule.InMemory, 1<<40
+		},
 	} {
 		class := historyClass("a.b")
 		change(&class)
-		if err := c.nodes[0].CheckClasses(t.Context(), history.Classes{class}); !strings.Contains(fmt.Sprint(err), want) {
+		err := c.nodes[0].CheckClasses(t.Context(), history.Classes{class})
+		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -17,5 +17,7 @@ func wantCheckAfterSilence(t *testing.T, f *Fabric, other string) {
 	t.Helper()
 	before := f.ordered.Counters.CheckAlls.Load()
 	core.ServerOf(f.role).Servers().RecordHeartbeat(other, "", time.Now().Add(-2*f.cfg.CanaryTimeout))
-	natstest.Eventually(t, "the channels are checked", func() bool { return f.ordered.Counters.CheckAlls.Load() > before })
+	natstest.Eventually(t, "the channels are checked", func() bool {
+		return f.ordered.Counters.CheckAlls.Load() > before
+	})
 }

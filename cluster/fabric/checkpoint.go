@@ -18,7 +18,11 @@ import (
 // Checkpoint returns the end of a channel. If since is not nil, it also reads the stamps of the
 // publications from that position on, or all stamps if the position is not in the current epoch.
 // The result may come from a replica that lags, in which case PublishAfter rejects its position.
-func (f *Fabric) Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
+func (f *Fabric) Checkpoint(
+	ctx context.Context,
+	tenant, channel string,
+	since *clientv1.Position,
+) (*clusterv1.Checkpoint, error) {
 	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
 	if bad != nil {
 		return nil, bad
@@ -32,7 +36,11 @@ func (f *Fabric) Checkpoint(ctx context.Context, tenant, channel string, since *
 	return new(clusterv1.Checkpoint), nil
 }
 
-func (f *Fabric) readStateCheckpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
+func (f *Fabric) readStateCheckpoint(
+	ctx context.Context,
+	tenant, channel string,
+	since *clientv1.Position,
+) (*clusterv1.Checkpoint, error) {
 	end, err := f.states.End(ctx, tenant, channel)
 	c := &clusterv1.Checkpoint{Position: end}
 	if err != nil || since == nil || since.Incarnation != "" {
@@ -48,15 +56,27 @@ func (f *Fabric) readStateCheckpoint(ctx context.Context, tenant, channel string
 // PublishAfter is like Publish, but fails with error 412 unless the channel still ends at a position
 // that Checkpoint or PublishAfter has returned. The stamp has the form WRITER:NUMBER, must be unique
 // across channels, and is stored with the publication. The data must not change until done is called.
-func (f *Fabric) PublishAfter(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error)) {
+func (f *Fabric) PublishAfter(
+	tenant, key, stamp string,
+	after *clientv1.Position,
+	p *clientv1.Publication,
+	done func(*clientv1.Position, error),
+) {
 	if f.rules.MustHold(p.Channel) {
-		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishStamped(tenant, key, stamp, after, p, done) })
+		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) {
+			f.publishStamped(tenant, key, stamp, after, p, done)
+		})
 		return
 	}
 	f.publishStamped(tenant, key, stamp, after, p, done)
 }
 
-func (f *Fabric) publishStamped(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error)) {
+func (f *Fabric) publishStamped(
+	tenant, key, stamp string,
+	after *clientv1.Position,
+	p *clientv1.Publication,
+	done func(*clientv1.Position, error),
+) {
 	o, bad := f.endpoint.Subjects.BuildPublication(tenant, p)
 	if bad == nil {
 		bad = f.rules.Check(p.Channel)

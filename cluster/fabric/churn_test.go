@@ -69,9 +69,10 @@ func TestChurn(t *testing.T) {
 		}
 		subject := fmt.Sprintf("hw.fire.acme.c%d", c)
 		want := min(total, 1)
-		natstest.Eventually(t, fmt.Sprintf("%s has %d subscriptions for %d holders", subject, want, total), func() bool {
-			return s.GlobalAccount().Interest(subject) == want
-		})
+		natstest.Eventually(t,
+			fmt.Sprintf("%s has %d subscriptions for %d holders", subject, want, total), func() bool {
+				return s.GlobalAccount().Interest(subject) == want
+			})
 		if err := nc.Publish(subject, nil); err != nil {
 			t.Fatal(err)
 		}

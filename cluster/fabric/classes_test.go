@@ -40,7 +40,9 @@ func TestClassesValidate(t *testing.T) {
 	for want, change := range map[string]func(*history.Classes){
 		"Classes[0].Pattern": func(cs *history.Classes) { (*cs)[0].Pattern = "a*b" },
 		"Classes[0].Name":    func(cs *history.Classes) { (*cs)[0].Name = "a b" },
-		"Classes[0].HistoryMessages 0: must be between 1":      func(cs *history.Classes) { (*cs)[0].HistoryMessages = 0 },
+		"Classes[0].HistoryMessages 0: must be between 1": func(cs *history.Classes) {
+			(*cs)[0].HistoryMessages = 0
+		},
 		"Classes[0].HistoryAge 1s: must be 0 or at least 2m0s": func(cs *history.Classes) { (*cs)[0].HistoryAge = 1e9 },
 		"Classes[0].HistoryBytes 5: must be at least":          func(cs *history.Classes) { (*cs)[0].HistoryBytes = 5 },
 		"Classes[0].Replicas 6: must be between 0 and 5":       func(cs *history.Classes) { (*cs)[0].Replicas = 6 },

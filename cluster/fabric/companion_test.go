@@ -22,7 +22,9 @@ func TestLastServer(t *testing.T) {
 		eventuallyReady(t, f)
 	}
 	awaitCopies(t, nodes[0], 3)
-	natstest.Eventually(t, "a publication is stored", func() bool { return publish(nodes[0], "acme", "h.room", []byte("kept")) == nil })
+	natstest.Eventually(t, "a publication is stored", func() bool {
+		return publish(nodes[0], "acme", "h.room", []byte("kept")) == nil
+	})
 	for _, f := range nodes {
 		closeFabric(t, f)
 	}
@@ -33,7 +35,9 @@ func TestLastServer(t *testing.T) {
 	eventuallyReady(t, last)
 	eventuallyStored(t, last)
 	// The stream elects its leader again when it loses its other replicas.
-	natstest.Eventually(t, "the last server stores a publication", func() bool { return publish(last, "acme", "h.room", []byte("on")) == nil })
+	natstest.Eventually(t, "the last server stores a publication", func() bool {
+		return publish(last, "acme", "h.room", []byte("on")) == nil
+	})
 	if n := last.Streams()[0]; n.Messages < 1 {
 		t.Errorf("got %+v, want what was kept", n)
 	}

@@ -141,9 +141,9 @@ type Config struct {
 	// this role, but two nodes with the same configuration do not conflict. Reconcile is
 	// called periodically from several goroutines.
 	Reconcile func() bool
-	// Forward reports whether this node should be the forwarding node of package entry. If Forward is nil, it always is.
-	// Only one node per cluster should do so, because a publisher's messages could
-	// otherwise be reordered. Forward is called periodically from a single goroutine.
+	// Forward reports whether this node should be the forwarding node of package entry. If Forward is nil,
+	// it always is. Only one node per cluster should do so, because a publisher's messages could otherwise
+	// be reordered. Forward is called periodically from a single goroutine.
 	Forward func() bool
 	// Divert, if set, is offered each publication of a backend on a channel whose class is
 	// diverted. If it returns true, it has taken the publication and calls done once, with the
@@ -249,7 +249,15 @@ func DefaultConfig() Config {
 
 // serverOptions returns the options for the embedded server.
 func (c Config) serverOptions() embedded.Options {
-	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout, HoldsBackends: true}
+	return embedded.Options{
+		Config:        c.Embedded,
+		NodeID:        c.NodeID,
+		User:          c.User,
+		Password:      c.Password,
+		Token:         c.Token,
+		PeerTimeout:   c.CanaryTimeout,
+		HoldsBackends: true,
+	}
 }
 
 // isClustered reports whether the servers are embedded, and other servers can join them.
@@ -282,9 +290,20 @@ func (c Config) leaderFunc() func() bool {
 // historyConfig returns the configuration for package history.
 func (f *Fabric) historyConfig() history.Config {
 	c := f.cfg
-	h := history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
-		RecoveryBytes: c.RecoveryBytes, RecoveryLimits: c.RecoveryLimits, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
-		IsLeader: f.maintainsStreams, Now: c.nowFunc(), Tenants: c.Tenants, Removable: c.removable}
+	h := history.Config{
+		Prefix:           c.Prefix,
+		JetStreamDomain:  c.JetStreamDomain,
+		Classes:          c.Classes,
+		RecoveryMessages: c.RecoveryMessages,
+		RecoveryBytes:    c.RecoveryBytes,
+		RecoveryLimits:   c.RecoveryLimits,
+		FetchRate:        c.FetchRate,
+		PendingFetches:   c.PendingFetches,
+		IsLeader:         f.maintainsStreams,
+		Now:              c.nowFunc(),
+		Tenants:          c.Tenants,
+		Removable:        c.removable,
+	}
 	mayHaveJetStream := c.Embedded.JetStream || c.URL != ""
 	if c.Subscribers != nil && mayHaveJetStream {
 		h.IsVersioned = func() bool { return f.rules.Target().Version > 0 }
@@ -376,11 +395,13 @@ func (c Config) validateExternal() error {
 	case ways > 1:
 		return errors.New("fabric: only one of CredentialsFile, User and Token can be set")
 	case c.JetStreamDomain != "" && !names.IsToken(c.JetStreamDomain):
-		return fmt.Errorf("fabric: JetStreamDomain %q: must contain only letters, digits, _ and -", names.Clip(c.JetStreamDomain))
+		return fmt.Errorf("fabric: JetStreamDomain %q: must contain only letters, digits, _ and -",
+			names.Clip(c.JetStreamDomain))
 	case c.Password != "" && c.User == "":
 		return errors.New("fabric: User is required when Password is set")
 	case (c.TLS.CertFile == "") != (c.TLS.KeyFile == ""):
-		return fmt.Errorf("fabric: TLS.CertFile %q and TLS.KeyFile %q must be set together", textfile.Name(c.TLS.CertFile), textfile.Name(c.TLS.KeyFile))
+		return fmt.Errorf("fabric: TLS.CertFile %q and TLS.KeyFile %q must be set together",
+			textfile.Name(c.TLS.CertFile), textfile.Name(c.TLS.KeyFile))
 	}
 	return nil
 }
@@ -394,7 +415,8 @@ func checkURLs(list string) error {
 			server = "nats://" + server
 		}
 		if u, err := url.Parse(server); err != nil || u.Host == "" {
-			return fmt.Errorf("fabric: server %d in URL must have the form nats://host:port (the value is omitted because it may contain a password)", i+1)
+			return fmt.Errorf("fabric: server %d in URL must have the form nats://host:port (the value is omitted "+
+				"because it may contain a password)", i+1)
 		}
 	}
 	return nil
@@ -406,19 +428,22 @@ func (c Config) validateEmbedded() error {
 	case c.CredentialsFile != "" || c.TLS != bus.TLS{}:
 		return errors.New("fabric: CredentialsFile and TLS can be used only with an external NATS server; set URL")
 	case c.JetStreamDomain != "":
-		return fmt.Errorf("fabric: JetStreamDomain %q can be used only with an external NATS server; set URL", names.Clip(c.JetStreamDomain))
+		return fmt.Errorf("fabric: JetStreamDomain %q can be used only with an external NATS server; set URL",
+			names.Clip(c.JetStreamDomain))
 	case (c.User == "") != (c.Password == ""):
 		return errors.New("fabric: User and Password must be set together for the embedded server")
 	case c.User != "" && c.Token != "":
 		return errors.New("fabric: User and Token are mutually exclusive")
 	case !e.JetStream && slices.ContainsFunc(c.Classes, history.Class.HasStream):
-		return errors.New("fabric: channel history or state requires JetStream; enable Embedded.JetStream or use an external NATS server")
+		return errors.New("fabric: channel history or state requires JetStream; " +
+			"enable Embedded.JetStream or use an external NATS server")
 	case e.JetStream && e.StoreDir == "":
 		return errors.New("fabric: Embedded.StoreDir is required when Embedded.JetStream is enabled")
 	case e.SyncInterval < 0:
 		return fmt.Errorf("fabric: Embedded.SyncInterval %v: must not be negative", e.SyncInterval)
 	case e.MaxMemoryBytes < 0 || e.MaxStoreBytes < 0:
-		return fmt.Errorf("fabric: Embedded.MaxMemoryBytes %d, MaxStoreBytes %d: must not be negative", e.MaxMemoryBytes, e.MaxStoreBytes)
+		return fmt.Errorf("fabric: Embedded.MaxMemoryBytes %d, MaxStoreBytes %d: must not be negative",
+			e.MaxMemoryBytes, e.MaxStoreBytes)
 	}
 	if err := c.checkListen("Embedded.Listen", e.Listen); err != nil {
 		return err
@@ -452,7 +477,8 @@ func (c Config) checkListen(field, address string) error {
 	}
 	loopback := host == "localhost" || net.ParseIP(host).IsLoopback()
 	if !loopback && c.User == "" && c.Token == "" {
-		return fmt.Errorf("fabric: %s %q: any program that can reach this address would have access to every tenant; use a loopback address or configure credentials (either User and Password, or Token)", field, address)
+		return fmt.Errorf("fabric: %s %q: any program that can reach this address would have access to every tenant; "+
+			"use a loopback address or configure credentials (either User and Password, or Token)", field, address)
 	}
 	return nil
 }

@@ -37,7 +37,8 @@ func (r *rollout) start(id string, classes ...history.Class) *tenantNode {
 	cfg.Reconcile, cfg.Forward = isFirst, isFirst
 	if r.first != nil && r.first.ctx.Err() == nil {
 		cfg.Members = func() map[string]bool { return map[string]bool{"n1": true} }
-		cfg.CanaryInterval, cfg.CanaryTimeout = testkit.Patience/2, testkit.Patience // a node waits for one interval to hear a member
+		// A node waits for one interval to hear a member.
+		cfg.CanaryInterval, cfg.CanaryTimeout = testkit.Patience/2, testkit.Patience
 	}
 	n := &tenantNode{t: r.t, story: newStory(r.t), registry: tenants.NewRegistry(r.registered...)}
 	cfg.Tenants = n.registry
@@ -52,18 +53,24 @@ func (r *rollout) start(id string, classes ...history.Class) *tenantNode {
 
 func newRollout(t *testing.T, registered ...*tenants.Tenant) *rollout {
 	t.Parallel()
-	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	url := natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	return &rollout{t: t, url: url, registered: registered}
 }
 
 func (n *tenantNode) awaitConflict(channel string) {
 	n.t.Helper()
-	natstest.Eventually(n.t, "the node knows the other rules", func() bool { return n.rules.Check(channel) == rules.ErrDiffer })
+	natstest.Eventually(n.t, "the node knows the other rules", func() bool {
+		return n.rules.Check(channel) == rules.ErrDiffer
+	})
 }
 
 func (n *tenantNode) awaitAccepted(channel, text string) {
 	n.t.Helper()
-	natstest.Eventually(n.t, "a publication is accepted", func() bool { return publish(n.Fabric, "acme", channel, []byte(text)) == nil })
+	natstest.Eventually(n.t, "a publication is accepted", func() bool {
+		return publish(n.Fabric, "acme", channel, []byte(text)) == nil
+	})
 }
 
 // askBackend publishes on hw.pub and returns the code of the error in the acknowledgment, or 0.
@@ -86,8 +93,10 @@ func (n *tenantNode) wantWritesRefused(channel string) {
 	writes := map[string]func(){
 		"PublishChannel": func() { n.PublishChannel("acme", p, done) },
 		"Publish":        func() { n.Publish("acme", "", p, done) },
-		"StoreRaw":       func() { n.StoreRaw("acme", channel, entry.RawPublication{}, func(_ []byte, err error) { errs <- err }) },
-		"Purge":          func() { errs <- n.Purge(n.t.Context(), "acme", channel) },
+		"StoreRaw": func() {
+			n.StoreRaw("acme", channel, entry.RawPublication{}, func(_ []byte, err error) { errs <- err })
+		},
+		"Purge": func() { errs <- n.Purge(n.t.Context(), "acme", channel) },
 	}
 	if n.states.Has(channel) {
 		u := &clientv1.Update{Channel: channel, Ops: []*clientv1.Operation{{Op: "set", Key: "k", Data: []byte("1")}}}

@@ -33,7 +33,8 @@ func TestPublishAppNeedsASubscriber(t *testing.T) {
 		f.Request("acme", "slow.call", "ann", "s", "", "", nil, func([]byte, error) {}) // fills the request table
 		natstest.Take(t, "the request", received)
 		for range 3 {
-			if err := publishToApp(f, "acme", &clientv1.Publication{Channel: "room"}, "s"); err != status.ErrNoSubscriber {
+			err := publishToApp(f, "acme", &clientv1.Publication{Channel: "room"}, "s")
+			if err != status.ErrNoSubscriber {
 				t.Errorf("without a subscriber: got %v", err)
 			}
 			if err := publishToApp(f, "acme", &clientv1.Publication{Channel: "orders"}, "s"); err != nil {

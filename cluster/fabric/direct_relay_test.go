@@ -58,7 +58,11 @@ func TestDirectsAreRelayedOnceAndInOrder(t *testing.T) {
 		}
 	}
 
-	for user, want := range map[string]string{"abroad": live.ResponseDelivered(3), "nobody": responseGone, "unknown": `{"status":"unreached","regions":["west"]}`} {
+	for user, want := range map[string]string{
+		"abroad":  live.ResponseDelivered(3),
+		"nobody":  responseGone,
+		"unknown": `{"status":"unreached","regions":["west"]}`,
+	} {
 		if got := ask(t, nc, "hw.user.acme."+user); got != want {
 			t.Errorf("%s: got %s, want %s", user, got, want)
 		}

@@ -22,5 +22,7 @@ func TestDirectToNoneOfTwoNodes(t *testing.T) {
 	if n := a.Stats().GoneAnswers + b.Stats().GoneAnswers; n < before+lost {
 		t.Errorf("got %d gone answers, want at least %d", n, before+lost)
 	}
-	natstest.Eventually(t, "no verdict is left", func() bool { return a.Stats().VerdictsOpen+b.Stats().VerdictsOpen == 0 })
+	natstest.Eventually(t, "no verdict is left", func() bool {
+		return a.Stats().VerdictsOpen+b.Stats().VerdictsOpen == 0
+	})
 }

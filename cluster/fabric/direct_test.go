@@ -59,7 +59,9 @@ func TestDirectToNobody(t *testing.T) {
 		"hw.session.acme.a.b":                      "session",
 		"hw.session.ac|me.s1":                      "tenant",
 	} {
-		if a := ask(t, nc, subject); !strings.HasPrefix(a, `{"error":"`) || !strings.Contains(a, want) || !strings.Contains(a, `"status":"invalid"`) {
+		a := ask(t, nc, subject)
+		if !strings.HasPrefix(a, `{"error":"`) || !strings.Contains(a, want) ||
+			!strings.Contains(a, `"status":"invalid"`) {
 			t.Errorf("%s: got %s, want %s", subject, a, want)
 		}
 	}
@@ -137,7 +139,9 @@ func TestDirectGoneIsSaidOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Take(t, "answer", answers)
-	natstest.Eventually(t, "no verdict is left", func() bool { return a.Stats().VerdictsOpen+b.Stats().VerdictsOpen == 0 })
+	natstest.Eventually(t, "no verdict is left", func() bool {
+		return a.Stats().VerdictsOpen+b.Stats().VerdictsOpen == 0
+	})
 	if n := a.Stats().GoneAnswers + b.Stats().GoneAnswers; n != 1 {
 		t.Errorf("got %d answers, want 1", n)
 	}

@@ -85,7 +85,9 @@ func TestFullDisk(t *testing.T) {
 	}
 	before := f.Streams()[0].Epoch
 	ballast := fill(t, cfg.Embedded.StoreDir)
-	natstest.Eventually(t, "it says that the disk is full", func() bool { return f.Ready() == embedded.ErrDiskFull && f.Halted() != nil })
+	natstest.Eventually(t, "it says that the disk is full", func() bool {
+		return f.Ready() == embedded.ErrDiskFull && f.Halted() != nil
+	})
 	if err := publish(f, "t", "h.x", []byte("full")); err != embedded.ErrDiskFull {
 		t.Errorf("got %v, want %v", err, embedded.ErrDiskFull)
 	}
@@ -114,7 +116,8 @@ func TestFullDiskFreesItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	brief := jetstream.StreamConfig{Name: "brief", MaxBytes: 16 << 20} // a channel class cannot have such a short retention
+	// A channel class cannot have such a short retention.
+	brief := jetstream.StreamConfig{Name: "brief", MaxBytes: 16 << 20}
 	_, err = js.CreateStream(t.Context(), brief)
 	for i := 0; i < 20 && err == nil; i++ {
 		_, err = js.Publish(t.Context(), "brief", make([]byte, 500<<10))
@@ -158,7 +161,8 @@ func TestTenantCannotFillDisk(t *testing.T) {
 			t.Parallel()
 			cfg := diskConfig(t, 256<<20)
 			cfg.Embedded.StoreDir = smallDisk(t)
-			if err := os.WriteFile(filepath.Join(cfg.Embedded.StoreDir, "ballast"), make([]byte, 34<<20), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(cfg.Embedded.StoreDir, "ballast"),
+				make([]byte, 34<<20), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			refused := make(chan string, 1)
@@ -174,16 +178,21 @@ func TestTenantCannotFillDisk(t *testing.T) {
 			for ; err == nil; written++ {
 				err = write(f, written)
 				if written%10 == 9 { // the reserve of this disk is smaller than a burst
-					natstest.Eventually(t, "the data is measured", func() bool { return err != nil || f.Stats().StoredBytes >= int64(written)*valueBytes })
+					natstest.Eventually(t, "the data is measured", func() bool {
+						return err != nil || f.Stats().StoredBytes >= int64(written)*valueBytes
+					})
 				}
 			}
-			if err != status.ErrDiskShare || natstest.Take(t, "the refused tenant", refused) != "noisy" || f.Stats().DiskRefusals != 1 {
+			if err != status.ErrDiskShare || natstest.Take(t, "the refused tenant", refused) != "noisy" ||
+				f.Stats().DiskRefusals != 1 {
 				t.Fatalf("got %v and %d refusals, want one %v", err, f.Stats().DiskRefusals, status.ErrDiskShare)
 			}
-			if err := errors.Join(publish(f, "acme", "h.x", []byte("x")), setKey(f, "acme", "s.x", 10), f.Ready()); err != nil {
+			if err := errors.Join(publish(f, "acme", "h.x", []byte("x")), setKey(f, "acme", "s.x", 10),
+				f.Ready()); err != nil {
 				t.Errorf("another tenant: %v", err)
 			}
-			if got := strings.Join(f.DiskProblems(false), "\n"); !strings.Contains(got, "writers are refused") || !strings.Contains(got, "of tenant noisy") {
+			got := strings.Join(f.DiskProblems(false), "\n")
+			if !strings.Contains(got, "writers are refused") || !strings.Contains(got, "of tenant noisy") {
 				t.Errorf("got problems %q, want the refused tenant", got)
 			}
 			for i := range written {
@@ -207,7 +216,8 @@ func TestDeletingFreesFullDisk(t *testing.T) {
 		"purge": func(n *tenantNode) {
 			for i := range channels {
 				var err error // JetStream starts on a full disk at most once per minute
-				if !pollFor(2*time.Minute, func() bool { err = n.Purge(n.t.Context(), "noisy", fmt.Sprint("h.", i)); return err == nil }) {
+				if !pollFor(2*time.Minute,
+					func() bool { err = n.Purge(n.t.Context(), "noisy", fmt.Sprint("h.", i)); return err == nil }) {
 					n.t.Fatalf("cannot purge channel %d: %v", i, err)
 				}
 			}
@@ -223,13 +233,16 @@ func TestDeletingFreesFullDisk(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			natstest.Eventually(t, "the data is measured", func() bool { return n.Stats().StoredBytes >= channels*valueBytes })
+			natstest.Eventually(t, "the data is measured", func() bool {
+				return n.Stats().StoredBytes >= channels*valueBytes
+			})
 			if err := os.Truncate(fill(t, cfg.Embedded.StoreDir), 31<<20); err != nil { // less than the reserve is free
 				t.Fatal(err)
 			}
 			natstest.Eventually(t, "the disk is reported as full", func() bool { return n.Halted() != nil })
 			remedy(n)
-			if !pollFor(2*time.Minute, func() bool { return n.Ready() == nil && publish(n.Fabric, "acme", "h.x", []byte("x")) == nil }) {
+			if !pollFor(2*time.Minute,
+				func() bool { return n.Ready() == nil && publish(n.Fabric, "acme", "h.x", []byte("x")) == nil }) {
 				t.Fatalf("the node has not recovered: %v", n.Ready())
 			}
 		})
@@ -253,7 +266,8 @@ func TestFullDisks(t *testing.T) {
 		t.Helper()
 		for _, f := range nodes {
 			if !pollFor(time.Minute, func() bool { return condition(f) }) {
-				t.Fatalf("%s: %s does not: ready %v, halted %v, publish %v, stream %+v", what, f.cfg.NodeID, f.Ready(), f.Halted(), publish(f, "t", "h.x", []byte("x")), f.Streams())
+				t.Fatalf("%s: %s does not: ready %v, halted %v, publish %v, stream %+v",
+					what, f.cfg.NodeID, f.Ready(), f.Halted(), publish(f, "t", "h.x", []byte("x")), f.Streams())
 			}
 		}
 	}
@@ -268,7 +282,9 @@ func TestFullDisks(t *testing.T) {
 	awaitCopies(t, nodes[0], 3)
 
 	ballast := []string{fill(t, nodes[0].cfg.Embedded.StoreDir)}
-	natstest.Eventually(t, "the first closes its streams", func() bool { return !core.ServerOf(nodes[0].role).NATS().JetStreamEnabled() })
+	natstest.Eventually(t, "the first closes its streams", func() bool {
+		return !core.ServerOf(nodes[0].role).NATS().JetStreamEnabled()
+	})
 	all("take publications with one full disk", stores)
 
 	for _, f := range nodes[1:] {
@@ -276,7 +292,9 @@ func TestFullDisks(t *testing.T) {
 	}
 	all("say that the disk is full", func(f *Fabric) bool { return f.Halted() != nil })
 	// A publication that arrives while the last streams are closing may get no response.
-	natstest.Eventually(t, "publishers are told so", func() bool { return publish(nodes[1], "t", "h.x", []byte("full")) == embedded.ErrDiskFull })
+	natstest.Eventually(t, "publishers are told so", func() bool {
+		return publish(nodes[1], "t", "h.x", []byte("full")) == embedded.ErrDiskFull
+	})
 
 	for _, file := range ballast {
 		empty(t, file)

@@ -59,7 +59,8 @@ func TestDeadRecordsAreCompacted(t *testing.T) {
 		ops, _, err := f.States().Read(t.Context(), "acme", fmt.Sprint("s.quiet-", i), nil)
 		kept, errHistory := f.Retained(t.Context(), "acme", fmt.Sprint("h.quiet-", i))
 		if err != nil || errHistory != nil || len(ops) != 1 || kept.Messages != 1 {
-			t.Errorf("quiet channel %d: got %v, %v and %+v, %v, want one key and one publication", i, ops, err, kept, errHistory)
+			t.Errorf("quiet channel %d: got %v, %v and %+v, %v, want one key and one publication",
+				i, ops, err, kept, errHistory)
 		}
 	}
 }

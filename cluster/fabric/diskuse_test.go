@@ -42,7 +42,8 @@ func diskConfig(t *testing.T, maxBytes int64) Config {
 func setKey(f *Fabric, tenant, channel string, bytes int) error {
 	done := make(chan error, 1)
 	set := &clientv1.Operation{Op: "set", Key: "k", Data: []byte(`"` + strings.Repeat("x", bytes) + `"`)}
-	f.States().Update(tenant, &clientv1.Update{Channel: channel, Ops: []*clientv1.Operation{set}}, "", "", false, func(_ *clientv1.Position, err error) { done <- err })
+	f.States().Update(tenant, &clientv1.Update{Channel: channel, Ops: []*clientv1.Operation{set}}, "", "", false,
+		func(_ *clientv1.Position, err error) { done <- err })
 	return <-done
 }
 
@@ -54,12 +55,19 @@ func TestReportOfAnotherNodePausesWriters(t *testing.T) {
 	remote := storage.NewDisks(storage.Config{Endpoint: &bus.Endpoint{Node: "remote", Nodes: f.endpoint.Nodes}})
 	measured := new(embedded.Storage)
 	for _, s := range f.Streams() {
-		measured.Streams = append(measured.Streams, embedded.Footprint{Stream: s.Stream, Replicas: 1, Excess: embedded.ExceedsLimit})
+		measured.Streams = append(measured.Streams, embedded.Footprint{
+			Stream:   s.Stream,
+			Replicas: 1,
+			Excess:   embedded.ExceedsLimit,
+		})
 	}
 	natstest.Eventually(t, "writers are refused", func() bool {
 		remote.Measure(measured, time.Now())
-		return publish(f, "t", "h.x", []byte("x")) == status.ErrDiskShare && setKey(f, "t", "s.x", 1) == status.ErrDiskShare
+		return publish(f, "t", "h.x", []byte("x")) == status.ErrDiskShare &&
+			setKey(f, "t", "s.x", 1) == status.ErrDiskShare
 	})
 	remote.Measure(new(embedded.Storage), time.Now())
-	natstest.Eventually(t, "writers are accepted", func() bool { return publish(f, "t", "h.x", []byte("x")) == nil && setKey(f, "t", "s.x", 1) == nil })
+	natstest.Eventually(t, "writers are accepted", func() bool {
+		return publish(f, "t", "h.x", []byte("x")) == nil && setKey(f, "t", "s.x", 1) == nil
+	})
 }

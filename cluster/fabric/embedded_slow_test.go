@@ -43,7 +43,9 @@ func TestLoneReturnIsForming(t *testing.T) {
 		closeFabric(t, f)
 	}
 	alone := openFabric(t, nodes[2].cfg, newRecorder())
-	natstest.Eventually(t, "its own canary comes back", func() bool { return alone.canaryError(alone.endpoint.Lanes[0], time.Now()) == nil })
+	natstest.Eventually(t, "its own canary comes back", func() bool {
+		return alone.canaryError(alone.endpoint.Lanes[0], time.Now()) == nil
+	})
 	if err := alone.Ready(); err == nil || !strings.Contains(err.Error(), "no JetStream leader yet") {
 		t.Errorf("got %v, want an error about the missing JetStream leader", err)
 	}
@@ -61,16 +63,23 @@ func TestSmallPartOfAClusterIsRed(t *testing.T) {
 		cfg.NodeID = fmt.Sprintf("n%d", i+1)
 		cfg.Embedded.Cluster = embedded.Cluster{Name: name, Listen: "127.0.0.1:0"}
 		for _, f := range nodes {
-			cfg.Embedded.Cluster.Routes = append(cfg.Embedded.Cluster.Routes, "nats://"+core.ServerOf(f.role).NATS().ClusterAddr().String())
+			cfg.Embedded.Cluster.Routes = append(cfg.Embedded.Cluster.Routes,
+				"nats://"+core.ServerOf(f.role).NATS().ClusterAddr().String())
 		}
 		nodes = append(nodes, openFabric(t, cfg, newRecorder()))
 	}
 	for _, f := range nodes {
 		eventuallyReady(t, f)
-		natstest.Eventually(t, f.cfg.NodeID+" hears the others", func() bool { there, _ := core.ServerOf(f.role).Servers().Count(time.Now()); return there == 3 })
+		natstest.Eventually(t, f.cfg.NodeID+" hears the others", func() bool {
+			there, _ := core.ServerOf(f.role).Servers().Count(time.Now())
+			return there == 3
+		})
 	}
 	closeFabric(t, nodes[0])
-	natstest.Eventually(t, "one is missed", func() bool { there, _ := core.ServerOf(nodes[2].role).Servers().Count(time.Now()); return there == 2 })
+	natstest.Eventually(t, "one is missed", func() bool {
+		there, _ := core.ServerOf(nodes[2].role).Servers().Count(time.Now())
+		return there == 2
+	})
 	if err := nodes[2].Ready(); err != nil {
 		t.Errorf("two of three: got %v", err)
 	}

@@ -50,7 +50,11 @@ func TestLoneClusterNodeIsForming(t *testing.T) {
 	cfg := testConfig()
 	cfg.Embedded.JetStream = true
 	cfg.Embedded.StoreDir = t.TempDir()
-	cfg.Embedded.Cluster = embedded.Cluster{Name: "c", Listen: "127.0.0.1:0", Routes: []string{"nats://" + testkit.RefusingAddress(t)}}
+	cfg.Embedded.Cluster = embedded.Cluster{
+		Name:   "c",
+		Listen: "127.0.0.1:0",
+		Routes: []string{"nats://" + testkit.RefusingAddress(t)},
+	}
 	f := openFabric(t, cfg, newRecorder())
 	if err := f.Ready(); err == nil || !strings.Contains(err.Error(), "no JetStream leader yet") {
 		t.Errorf("got %v, want an error about the missing JetStream leader", err)

@@ -59,7 +59,8 @@ func (c *entryCluster) follow(t *testing.T, channel string) (want func(texts []s
 		t.Helper()
 		natstest.Poll(func() bool { return len(n.eventsOf(channel)) >= len(texts) })
 		if got := n.eventsOf(channel); !slices.Equal(got, texts) {
-			t.Fatalf("%s: got %d publications, want %d in order: %.200s", channel, len(got), len(texts), strings.Join(got, " "))
+			t.Fatalf("%s: got %d publications, want %d in order: %.200s",
+				channel, len(got), len(texts), strings.Join(got, " "))
 		}
 	}
 }
@@ -104,7 +105,9 @@ func (c *entryCluster) testListeners(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			natstest.Eventually(t, "the server knows the listener", func() bool { return c.nodes[1].role.OwnServer().HasSubscribers(subject, entry.ForwarderQueue) })
+			natstest.Eventually(t, "the server knows the listener", func() bool {
+				return c.nodes[1].role.OwnServer().HasSubscribers(subject, entry.ForwarderQueue)
+			})
 			isStored, want := c.nodes[0].history.Find(channel) != nil, func([]string) {}
 			if isStored {
 				want = c.follow(t, channel)
@@ -121,7 +124,8 @@ func (c *entryCluster) testListeners(t *testing.T) {
 				}
 				// The copy has the ID of the stored publication.
 				answer := make(chan string, 1)
-				c.nodes[2].StoreRaw("acme", channel, entry.RawPublication{Header: m.Header, Data: m.Data}, func(ack []byte, err error) { answer <- fmt.Sprint(string(ack), err) })
+				c.nodes[2].StoreRaw("acme", channel, entry.RawPublication{Header: m.Header, Data: m.Data},
+					func(ack []byte, err error) { answer <- fmt.Sprint(string(ack), err) })
 				if got := natstest.Take(t, "the acknowledgment", answer); !strings.Contains(got, "duplicate") {
 					t.Fatalf("storing the copy: got %s, want a duplicate", got)
 				}
@@ -130,7 +134,9 @@ func (c *entryCluster) testListeners(t *testing.T) {
 			if err := sub.Unsubscribe(); err != nil {
 				t.Fatal(err)
 			}
-			natstest.Eventually(t, "only the forwarding node subscribes", func() bool { return !c.nodes[1].role.OwnServer().HasSubscribers(subject, entry.ForwarderQueue) })
+			natstest.Eventually(t, "only the forwarding node subscribes", func() bool {
+				return !c.nodes[1].role.OwnServer().HasSubscribers(subject, entry.ForwarderQueue)
+			})
 		}
 	}
 }
@@ -141,7 +147,9 @@ func (c *entryCluster) testDiverted(t *testing.T) {
 	want := c.follow(t, "shared.room")
 	c.send(t, 1, "hw.pub.acme.shared.room", numbers(1, 50))
 	want(numbers(1, 50))
-	natstest.Eventually(t, "the entry node has counted them", func() bool { return c.nodes[1].Stats().StrayMessages == before+50 })
+	natstest.Eventually(t, "the entry node has counted them", func() bool {
+		return c.nodes[1].Stats().StrayMessages == before+50
+	})
 }
 
 func (c *entryCluster) testOrder(t *testing.T) {
@@ -154,7 +162,8 @@ func (c *entryCluster) testOrder(t *testing.T) {
 	want := c.follow(t, "h.plain")
 	c.send(t, 1, "hw.pub.acme.h.plain", numbers(1, 500))
 	want(numbers(1, 500))
-	if answer, err := c.backends[1].Conn().Request("hw.pub.acme.unmatched", nil, testkit.Patience); err != nil || !strings.Contains(string(answer.Data), noRule) {
+	answer, err := c.backends[1].Conn().Request("hw.pub.acme.unmatched", nil, testkit.Patience)
+	if err != nil || !strings.Contains(string(answer.Data), noRule) {
 		t.Errorf("a channel without a rule: got %v, %v, want %s", answer, err, noRule)
 	}
 }
@@ -168,7 +177,8 @@ func (c *entryCluster) testHeaders(t *testing.T) {
 		if err != nil || strings.Contains(first.Stream, "+") != (tenant == "acme") {
 			t.Fatalf("%s: got %v, %v, want an acknowledgment from the tenant's stream", tenant, first, err)
 		}
-		if again, err := publish(1, jetstream.WithMsgID("once")); err != nil || !again.Duplicate || again.Sequence != first.Sequence {
+		if again, err := publish(1, jetstream.WithMsgID("once")); err != nil || !again.Duplicate ||
+			again.Sequence != first.Sequence {
 			t.Errorf("%s: the same ID on another server: got %v, %v, want a duplicate", tenant, again, err)
 		}
 		if _, err := publish(2, jetstream.WithExpectLastSequencePerSubject(first.Sequence)); err != nil {

@@ -29,9 +29,13 @@ func (r publicationRecorder) Deliver(_ string, p *clientv1.Publication) {
 }
 
 func TestExport(t *testing.T) {
-	exported, got := make(chan *clientv1.Publication, 64), publicationRecorder{newRecorder(), make(chan *clientv1.Publication, 64)}
+	exported := make(chan *clientv1.Publication, 64)
+	got := publicationRecorder{newRecorder(), make(chan *clientv1.Publication, 64)}
 	cfg := testConfig()
-	cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "room.local"}}, {Rule: channelrule.Rule{Pattern: "room.*"}, Broadcast: true}}
+	cfg.Classes = history.Classes{
+		{Rule: channelrule.Rule{Pattern: "room.local"}},
+		{Rule: channelrule.Rule{Pattern: "room.*"}, Broadcast: true},
+	}
 	cfg.Export = &live.Export{Send: func(_ string, p *clientv1.Publication) { exported <- proto.CloneOf(p) },
 		Selects: func(channel string) bool { return strings.HasPrefix(channel, "room.") && channel != "room.local" }}
 	var losses atomic.Int64
@@ -53,8 +57,14 @@ func TestExport(t *testing.T) {
 		}
 	}
 	ignore := func(*clientv1.Position, error) {}
-	full := &clientv1.Publication{Channel: "room.1", Data: []byte("1"), Tags: map[string]string{"a": "b"}, Event: "typed", ExcludeSession: "s2",
-		Sender: &clientv1.Sender{User: "ann", Session: "s1", Claims: []byte(`{"n":1}`), Data: []byte(`2`)}}
+	full := &clientv1.Publication{
+		Channel:        "room.1",
+		Data:           []byte("1"),
+		Tags:           map[string]string{"a": "b"},
+		Event:          "typed",
+		ExcludeSession: "s2",
+		Sender:         &clientv1.Sender{User: "ann", Session: "s1", Claims: []byte(`{"n":1}`), Data: []byte(`2`)},
+	}
 
 	second.PublishChannel("acme", &clientv1.Publication{Channel: "room.local"}, ignore)
 	second.PublishChannel("acme", full, ignore)
@@ -65,24 +75,39 @@ func TestExport(t *testing.T) {
 	want("the API's publication", got.publications, full)
 
 	local := &clientv1.Publication{Channel: "room.local"}
-	if rejected := f.live.DeliverImports([]live.Import{{Tenant: "acme", Publication: local}, {Tenant: "no tenant", Publication: full}, {Tenant: "acme", Publication: full}}); rejected != 2 {
+	rejected := f.live.DeliverImports([]live.Import{
+		{Tenant: "acme", Publication: local},
+		{Tenant: "no tenant", Publication: full},
+		{Tenant: "acme", Publication: full},
+	})
+	if rejected != 2 {
 		t.Errorf("rejected %d imports, want 2", rejected)
 	}
 	want("an import", got.publications, full)
 
-	for reported, wantAffected := range map[[2]string][3]bool{{"acme", "room.1"}: {true}, {"acme", ""}: {true, true}, {}: {true, true, true}} {
+	for reported, wantAffected := range map[[2]string][3]bool{
+		{"acme", "room.1"}: {true},
+		{"acme", ""}:       {true, true},
+		{}:                 {true, true, true},
+	} {
 		f.live.ReportImportLoss(reported[0], reported[1])
 		isAffected := f.live.TakeLosses()
 		affected := [3]bool{isAffected("acme", "room.1"), isAffected("acme", "room.2"), isAffected("blog", "room.1")}
 		if affected != wantAffected || isAffected("acme", "room.local") {
-			t.Errorf("after the loss of %v: got the affected channels %v, want %v and no local channel", reported, affected, wantAffected)
+			t.Errorf("after the loss of %v: got the affected channels %v, want %v and no local channel",
+				reported, affected, wantAffected)
 		}
 	}
 
 	// A second export of any earlier publication would arrive before these.
 	for _, prefix := range []string{"hw.fire.acme.", "hw.pub.acme."} {
 		for _, channel := range []string{"room.local", "room.1"} {
-			if err := backend.PublishMsg(&nats.Msg{Subject: prefix + channel, Data: []byte(prefix), Header: nats.Header{bus.HeaderEvent: {"sent"}}}); err != nil {
+			err := backend.PublishMsg(&nats.Msg{
+				Subject: prefix + channel,
+				Data:    []byte(prefix),
+				Header:  nats.Header{bus.HeaderEvent: {"sent"}},
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

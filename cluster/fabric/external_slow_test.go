@@ -158,7 +158,9 @@ func TestSubscribeWithoutAnAnswer(t *testing.T) {
 			}
 			if !gone {
 				g.cut()
-				natstest.Eventually(t, "the channel is there again", func() bool { return trySubscribe(t, f, "acme", "a") == nil })
+				natstest.Eventually(t, "the channel is there again", func() bool {
+					return trySubscribe(t, f, "acme", "a") == nil
+				})
 			}
 			closeFabric(t, f) // close before the server stops
 		})

@@ -166,7 +166,8 @@ func (f *Fabric) subscribeFixed() (err error) {
 	inbox := e.Control.Connection.NewInbox()
 	e.Requests.Inbox = inbox + "."
 	f.replySub, err = e.Control.Connection.ChanSubscribe(inbox+".*", e.Requests.Replies)
-	err = errors.Join(err, e.Nodes.Open(), f.peers.open(), f.history.Open(), f.live.Open(), f.entry.Open(f.ctx), f.role.AnswerBarriers())
+	err = errors.Join(err, e.Nodes.Open(), f.peers.open(), f.history.Open(), f.live.Open(), f.entry.Open(f.ctx),
+		f.role.AnswerBarriers())
 	if f.writer != nil {
 		err = errors.Join(err, f.writer.Open())
 	}
@@ -302,7 +303,8 @@ func (f *Fabric) drainEntry(ctx context.Context) {
 		return
 	}
 	if err := f.entry.Drain(ctx); err != nil {
-		f.cfg.Logger.Warn("publications of backends may be lost, because they were not stored before this node's NATS server stopped", "err", err)
+		f.cfg.Logger.Warn("publications of backends may be lost, because they were not stored before this node's NATS server stopped",
+			"err", err)
 	}
 }
 

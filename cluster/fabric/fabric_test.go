@@ -181,7 +181,8 @@ func TestManyInterestsTakeFewGoroutines(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := natstest.StacksWith("fabric.") - before; n > 8 { // the loops that have just been started may not have been counted
+	if n := natstest.StacksWith("fabric.") - before; n > 8 {
+		// The loops that have just been started may not have been counted.
 		t.Errorf("got %d more goroutines in this package for %d channels", n, channels)
 	}
 }
@@ -195,7 +196,9 @@ func TestPublishAppCarriesSender(t *testing.T) {
 	}
 	natstest.Flush(t, nc)
 	for _, user := range []string{"ann@example.org", "", "Zoë|5f7c"} {
-		if err := publishToApp(f, "acme", &clientv1.Publication{Channel: "room", Sender: &clientv1.Sender{User: user}, Data: []byte(user)}, "s1"); err != nil {
+		err := publishToApp(f, "acme",
+			&clientv1.Publication{Channel: "room", Sender: &clientv1.Sender{User: user}, Data: []byte(user)}, "s1")
+		if err != nil {
 			t.Fatal(err)
 		}
 		m := natstest.Take(t, "message for the application", in)
@@ -233,7 +236,8 @@ func TestBadNamesAreRefused(t *testing.T) {
 		{"acme", "room.one", "ann ", "s"},
 		{"acme", "room.one", long, "s"},
 	} {
-		err := publishToApp(f, c.tenant, &clientv1.Publication{Channel: c.name, Sender: &clientv1.Sender{User: c.user}}, c.session)
+		err := publishToApp(f, c.tenant,
+			&clientv1.Publication{Channel: c.name, Sender: &clientv1.Sender{User: c.user}}, c.session)
 		wantError(t, err, status.CodeBadName, false)
 		wantError(t, request(t, f, c.tenant, c.name, c.user, c.session, nil).err, status.CodeBadName, false)
 		if c.name != "room.one" {
@@ -258,7 +262,8 @@ func TestTooLarge(t *testing.T) {
 	}
 	wantError(t, publish(f, "acme", "room.one", append(data, 'x')), status.CodeTooLarge, false)
 	// Headers count toward the limit.
-	wantError(t, publishToApp(f, "acme", &clientv1.Publication{Channel: "room.one", Data: data}, "s"), status.CodeTooLarge, false)
+	wantError(t, publishToApp(f, "acme", &clientv1.Publication{Channel: "room.one", Data: data}, "s"),
+		status.CodeTooLarge, false)
 	wantError(t, request(t, f, "acme", "room.one", "", "s", data).err, status.CodeTooLarge, false)
 	if n := f.Stats().RequestsInFlight; n != 0 {
 		t.Errorf("got %d requests in flight, want 0", n)
@@ -272,7 +277,9 @@ func TestTooLarge(t *testing.T) {
 	}
 	natstest.Flush(t, nc)
 	fits := data[:most-len("NATS/1.0\r\nHw-Session: s\r\nHw-User: ann\r\n\r\n")]
-	if err := publishToApp(f, "acme", &clientv1.Publication{Channel: "room.one", Sender: &clientv1.Sender{User: "ann"}, Data: fits}, "s"); err != nil {
+	err := publishToApp(f, "acme",
+		&clientv1.Publication{Channel: "room.one", Sender: &clientv1.Sender{User: "ann"}, Data: fits}, "s")
+	if err != nil {
 		t.Fatal(err)
 	}
 	if m := natstest.Take(t, "the largest message with headers", in); len(m.Data) != len(fits) {
@@ -313,7 +320,9 @@ func TestForeignCanaryIsNotOurs(t *testing.T) {
 		}
 	}
 	// Each of the five messages reaches both lanes.
-	natstest.Eventually(t, "all are counted", func() bool { return f.Stats().ForeignMessages == before.ForeignMessages+10 })
+	natstest.Eventually(t, "all are counted", func() bool {
+		return f.Stats().ForeignMessages == before.ForeignMessages+10
+	})
 }
 
 func TestReadyNamesABlockedReceiver(t *testing.T) {
@@ -356,7 +365,9 @@ func TestSlowReceiverDropsAreCounted(t *testing.T) {
 	}
 	natstest.Flush(t, nc)
 	natstest.Eventually(t, "drops are counted", func() bool { return f.Stats().Dropped >= sent-16-1 })
-	natstest.Eventually(t, "drops are logged", func() bool { return strings.Contains(lines.String(), "messages dropped") })
+	natstest.Eventually(t, "drops are logged", func() bool {
+		return strings.Contains(lines.String(), "messages dropped")
+	})
 	if n := strings.Count(lines.String(), "messages dropped"); n != 1 {
 		t.Errorf("got %d lines for one overload, want 1", n)
 	}

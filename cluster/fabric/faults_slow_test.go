@@ -33,7 +33,9 @@ func TestRecreatedStreamWithoutListeners(t *testing.T) {
 	recreate(t, natstest.Connect(t, f.URL()), "HW_hw_h_all")
 	say(t, f, "h.room", "a")
 	looked := time.Now()
-	natstest.Eventually(t, "the look is older than a replica may lag", func() bool { return time.Since(looked) > time.Second })
+	natstest.Eventually(t, "the look is older than a replica may lag", func() bool {
+		return time.Since(looked) > time.Second
+	})
 	if p := follow(t, f, s, "h.room"); p.Incarnation == before || p.Seq != 1 {
 		t.Errorf("position: got %v, want number 1 of another epoch than %s", p, before)
 	}
@@ -129,7 +131,8 @@ func TestRewoundStream(t *testing.T) {
 				texts := s.snapshot("h.room").texts
 				return len(texts) > 0 && texts[len(texts)-1] == "z"
 			})
-			if got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: 5}); got.recovered || got.err != nil {
+			got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: 5})
+			if got.recovered || got.err != nil {
 				t.Errorf("position in what was lost: got %+v, want not recovered", got)
 			}
 			nc.Close()
@@ -245,7 +248,8 @@ func TestFetchesAreBounded(t *testing.T) {
 	p := follow(t, f, s, "h.room") // uses the rate limiter's first token
 	errs := make(chan error, 10)
 	for range 10 {
-		f.Fetch("acme", "h.other", &clientv1.Position{Incarnation: p.Incarnation, Seq: 1}, func(_ []*clientv1.Publication, _ bool, err error) { errs <- err })
+		f.Fetch("acme", "h.other", &clientv1.Position{Incarnation: p.Incarnation, Seq: 1},
+			func(_ []*clientv1.Publication, _ bool, err error) { errs <- err })
 	}
 	refused := 0
 	for range 10 {

@@ -69,7 +69,8 @@ func TestEmptiedChannelGoesOn(t *testing.T) {
 	say(t, f, "h.other", "x")
 	s.wait("h.room", "1", "2")
 	nc := natstest.Connect(t, f.URL())
-	if err := natstest.StreamOf(t, nc, "HW_hw_h_all").Purge(t.Context(), jetstream.WithPurgeSubject("hw.pub.acme.h.room")); err != nil {
+	err := natstest.StreamOf(t, nc, "HW_hw_h_all").Purge(t.Context(), jetstream.WithPurgeSubject("hw.pub.acme.h.room"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	f.checkChannels()
@@ -169,7 +170,8 @@ func TestRecreatedStreamHasAnotherEpoch(t *testing.T) {
 	if now := s.snapshot("h.room").at; now.Incarnation == p.Incarnation {
 		t.Error("the new stream has the old epoch")
 	}
-	if got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: 1}); got.recovered || got.err != nil {
+	got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: 1})
+	if got.recovered || got.err != nil {
 		t.Errorf("old position: got %+v, want not recovered", got)
 	}
 }
@@ -207,12 +209,13 @@ func TestFetchesShareReads(t *testing.T) {
 	const crowd = 500
 	got := make(chan int, crowd)
 	for i := range crowd {
-		f.Fetch("acme", "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: uint64(1 + i%50)}, func(pubs []*clientv1.Publication, ok bool, err error) {
-			if !ok || err != nil {
-				t.Errorf("got %v, %v", ok, err)
-			}
-			got <- len(pubs)
-		})
+		f.Fetch("acme", "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: uint64(1 + i%50)},
+			func(pubs []*clientv1.Publication, ok bool, err error) {
+				if !ok || err != nil {
+					t.Errorf("got %v, %v", ok, err)
+				}
+				got <- len(pubs)
+			})
 	}
 	total := 0
 	for range crowd {

@@ -28,7 +28,11 @@ import (
 //
 // Errors are of type *status.Error. The code is 503 if the stream is not responding or too
 // many calls are pending. In both cases, the call can be retried.
-func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error)) {
+func (f *Fabric) Fetch(
+	tenant, channel string,
+	since *clientv1.Position,
+	done func(pubs []*clientv1.Publication, recovered bool, err error),
+) {
 	if _, bad := bus.ChannelSubject(f.endpoint.Subjects.Live, tenant, channel); bad != nil {
 		done(nil, false, bad)
 		return
@@ -95,7 +99,12 @@ func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.
 // seq is 0, it scans the channel's history for a publication whose Nats-Msg-Id or
 // idempotency key equals id. It returns the zero value if there is no match. Like Retained,
 // it blocks, and it returns the same errors.
-func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, seq uint64, id string) (history.StoredPublication, error) {
+func (f *Fabric) FindPublication(
+	ctx context.Context,
+	tenant, channel string,
+	seq uint64,
+	id string,
+) (history.StoredPublication, error) {
 	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
 	if bad != nil {
 		return history.StoredPublication{}, bad

@@ -231,7 +231,8 @@ func TestHistoryFromPublishToFetch(t *testing.T) {
 	if got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: "x", Seq: 1}); got.recovered || got.err != nil {
 		t.Errorf("other epoch: got %+v", got)
 	}
-	if got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: begin.Incarnation, Seq: 99}); got.recovered || got.err != nil {
+	got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: begin.Incarnation, Seq: 99})
+	if got.recovered || got.err != nil {
 		t.Errorf("beyond the end: got %+v", got)
 	}
 	// A channel that matches no class has no history.
@@ -251,7 +252,12 @@ func TestApplicationPublishesWithAnyClient(t *testing.T) {
 	}
 	// Nodes must ignore publisher headers that have the same names as the server's headers.
 	m := &nats.Msg{Subject: "hw.pub.acme.h.room", Data: []byte("a"), Header: nats.Header{
-		"Nats-Sequence": {"77"}, "Nats-Last-Sequence": {"76"}, "Nats-Stream": {"X"}, "Status": {"404"}, "Nats-Msg-Id": {"1"}}}
+		"Nats-Sequence":      {"77"},
+		"Nats-Last-Sequence": {"76"},
+		"Nats-Stream":        {"X"},
+		"Status":             {"404"},
+		"Nats-Msg-Id":        {"1"},
+	}}
 	for range 3 { // the last two are duplicates
 		if _, err := js.PublishMsg(t.Context(), m); err != nil {
 			t.Fatal(err)
@@ -320,12 +326,13 @@ func TestTooFarBehindIsNotRecovered(t *testing.T) {
 	}
 	results := make(chan result, 20)
 	for since := uint64(1); since <= 9; since++ {
-		f.Fetch("acme", "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: since}, func(pubs []*clientv1.Publication, ok bool, err error) {
-			if err != nil {
-				t.Error(err)
-			}
-			results <- result{since, len(pubs), ok}
-		})
+		f.Fetch("acme", "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: since},
+			func(pubs []*clientv1.Publication, ok bool, err error) {
+				if err != nil {
+					t.Error(err)
+				}
+				results <- result{since, len(pubs), ok}
+			})
 	}
 	for range 9 {
 		r := natstest.Take(t, "fetch", results)
@@ -357,7 +364,9 @@ func TestCloseWithHistoryUnderWay(t *testing.T) {
 	defer g.cut()
 	errs := make(chan error, 10)
 	f.Fetch("acme", "h.other", p, func(_ []*clientv1.Publication, _ bool, err error) { errs <- err })
-	f.PublishChannel("acme", &clientv1.Publication{Channel: "h.room"}, func(_ *clientv1.Position, err error) { errs <- err })
+	f.PublishChannel("acme", &clientv1.Publication{Channel: "h.room"}, func(_ *clientv1.Position, err error) {
+		errs <- err
+	})
 	f.Subscribe("acme", "h.other", func(_ *clientv1.Position, err error) { errs <- err })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

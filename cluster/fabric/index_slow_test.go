@@ -26,7 +26,9 @@ func TestIndexOutlivesItsLeader(t *testing.T) {
 		r.store("h.busy", fmt.Sprint(i))
 	}
 	r.startLeader()
-	natstest.Eventually(t, "the new leader catches up", func() bool { return r.leader.Stats().HistoryIndex.Updates > 0 })
+	natstest.Eventually(t, "the new leader catches up", func() bool {
+		return r.leader.Stats().HistoryIndex.Updates > 0
+	})
 	r.expire()
 	r.store("h.late", "missed")
 	r.wantRecovered("h.late", late, "missed")
@@ -63,7 +65,9 @@ func TestIndexIsBounded(t *testing.T) {
 	}
 	quiet := r.store("h.quiet", "seen")
 	r.flood()
-	natstest.Eventually(t, "a recent channel recovers", func() bool { return catchUp(t, r.other, "h.quiet", quiet).recovered })
+	natstest.Eventually(t, "a recent channel recovers", func() bool {
+		return catchUp(t, r.other, "h.quiet", quiet).recovered
+	})
 	r.wantGap("h.evicted", evicted)
 	size := natstest.StreamOf(t, r.nc, indexStream).CachedInfo().State.Bytes
 	n := r.leader.Stats().HistoryIndex.Evicted

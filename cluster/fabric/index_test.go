@@ -99,7 +99,8 @@ func (r *indexRig) expire() { natstest.Expire(r.t, r.nc, historyStream) }
 func (r *indexRig) wantRecovered(channel string, since *clientv1.Position, want ...string) {
 	r.t.Helper()
 	wantFetch(r.t, catchUp(r.t, r.other, channel, since), want...)
-	wantPage(r.t, turn(r.t, r.other, &clientv1.GetHistory{Channel: channel, Since: since, Limit: 100}), false, false, want...)
+	wantPage(r.t, turn(r.t, r.other, &clientv1.GetHistory{Channel: channel, Since: since, Limit: 100}),
+		false, false, want...)
 }
 
 func (r *indexRig) wantGap(channel string, since *clientv1.Position) {
@@ -133,7 +134,10 @@ func TestQuietChannelsRecover(t *testing.T) {
 				}
 			})
 			empty := r.end("h.empty")
-			quiet, idle, behind, recent := r.store("h.quiet", "seen"), r.store("h.idle", "seen"), r.store("h.behind", "seen"), r.end("h.new")
+			quiet := r.store("h.quiet", "seen")
+			idle := r.store("h.idle", "seen")
+			behind := r.store("h.behind", "seen")
+			recent := r.end("h.new")
 			r.store("h.behind", "removed")
 			r.store("h.new", "removed")
 			c.remove(r)
@@ -198,7 +202,8 @@ func TestUnindexedDisplacementHidesNoGap(t *testing.T) {
 			r.storeApart("h.room", "removed")
 			last := r.storeApart("h.room", "retained")
 			if byOlderRelease {
-				r.rewriteHead(fmt.Sprintf(`{"stream":%q,"floor":0,"through":%d,"time":%q}`, historyStream, last.Seq, time.Now().Format(time.RFC3339)))
+				r.rewriteHead(fmt.Sprintf(`{"stream":%q,"floor":0,"through":%d,"time":%q}`,
+					historyStream, last.Seq, time.Now().Format(time.RFC3339)))
 			}
 			r.startLeader()
 			r.wantGap("h.room", seen)
@@ -280,7 +285,9 @@ func TestRepairOfAQuietChannel(t *testing.T) {
 	var dropping atomic.Bool
 	r := newIndexRig(t, nil)
 	cfg, s := r.cfg, newStory(t)
-	cfg.NodeID, cfg.Reconcile, cfg.dropLive = "n3", func() bool { return false }, func(*nats.Msg) bool { return dropping.Swap(false) }
+	cfg.NodeID = "n3"
+	cfg.Reconcile = func() bool { return false }
+	cfg.dropLive = func(*nats.Msg) bool { return dropping.Swap(false) }
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
 	r.store("h.room", "seen")
@@ -330,7 +337,9 @@ func TestIndexOfATenant(t *testing.T) {
 	wantFetch(t, catchUp(t, other.Fabric, "h.quiet", quiet), "missed")
 	leader.remove("acme")
 	nc := natstest.Connect(t, leader.URL())
-	natstest.Eventually(t, "the tenant's index is deleted", func() bool { return natstest.StreamOf(t, nc, indexStream).CachedInfo().State.Msgs == 0 })
+	natstest.Eventually(t, "the tenant's index is deleted", func() bool {
+		return natstest.StreamOf(t, nc, indexStream).CachedInfo().State.Msgs == 0
+	})
 }
 
 // TestRecoveryAgainstModel publishes at random, so that all limits remove messages, and compares
@@ -342,7 +351,9 @@ func TestRecoveryAgainstModel(t *testing.T) {
 			seed := uint64(time.Now().UnixNano())
 			t.Logf("seed %d", seed)
 			rng, r := rand.New(rand.NewPCG(seed, 0)), newIndexRig(t, func(cfg *Config) { cfg.removable = true })
-			stream, epoch, stored := natstest.StreamOf(t, r.nc, historyStream), r.end("h.c0").Incarnation, map[string][]uint64{}
+			stream := natstest.StreamOf(t, r.nc, historyStream)
+			epoch := r.end("h.c0").Incarnation
+			stored := map[string][]uint64{}
 			last, leading := uint64(0), true
 			for range 20 {
 				for range 1 + rng.IntN(60) {
@@ -352,7 +363,8 @@ func TestRecoveryAgainstModel(t *testing.T) {
 				}
 				switch n := rng.IntN(8); {
 				case n == 0: // like expiry, this removes the oldest messages
-					if err := stream.Purge(t.Context(), jetstream.WithPurgeSequence(2+last-min(last, 1+rng.Uint64N(30)))); err != nil {
+					err := stream.Purge(t.Context(), jetstream.WithPurgeSequence(2+last-min(last, 1+rng.Uint64N(30))))
+					if err != nil {
 						t.Fatal(err)
 					}
 				case !stable && !leading:
@@ -372,9 +384,11 @@ func TestRecoveryAgainstModel(t *testing.T) {
 					hasAllMissed := complete && len(got.texts) == len(missed)
 					switch {
 					case got.recovered && !hasAllMissed:
-						t.Fatalf("%s since %d: recovered %d publications, but missed %v", channel, since, len(got.texts), missed)
+						t.Fatalf("%s since %d: recovered %d publications, but missed %v",
+							channel, since, len(got.texts), missed)
 					case !got.recovered && stable && complete:
-						t.Fatalf("%s since %d: not recovered (%v), although %v are retained", channel, since, got.err, missed)
+						t.Fatalf("%s since %d: not recovered (%v), although %v are retained",
+							channel, since, got.err, missed)
 					}
 				}
 			}

@@ -72,7 +72,12 @@ func TestTellReachesListeners(t *testing.T) {
 	for _, want := range []struct {
 		from <-chan heard
 		heard
-	}{{beats, heard{"hb.n1", "1"}}, {own, heard{"hb.n1", "1"}}, {deltas, heard{"ring.delta", "2"}}, {deltas, heard{"ring.get.now", "3"}}} {
+	}{
+		{beats, heard{"hb.n1", "1"}},
+		{own, heard{"hb.n1", "1"}},
+		{deltas, heard{"ring.delta", "2"}},
+		{deltas, heard{"ring.get.now", "3"}},
+	} {
 		if got := natstest.Take(t, want.subject, want.from); got != want.heard {
 			t.Errorf("got %v, want %v", got, want.heard)
 		}
@@ -86,7 +91,8 @@ func TestListenOneOfAQueue(t *testing.T) {
 	const messages = 40
 	got := make(chan string, 2*messages)
 	for _, f := range []*Fabric{a, b} {
-		if _, err := f.Listen("ring.get", "voters", func(_ string, data []byte, _ func([]byte)) { got <- string(data) }); err != nil {
+		_, err := f.Listen("ring.get", "voters", func(_ string, data []byte, _ func([]byte)) { got <- string(data) })
+		if err != nil {
 			t.Fatal(err)
 		}
 		settle(t, f)
@@ -155,7 +161,8 @@ func TestTypedCallDistinguishesMissingHandlers(t *testing.T) {
 	}
 	defer stop()
 	for session, want := range map[string]bool{"s1": true, "s2": false} {
-		if got, err := known.Call(t.Context(), nodecall.OverNATS(f), "n1", &clusterv1.KnownAsk{Session: session}); err != nil || got.GetKnown() != want {
+		got, err := known.Call(t.Context(), nodecall.OverNATS(f), "n1", &clusterv1.KnownAsk{Session: session})
+		if err != nil || got.GetKnown() != want {
 			t.Errorf("%s: got %v and %v, want %v", session, got, err, want)
 		}
 	}
@@ -172,7 +179,8 @@ func TestTypedCallDistinguishesMissingHandlers(t *testing.T) {
 func TestAskFails(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	_, err := f.Ask(t.Context(), "confirm.n2", nil)
-	if e := wantError(t, err, status.CodeUnavailable, true); !strings.Contains(e.Message, "no node is listening on confirm.n2") {
+	e := wantError(t, err, status.CodeUnavailable, true)
+	if !strings.Contains(e.Message, "no node is listening on confirm.n2") {
 		t.Errorf("got %q, want it to say that nobody listens", e.Message)
 	}
 	listen(t, f, "confirm.*") // never responds

@@ -20,8 +20,9 @@ const holdCallTimeout = time.Second
 // holdCall makes a node hold its writes to streams if the request is true, and resume them otherwise.
 var holdCall = nodecall.JSON[bool, struct{}]("/writes/hold")
 
-// HandOverLeaders is like core.Manager.StepDown, but this node and the others hold their writes to streams meanwhile. They would
-// otherwise fail, and retrying them would change their order. The limit applies to the change of leaders itself.
+// HandOverLeaders is like core.Manager.StepDown, but this node and the others hold their writes to streams
+// meanwhile. They would otherwise fail, and retrying them would change their order. The limit applies to
+// the change of leaders itself.
 func (f *Fabric) HandOverLeaders(ctx context.Context, others []string, limit time.Duration) error {
 	subjects := core.ServerOf(f.role).LedSubjects()
 	if len(subjects) > 0 {
@@ -34,7 +35,9 @@ func (f *Fabric) HandOverLeaders(ctx context.Context, others []string, limit tim
 		return err
 	}
 	return ticks.Await(ctx, bus.FlushPoll, func() bool { // a leader subscribes a moment after its election
-		subjects = slices.DeleteFunc(subjects, func(s string) bool { return f.role.OwnServer().HasSubscribers(s, entry.ForwarderQueue) })
+		subjects = slices.DeleteFunc(subjects, func(s string) bool {
+			return f.role.OwnServer().HasSubscribers(s, entry.ForwarderQueue)
+		})
 		return len(subjects) == 0
 	})
 }
@@ -48,7 +51,9 @@ func (f *Fabric) holdEverywhere(others []string, on bool) {
 	defer local.Wait()
 	local.Go(func() { _ = f.holdForLeaders(ctx, on) })
 	if cluster := f.role.Cluster(); cluster != nil {
-		nodecall.All(others, len(others), func(node string) (struct{}, error) { return holdCall.Call(ctx, cluster.CallPeer, node, on) })
+		nodecall.All(others, len(others), func(node string) (struct{}, error) {
+			return holdCall.Call(ctx, cluster.CallPeer, node, on)
+		})
 	}
 }
 
@@ -67,9 +72,12 @@ func (f *Fabric) holdForLeaders(ctx context.Context, on bool) error {
 	if on {
 		f.rules.HoldForLeaders(true)
 		err := f.writer.AwaitPending(ctx)
-		return errors.Join(err, ticks.Await(ctx, bus.FlushPoll, func() bool { return f.states.Stats().WaitingBytes == 0 }))
+		return errors.Join(err, ticks.Await(ctx, bus.FlushPoll, func() bool {
+			return f.states.Stats().WaitingBytes == 0
+		}))
 	}
-	err := f.endpoint.Sync(ctx, f.endpoint.Lanes[0].Link) // this node's server must know the subscriptions of the new leaders
+	// This node's server must know the subscriptions of the new leaders.
+	err := f.endpoint.Sync(ctx, f.endpoint.Lanes[0].Link)
 	f.history.ReportNewLeaders()
 	f.rules.HoldForLeaders(false)
 	return err

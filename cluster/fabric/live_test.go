@@ -63,7 +63,8 @@ func TestFullLaneCatchesUp(t *testing.T) {
 	const count = 1000
 	for i := range count {
 		data := []byte(strconv.Itoa(i))
-		if publish(b, "demo", "api", data) != nil || backend.Publish("hw.fire.demo.nats", data) != nil || backend.Publish("hw.user.demo.ann", data) != nil {
+		if publish(b, "demo", "api", data) != nil || backend.Publish("hw.fire.demo.nats", data) != nil ||
+			backend.Publish("hw.user.demo.ann", data) != nil {
 			t.Fatal("cannot publish")
 		}
 	}
@@ -80,7 +81,9 @@ func TestFullLaneCatchesUp(t *testing.T) {
 		}
 		next[d.name]++
 	}
-	if s := a.Stats(); a.live.TakeLosses() != nil || a.live.TakeDirectLosses() || s.LiveFetched < count || b.Stats().LiveResent < s.LiveFetched {
+	s := a.Stats()
+	if a.live.TakeLosses() != nil || a.live.TakeDirectLosses() || s.LiveFetched < count ||
+		b.Stats().LiveResent < s.LiveFetched {
 		t.Errorf("got %d losses and %d fetched messages, want no loss", s.LiveLost, s.LiveFetched)
 	}
 }
@@ -117,7 +120,8 @@ func TestEntryKeepsTheReleasedSubjects(t *testing.T) {
 	a, _, backend := numberingPair(t, r)
 	service := natstest.Connect(t, a.URL())
 	_, err := service.Subscribe("hw.fire.demo.>", func(m *nats.Msg) {
-		_ = m.Respond([]byte(m.Subject + " " + m.Header.Get("Custom") + " " + string(m.Data))) // otherwise the request times out
+		// Otherwise the request times out.
+		_ = m.Respond([]byte(m.Subject + " " + m.Header.Get("Custom") + " " + string(m.Data)))
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +135,12 @@ func TestEntryKeepsTheReleasedSubjects(t *testing.T) {
 		"hw.user.demo.bob":  responseGone,
 	} {
 		inbox, err := backend.SubscribeSync(nats.NewInbox())
-		request := &nats.Msg{Subject: subject, Reply: inbox.Subject, Header: nats.Header{"Custom": {"value"}}, Data: []byte("data")}
+		request := &nats.Msg{
+			Subject: subject,
+			Reply:   inbox.Subject,
+			Header:  nats.Header{"Custom": {"value"}},
+			Data:    []byte("data"),
+		}
 		if err != nil || backend.PublishMsg(request) != nil {
 			t.Fatal("cannot send the request")
 		}

@@ -141,7 +141,8 @@ func trySubscribe(t *testing.T, f *Fabric, tenant, channel string) error {
 // stored.
 func publish(f *Fabric, tenant, channel string, data []byte) error {
 	done := make(chan error, 2)
-	f.PublishChannel(tenant, &clientv1.Publication{Channel: channel, Data: data}, func(_ *clientv1.Position, err error) { done <- err })
+	f.PublishChannel(tenant, &clientv1.Publication{Channel: channel, Data: data},
+		func(_ *clientv1.Position, err error) { done <- err })
 	return <-done
 }
 

@@ -56,7 +56,12 @@ func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (
 	if f.ordered != nil {
 		f.ordered.Start()
 	}
-	return &Manual{fabric: f, lane: bus.NewManualLane(f.endpoint.Lanes[0], wire), history: history.NewManual(f.history, wire), wire: wire}, nil
+	return &Manual{
+		fabric:  f,
+		lane:    bus.NewManualLane(f.endpoint.Lanes[0], wire),
+		history: history.NewManual(f.history, wire),
+		wire:    wire,
+	}, nil
 }
 
 // Fabric returns the underlying Fabric. Only Subscribe, Unsubscribe, Fetch, History,

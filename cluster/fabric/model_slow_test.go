@@ -37,8 +37,17 @@ func newTrio(t *testing.T) *trio {
 	var routes []*url.URL
 	for i := range c.options {
 		routes = append(routes, &url.URL{Scheme: "nats", Host: freeAddress(t)})
-		c.options[i] = &server.Options{ServerName: fmt.Sprintf("s%d", i), Host: testkit.Host(t), Port: -1, NoSigs: true, NoLog: true,
-			JetStream: true, StoreDir: t.TempDir(), JetStreamMaxMemory: 64 << 20, JetStreamMaxStore: 1 << 30}
+		c.options[i] = &server.Options{
+			ServerName:         fmt.Sprintf("s%d", i),
+			Host:               testkit.Host(t),
+			Port:               -1,
+			NoSigs:             true,
+			NoLog:              true,
+			JetStream:          true,
+			StoreDir:           t.TempDir(),
+			JetStreamMaxMemory: 64 << 20,
+			JetStreamMaxStore:  1 << 30,
+		}
 	}
 	for i, o := range c.options {
 		host, port, err := embedded.SplitListen(routes[i].Host)
@@ -207,7 +216,8 @@ func (r *truth) check(channel string, entries []record) (lost int, err error) {
 				continue // predates the subscription
 			}
 			if want := r.next(channel, at); e.seq != want || e.text != r.texts[channel][want] {
-				return lost, fmt.Errorf("%s: record %d: got %d %q after %d, want %d %q", channel, i, e.seq, e.text, at, want, r.texts[channel][want])
+				return lost, fmt.Errorf("%s: record %d: got %d %q after %d, want %d %q",
+					channel, i, e.seq, e.text, at, want, r.texts[channel][want])
 			}
 			at = e.seq
 		}
@@ -320,7 +330,11 @@ func (m *model) publishLoop(ctx context.Context, nc *nats.Conn, channel string, 
 	}
 	for n := 0; ctx.Err() == nil; n++ {
 		text := fmt.Sprintf("%s-%d", channel, n)
-		msg := &nats.Msg{Subject: "hw.pub.acme." + channel, Data: []byte(text), Header: nats.Header{"Nats-Msg-Id": {text}}}
+		msg := &nats.Msg{
+			Subject: "hw.pub.acme." + channel,
+			Data:    []byte(text),
+			Header:  nats.Header{"Nats-Msg-Id": {text}},
+		}
 		stored := natstest.Poll(func() bool {
 			once, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
@@ -352,19 +366,20 @@ func (m *model) resume() {
 		return
 	}
 	at := p.Seq
-	m.nodes[node].Fetch("acme", channel, &clientv1.Position{Incarnation: p.Incarnation, Seq: e.seq}, func(pubs []*clientv1.Publication, recovered bool, err error) {
-		q := resumed{node, channel, e.seq, at, nil, recovered}
-		for _, pub := range pubs {
-			q.seqs = append(q.seqs, pub.Seq)
-		}
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if err != nil {
-			m.failed++
-			return
-		}
-		m.resumes = append(m.resumes, q)
-	})
+	m.nodes[node].Fetch("acme", channel, &clientv1.Position{Incarnation: p.Incarnation, Seq: e.seq},
+		func(pubs []*clientv1.Publication, recovered bool, err error) {
+			q := resumed{node, channel, e.seq, at, nil, recovered}
+			for _, pub := range pubs {
+				q.seqs = append(q.seqs, pub.Seq)
+			}
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			if err != nil {
+				m.failed++
+				return
+			}
+			m.resumes = append(m.resumes, q)
+		})
 }
 
 // churn unsubscribes from a random channel and subscribes again.
@@ -449,7 +464,10 @@ func (m *model) verdict() (lost int) {
 				defer m.ledgers[i].mu.Unlock()
 				return m.truth.check(channel, m.ledgers[i].entries[channel])
 			}
-			_ = natstest.Poll(func() bool { _, err := check(); return err == nil || !strings.Contains(err.Error(), "ends at") })
+			_ = natstest.Poll(func() bool {
+				_, err := check()
+				return err == nil || !strings.Contains(err.Error(), "ends at")
+			})
 			n, err := check()
 			lost += n
 			if err != nil {
@@ -511,8 +529,18 @@ func (m *model) report(lost, unproven int) {
 	}
 	for i, f := range m.nodes {
 		s := f.Stats()
-		m.t.Logf("node %d: heals %d, healed %d, lost %d, held dropped %d, checks %d, reads %d, errors %d, reconnects %d",
-			i+1, s.Heals, s.Healed, s.LostChannels, s.HeldDropped, s.HistoryChecks, s.StreamReads, s.StreamReadErrors, s.Reconnects)
+		m.t.Logf(
+			"node %d: heals %d, healed %d, lost %d, held dropped %d, checks %d, reads %d, errors %d, reconnects %d",
+			i+1,
+			s.Heals,
+			s.Healed,
+			s.LostChannels,
+			s.HeldDropped,
+			s.HistoryChecks,
+			s.StreamReads,
+			s.StreamReadErrors,
+			s.Reconnects,
+		)
 		closeFabric(m.t, f) // close before the servers stop
 	}
 	m.t.Logf("%d published; %d resumes, %d recovered, %d unproven, %d with an error; %d losses told",

@@ -34,7 +34,9 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	publishNext := func() {
 		published++
 		text := strconv.Itoa(published)
-		natstest.Eventually(t, "a publication is stored", func() bool { return publishOnce(t, f, "acme", "h.room", text, text, nil) == nil })
+		natstest.Eventually(t, "a publication is stored", func() bool {
+			return publishOnce(t, f, "acme", "h.room", text, text, nil) == nil
+		})
 	}
 	publishNext()
 	epoch := f.Streams()[0].Epoch
@@ -43,7 +45,8 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	var err error
 	if !pollFor(time.Minute, func() bool {
 		before, err = f.role.Placement(t.Context(), stream)
-		return err == nil && before.Complete && !before.Changing && f.role.MoveReplica(t.Context(), stream, before.Leader, "N4") == nil
+		return err == nil && before.Complete && !before.Changing &&
+			f.role.MoveReplica(t.Context(), stream, before.Leader, "N4") == nil
 	}) {
 		t.Fatalf("the move did not start: %+v, %v", before, err)
 	}
@@ -63,7 +66,8 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	nc := natstest.Connect(t, f.URL())
 	if !pollFor(time.Minute, func() bool {
 		if after, err = f.role.Placement(t.Context(), stream); err == nil && after.Leader != "N4" {
-			_, _ = nc.Request("$JS.API.STREAM.LEADER.STEPDOWN."+stream, []byte(`{"placement":{"preferred":"N4"}}`), time.Second)
+			_, _ = nc.Request("$JS.API.STREAM.LEADER.STEPDOWN."+stream,
+				[]byte(`{"placement":{"preferred":"N4"}}`), time.Second)
 		}
 		return after.Leader == "N4"
 	}) {
@@ -71,6 +75,7 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	}
 	info := natstest.StreamOf(t, nc, stream).CachedInfo()
 	if history.Epoch(info) != epoch || info.State.LastSeq != uint64(published) || info.Config.Placement != nil {
-		t.Errorf("got epoch %s, %d publications and placement %v; want %s, %d and none", history.Epoch(info), info.State.LastSeq, info.Config.Placement, epoch, published)
+		t.Errorf("got epoch %s, %d publications and placement %v; want %s, %d and none",
+			history.Epoch(info), info.State.LastSeq, info.Config.Placement, epoch, published)
 	}
 }

@@ -25,7 +25,10 @@ func TestUnusualChannelNames(t *testing.T) {
 	f := openFabric(t, cfg, got)
 	eventuallyStored(t, f)
 	nc := natstest.Connect(t, f.URL())
-	for _, name := range []string{"chat:room-1", "ann@example.org", "auth0|5f7c", "чат\u3000部屋", `$1#=,;/+"\&{{wildcard(1)}}`, "50% off", "%20", ".a..b.", strings.Repeat(".", 250)} {
+	for _, name := range []string{
+		"chat:room-1", "ann@example.org", "auth0|5f7c", "чат\u3000部屋", `$1#=,;/+"\&{{wildcard(1)}}`, "50% off", "%20",
+		".a..b.", strings.Repeat(".", 250),
+	} {
 		for _, channel := range []string{name, "fire." + name} {
 			subscribe(t, f, "acme", channel)
 			expect := func(data string) {
@@ -51,7 +54,9 @@ func TestUnusualChannelNames(t *testing.T) {
 
 func TestIdempotencyKeysOfUnusualNames(t *testing.T) {
 	seen := make(map[string][2]string)
-	for _, c := range [][2]string{{"a", "b:c.d"}, {"a.b:c", "d"}, {"a.", "b"}, {"a", ".b"}, {"a b", "c.d"}, {"a%20b", "c.d"}} {
+	for _, c := range [][2]string{
+		{"a", "b:c.d"}, {"a.b:c", "d"}, {"a.", "b"}, {"a", ".b"}, {"a b", "c.d"}, {"a%20b", "c.d"},
+	} {
 		id := keyID("acme", c[0], c[1])
 		if other, found := seen[id]; found {
 			t.Errorf("%q and %q have the same message ID %q", other, c, id)
@@ -72,13 +77,16 @@ func TestOwnRetention(t *testing.T) {
 	for _, kind := range []string{"embedded", "external"} {
 		for _, classes := range []history.Classes{
 			{retaining("ans.*", 7), retaining(">", 2)},
-			{retaining("ans.*", 7), retaining("chat:*", 5), retaining("user:{user}", 4), {Rule: channelrule.Rule{Pattern: "cursor:*"}}, retaining(">", 2)},
+			{retaining("ans.*", 7), retaining("chat:*", 5), retaining("user:{user}", 4),
+				{Rule: channelrule.Rule{Pattern: "cursor:*"}}, retaining(">", 2)},
 		} {
 			t.Run(fmt.Sprint(kind, len(classes)), func(t *testing.T) {
 				cfg := storedConfig(t)
 				if kind == "external" {
 					cfg = testConfig()
-					cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+					cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) {
+						o.JetStream, o.StoreDir = true, t.TempDir()
+					}).ClientURL()
 				}
 				cfg.Classes = classes
 				checkOwnRetention(t, cfg)
@@ -108,7 +116,8 @@ func checkOwnRetention(t *testing.T, cfg Config) {
 			data := fmt.Sprint(i)
 			if i%2 == 0 {
 				say(t, f, channel, data)
-			} else if ack, err := js.Publish(t.Context(), "hw.pub.acme."+channel, []byte(data), jetstream.WithMsgID(channel+data)); err != nil || ack.Stream != stream {
+			} else if ack, err := js.Publish(t.Context(), "hw.pub.acme."+channel, []byte(data),
+				jetstream.WithMsgID(channel+data)); err != nil || ack.Stream != stream {
 				t.Fatalf("%s: got %+v, %v, want an acknowledgement from %s", channel, ack, err, stream)
 			}
 			if d := natstest.Take(t, "the publication", got.got); d.name != channel || d.data != data {
@@ -118,10 +127,12 @@ func checkOwnRetention(t *testing.T, cfg Config) {
 		if !class.IsHistory() {
 			continue
 		}
-		if ack, err := js.Publish(t.Context(), "hw.pub.acme."+channel, nil, jetstream.WithMsgID(channel+"9")); err != nil || !ack.Duplicate {
+		ack, err := js.Publish(t.Context(), "hw.pub.acme."+channel, nil, jetstream.WithMsgID(channel+"9"))
+		if err != nil || !ack.Duplicate {
 			t.Errorf("%s: got %+v, %v for a retry, want a duplicate", channel, ack, err)
 		}
-		if page := turn(t, f, &clientv1.GetHistory{Channel: channel, Limit: 100}); len(page.h.GetPublications()) != class.HistoryMessages {
+		page := turn(t, f, &clientv1.GetHistory{Channel: channel, Limit: 100})
+		if len(page.h.GetPublications()) != class.HistoryMessages {
 			t.Errorf("history of %s: got %+v, want %d publications", channel, page, class.HistoryMessages)
 		}
 	}
@@ -136,7 +147,9 @@ func checkOwnRetention(t *testing.T, cfg Config) {
 // when classes with their own streams are added and removed. It keeps its epoch too, until
 // channels return to it.
 func TestCatchAllKeepsHistory(t *testing.T) {
-	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	url := natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	all, prefix := historyClass(">"), historyClass("chat:*")
 	var epoch string
 	for i, classes := range []history.Classes{{all}, {historyClass("ans.*"), prefix, all}, {all}, {all}} {
@@ -173,7 +186,11 @@ func TestReturningChannelReportsGap(t *testing.T) {
 		StateBytes: 8 << 20,
 		StateLease: time.Second,
 	}}
-	for name, front := range map[string]history.Class{"own stream": historyClass("h.*"), "no history": {Rule: channelrule.Rule{Pattern: "h.*"}}, "state": state} {
+	for name, front := range map[string]history.Class{
+		"own stream": historyClass("h.*"),
+		"no history": {Rule: channelrule.Rule{Pattern: "h.*"}},
+		"state":      state,
+	} {
 		t.Run(name, func(t *testing.T) {
 			url := storedServer(t, -1, t.TempDir()).ClientURL()
 			start := func(classes ...history.Class) *Fabric {

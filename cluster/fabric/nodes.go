@@ -44,7 +44,10 @@ func (f *Fabric) Ask(ctx context.Context, subject string, data []byte) ([]byte, 
 // with code 400 for an invalid subject or queue name and code 503 after Close. If NATS
 // permissions deny access to the subject, the error is logged, and the listener does not
 // receive any messages.
-func (f *Fabric) Listen(subject, queue string, fn func(subject string, data []byte, reply func(data []byte))) (stop func(), err error) {
+func (f *Fabric) Listen(
+	subject, queue string,
+	fn func(subject string, data []byte, reply func(data []byte)),
+) (stop func(), err error) {
 	return f.endpoint.Nodes.Listen(subject, queue, fn)
 }
 

@@ -50,7 +50,8 @@ func TestHistoryPagesBackwards(t *testing.T) {
 			count, wantMore := len(l.h.GetPublications()), q.Before != nil
 			isMoreWrong := count > 0 && l.h.More != wantMore
 			if l.err != nil || l.h.Gap || count > int(limit) || isMoreWrong {
-				t.Fatalf("%v: got %d publications, more %v, gap %v, %v", q, len(l.h.GetPublications()), l.h.GetMore(), l.h.GetGap(), l.err)
+				t.Fatalf("%v: got %d publications, more %v, gap %v, %v",
+					q, len(l.h.GetPublications()), l.h.GetMore(), l.h.GetGap(), l.err)
 			}
 			if q.Before == nil {
 				end = l.h.Position
@@ -67,10 +68,23 @@ func TestHistoryPagesBackwards(t *testing.T) {
 			t.Errorf("limit %d: got %v, want %v", limit, got, want)
 		}
 	}
-	beyond := turn(t, f, &clientv1.GetHistory{Channel: "h.room", Before: &clientv1.Position{Incarnation: end.Incarnation, Seq: end.Seq + 9}, Limit: 1})
+	beyond := turn(t, f, &clientv1.GetHistory{
+		Channel: "h.room",
+		Before:  &clientv1.Position{Incarnation: end.Incarnation, Seq: end.Seq + 9},
+		Limit:   1,
+	})
 	if beyond.err != nil || beyond.h.Position.Seq != end.Seq || beyond.h.More {
-		t.Errorf("before a position beyond the end: got %v, %v, want the newest publication", beyond.h.GetPosition(), beyond.err)
+		t.Errorf("before a position beyond the end: got %v, %v, want the newest publication",
+			beyond.h.GetPosition(), beyond.err)
 	}
-	wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Before: &clientv1.Position{Incarnation: "other", Seq: end.Seq}, Limit: 5}), true, true)
-	wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Before: &clientv1.Position{Incarnation: end.Incarnation}, Limit: 5}), true, false)
+	wantPage(t, turn(t, f, &clientv1.GetHistory{
+		Channel: "h.room",
+		Before:  &clientv1.Position{Incarnation: "other", Seq: end.Seq},
+		Limit:   5,
+	}), true, true)
+	wantPage(t, turn(t, f, &clientv1.GetHistory{
+		Channel: "h.room",
+		Before:  &clientv1.Position{Incarnation: end.Incarnation},
+		Limit:   5,
+	}), true, false)
 }

@@ -67,12 +67,17 @@ func TestHistoryPages(t *testing.T) {
 	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Limit: 7})), false, false, numbers(1, 7)...)
 	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Limit: 1000})), false, false, numbers(1, 7)...)
 	for n := 1; n <= 8; n++ {
-		wantPage(t, turn(t, f, room(&clientv1.GetHistory{Limit: uint32(n), Newest: true})), false, false, numbers(max(1, 8-n), 7)...)
+		wantPage(t, turn(t, f, room(&clientv1.GetHistory{Limit: uint32(n), Newest: true})), false, false,
+			numbers(max(1, 8-n), 7)...)
 	}
 	// For a position from another epoch or past the end, the page starts at the beginning
 	// and reports a gap.
-	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Since: &clientv1.Position{Incarnation: "x", Seq: 5}, Limit: 2})), true, true, "1", "2")
-	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Since: &clientv1.Position{Incarnation: p.Incarnation, Seq: 500}, Limit: 2})), true, true, "1", "2")
+	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Since: &clientv1.Position{Incarnation: "x", Seq: 5}, Limit: 2})),
+		true, true, "1", "2")
+	wantPage(t, turn(t, f, room(&clientv1.GetHistory{
+		Since: &clientv1.Position{Incarnation: p.Incarnation, Seq: 500},
+		Limit: 2,
+	})), true, true, "1", "2")
 
 	wantError(t, turn(t, f, &clientv1.GetHistory{Channel: "fire", Limit: 2}).err, status.CodeNotFound, false)
 	wantError(t, turn(t, f, &clientv1.GetHistory{Channel: "h*x", Limit: 2}).err, status.CodeBadName, false)
@@ -168,7 +173,8 @@ func TestHistoryPagesAgainstModel(t *testing.T) {
 		}
 		l := turn(t, f, q)
 		if l.err != nil || l.h.More != more || l.h.Gap || fmt.Sprint(l.texts()) != fmt.Sprint(want) {
-			t.Fatalf("seed %d, page %d, %v of %d: got %d (more %v, gap %v, %v), want %d (more %v)", seed, i, q, len(kept),
+			t.Fatalf("seed %d, page %d, %v of %d: got %d (more %v, gap %v, %v), want %d (more %v)",
+				seed, i, q, len(kept),
 				len(l.texts()), l.h.GetMore(), l.h.GetGap(), l.err, len(want), more)
 		}
 	}

@@ -42,14 +42,22 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	f.live = f.newLive()
 	f.entry = f.newEntry()
 	node := unnumbered.Node{Endpoint: f.endpoint, Live: f.live, Peers: f.peers}
-	f.standIn, f.replay, f.repeats = unnumbered.NewStandIn(f.ctx, node), &unnumbered.Replay{Node: node}, unnumbered.NewRepeats(node)
+	f.standIn = unnumbered.NewStandIn(f.ctx, node)
+	f.replay = &unnumbered.Replay{Node: node}
+	f.repeats = unnumbered.NewRepeats(node)
 	f.rules.Open(f.history)
 	return f
 }
 
 func (f *Fabric) newEndpoint() *bus.Endpoint {
 	cfg := &f.cfg
-	e := &bus.Endpoint{Node: cfg.NodeID, Process: nuid.Next(), Prefix: cfg.Prefix, Start: time.Now(), Subjects: bus.NewSubjects(cfg.Prefix, cfg.NodeID)}
+	e := &bus.Endpoint{
+		Node:     cfg.NodeID,
+		Process:  nuid.Next(),
+		Prefix:   cfg.Prefix,
+		Start:    time.Now(),
+		Subjects: bus.NewSubjects(cfg.Prefix, cfg.NodeID),
+	}
 	e.Log, f.closeLog = conditions.Of(cfg.Conditions, cfg.Logger)
 	f.outage = bus.NewOutage(e.Log)
 	e.Control = &bus.Link{Name: "control", Log: e.Log, Outage: f.outage, InOrder: true}
@@ -62,7 +70,12 @@ func (f *Fabric) newEndpoint() *bus.Endpoint {
 	e.Requests = bus.NewRequests(e.Publisher, cfg.PendingRequests, cfg.RPCTimeout, f.wakeExpiry)
 	e.Requests.Archives = &bus.Archives{FetchInfo: f.fetchStreamInfo, Streams: make(map[bus.StreamID]*bus.Archive)}
 	e.Nodes = bus.NewNodes(f.ctx, cfg.Prefix, e.Control, e.Publisher)
-	tuning := bus.LaneConfig{Linger: cfg.InterestLinger, Wait: cfg.interestWait, Pending: cfg.PendingMessages, Now: cfg.nowFunc()}
+	tuning := bus.LaneConfig{
+		Linger:  cfg.InterestLinger,
+		Wait:    cfg.interestWait,
+		Pending: cfg.PendingMessages,
+		Now:     cfg.nowFunc(),
+	}
 	for i := range cfg.DataConns {
 		l := &bus.Link{Name: "data " + strconv.Itoa(i), Log: e.Log, Outage: f.outage}
 		e.Lanes = append(e.Lanes, bus.NewLane(f.ctx, tuning, l, f.count))
@@ -220,7 +233,8 @@ type serverUsers struct {
 // Serve implements core.Users.
 func (u serverUsers) Serve(ctx context.Context) {
 	if err := u.f.entry.Serve(ctx); err != nil && ctx.Err() == nil {
-		u.f.cfg.Logger.Error("cannot receive the messages of NATS backends, so they cannot log in to this node", "err", err)
+		u.f.cfg.Logger.Error("cannot receive the messages of NATS backends, so they cannot log in to this node",
+			"err", err)
 	}
 }
 

@@ -54,7 +54,8 @@ func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []li
 	f.pause.keepsSender.Store(canFetch)
 	var err error
 	if plan.HasSubstitute, err = f.entry.HandOver(ctx); err != nil {
-		f.cfg.Logger.Warn("no other node has taken over the forwarding; NATS messages that need it are lost during the upgrade", "err", err)
+		f.cfg.Logger.Warn("no other node has taken over the forwarding; NATS messages that need it are lost during the upgrade",
+			"err", err)
 	}
 	if canFetch && f.live.RepairsAll() {
 		f.live.BeginPause()
@@ -101,8 +102,9 @@ func (f *Fabric) servePausedPeers(ctx context.Context) {
 	})
 }
 
-// confirmLastMessages closes the lanes before the control link, so that the node can respond to every direct message that it
-// delivers. The next process does not deliver those again, so their senders would otherwise be told that the recipient is gone.
+// confirmLastMessages closes the lanes before the control link, so that the node can respond to every
+// direct message that it delivers. The next process does not deliver those again, so their senders would
+// otherwise be told that the recipient is gone.
 func (f *Fabric) confirmLastMessages(ctx context.Context) {
 	for _, n := range f.endpoint.Lanes {
 		n.Link.Close()
@@ -125,7 +127,8 @@ func (f *Fabric) completePlan(positions []*livev1.Progress) {
 	}
 }
 
-// ExportReplay returns the state for Config.Replay, or nil if BeginPause has not been called. It must be called after Close.
+// ExportReplay returns the state for Config.Replay, or nil if BeginPause has not been called. It must be
+// called after Close.
 func (f *Fabric) ExportReplay() *pausev1.Replay { return f.pause.plan.Load() }
 
 // importPause continues from Config.Replay. No message without history is then delivered before EndPause.

@@ -54,7 +54,8 @@ func TestStepDown(t *testing.T) {
 			return err == nil
 		})
 		if err != nil || p.Leader == id || leader == id {
-			t.Errorf("after %s stepped down: JetStream is led by %s and the stream by %s, %v", id, leader, p.Leader, err)
+			t.Errorf("after %s stepped down: JetStream is led by %s and the stream by %s, %v",
+				id, leader, p.Leader, err)
 		}
 	}
 	if refusals != 1 {

@@ -41,7 +41,9 @@ const (
 	leaveWait = 500 * time.Millisecond
 )
 
-var errLeaseExpired = errors.New("this node's heartbeats are not passing through NATS; NATS or this node may be overloaded")
+var errLeaseExpired = errors.New(
+	"this node's heartbeats are not passing through NATS; NATS or this node may be overloaded",
+)
 
 // peerWatch exchanges heartbeats with the other nodes and applies the verdicts of package peers.
 type peerWatch struct {
@@ -90,7 +92,9 @@ func (w *peerWatch) open() error {
 	err := w.f.endpoint.Barrier.Open()
 	for _, kind := range []string{subjectServer, subjectPeer} {
 		prefix := w.subject(kind, "")
-		_, e := w.nodes.Subscribe(prefix+"*", "", func(m *nats.Msg) { w.receive(strings.TrimPrefix(m.Subject, prefix), kind == subjectServer, m) })
+		_, e := w.nodes.Subscribe(prefix+"*", "", func(m *nats.Msg) {
+			w.receive(strings.TrimPrefix(m.Subject, prefix), kind == subjectServer, m)
+		})
 		err = errors.Join(err, e)
 	}
 	return err
@@ -237,7 +241,8 @@ func (w *peerWatch) sendHeartbeat(isDue bool) (delay time.Duration) {
 	switch {
 	case isDue:
 		m := w.encode(w.table.NextHeartbeat(time.Now()))
-		_ = w.f.endpoint.Publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true}) // a missing heartbeat is the intended result if NATS is down
+		// A missing heartbeat is the intended result if NATS is down.
+		_ = w.f.endpoint.Publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true})
 	case w.table.HasNews():
 		return max(time.Duration((1-w.news.Tokens())/float64(limit)*float64(time.Second)), time.Millisecond)
 	}
@@ -270,7 +275,8 @@ func (w *peerWatch) releaseBackends() {
 	}
 	w.releasedAt = s.Since
 	if released, err := core.ServerOf(w.f.role).ReleaseClients(); released > 0 || err != nil {
-		w.f.cfg.Logger.Warn("closing backend NATS connections because this node cannot deliver their publications", "connections", released, "err", errors.Join(s.Err, err))
+		w.f.cfg.Logger.Warn("closing backend NATS connections because this node cannot deliver their publications",
+			"connections", released, "err", errors.Join(s.Err, err))
 	}
 }
 
@@ -280,7 +286,13 @@ func (w *peerWatch) Announce(ctx context.Context) {
 	w.mu.Lock()
 	written := make(chan struct{}, 1)
 	m := w.encode(w.table.NextHeartbeat(time.Now()))
-	err := w.f.endpoint.Publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true, Sent: func(error) { written <- struct{}{} }})
+	err := w.f.endpoint.Publisher.Push(bus.Outgoing{
+		Subject: m.Subject,
+		Header:  m.Header,
+		Data:    m.Data,
+		Urgent:  true,
+		Sent:    func(error) { written <- struct{}{} },
+	})
 	w.mu.Unlock()
 	if err != nil {
 		return // a peer that misses the heartbeat warns its subscribers

@@ -27,7 +27,8 @@ import (
 func memberOf(others ...string) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Embedded.JetStream, cfg.Classes, cfg.InterestLinger = false, nil, time.Hour
-		cfg.CanaryInterval, cfg.CanaryTimeout = time.Second, testkit.Patience // a busy machine must not look like a failure
+		// A busy machine must not look like a failure.
+		cfg.CanaryInterval, cfg.CanaryTimeout = time.Second, testkit.Patience
 		cfg.Members = func() map[string]bool {
 			members := map[string]bool{}
 			for _, node := range others {
@@ -62,8 +63,11 @@ func externalPair(t *testing.T) (a, b *Fabric) {
 		})
 		routes, servers = append(routes, &url.URL{Scheme: "nats", Host: s.ClusterAddr().String()}), append(servers, s)
 	}
-	const pool = server.DEFAULT_ROUTE_POOL_SIZE + 1 // with an incomplete pool, the nodes would lose their first heartbeats
-	natstest.Eventually(t, "the servers are connected", func() bool { return servers[0].NumRoutes() == pool && servers[1].NumRoutes() == pool })
+	// With an incomplete pool, the nodes would lose their first heartbeats.
+	const pool = server.DEFAULT_ROUTE_POOL_SIZE + 1
+	natstest.Eventually(t, "the servers are connected", func() bool {
+		return servers[0].NumRoutes() == pool && servers[1].NumRoutes() == pool
+	})
 	for i, s := range servers {
 		cfg := externalConfig(s.ClientURL())
 		cfg.NodeID = fmt.Sprint("n", i+1)
@@ -166,7 +170,9 @@ func TestStartingNodeLosesNothing(t *testing.T) {
 		}
 	})
 	for i := range 100 {
-		natstest.Eventually(t, "the publication is confirmed", func() bool { return publish(late, "demo", "c"+strconv.Itoa(i), nil) == nil })
+		natstest.Eventually(t, "the publication is confirmed", func() bool {
+			return publish(late, "demo", "c"+strconv.Itoa(i), nil) == nil
+		})
 	}
 	pending.Wait()
 	wantAll(t, a, channels)
@@ -220,7 +226,9 @@ func TestMinorityRefusesPublications(t *testing.T) {
 	defer backend.Close()
 	natstest.StopServer(core.ServerOf(nodes[1].role).NATS())
 	natstest.StopServer(core.ServerOf(nodes[2].role).NATS())
-	natstest.Eventually(t, "publications are refused", func() bool { return publish(nodes[0], "demo", "c", nil) == error(status.ErrOutOfTouch) })
+	natstest.Eventually(t, "publications are refused", func() bool {
+		return publish(nodes[0], "demo", "c", nil) == error(status.ErrOutOfTouch)
+	})
 	natstest.Eventually(t, "the backend is disconnected", backend.IsClosed)
 	if again, err := nats.Connect(nodes[0].URL(), nats.Timeout(200*time.Millisecond)); err == nil {
 		again.Close()
@@ -257,7 +265,8 @@ func TestDroppedPublicationsAreALossOfTheirChannel(t *testing.T) {
 		isAffected = f.live.TakeLosses()
 		return isAffected != nil
 	})
-	if !f.live.AtRisk() || !isAffected("demo", "flooded") || isAffected("demo", "quiet") || isAffected("other", "flooded") {
+	if !f.live.AtRisk() || !isAffected("demo", "flooded") || isAffected("demo", "quiet") ||
+		isAffected("other", "flooded") {
 		t.Error("want a risk, and a loss on the flooded channel only")
 	}
 	var reading sync.WaitGroup
@@ -286,7 +295,9 @@ func TestRoutesAreKnownBeforeSubscriptions(t *testing.T) {
 		t.Errorf("got %v and %v, want each node to know the other's routes", a, b)
 	}
 	closeFabric(t, second)
-	natstest.Eventually(t, "the routes of the closed node are forgotten", func() bool { return first.rules.Check("shared") == nil })
+	natstest.Eventually(t, "the routes of the closed node are forgotten", func() bool {
+		return first.rules.Check("shared") == nil
+	})
 }
 
 // TestHeldBackNewsDoNotCauseABusyLoop verifies that heartbeatLoop waits while the rate limit keeps it from

@@ -25,8 +25,8 @@ import (
 // data. The done callback is called once, with nil or a *status.Error, and must not block.
 //
 // For a channel without history, done is called before PublishChannel returns, unless the channel's
-// rule is changing or the node is a client. On a core node, success means only that the publication is queued. It fails with code 503 unless this
-// node is in contact with all nodes that serve clients.
+// rule is changing or the node is a client. On a core node, success means only that the publication is
+// queued. It fails with code 503 unless this node is in contact with all nodes that serve clients.
 //
 // For a channel with history, done may be called on any goroutine. A nil error guarantees
 // that the stream has stored the publication, and done receives its position. After some
@@ -107,7 +107,12 @@ func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, 
 
 // publishUnstored calls done when a publication without history has been written to the control link. A client
 // node also waits until its core node has the publication, so that its failure cannot lose a confirmed one.
-func (f *Fabric) publishUnstored(tenant string, p *clientv1.Publication, o bus.Outgoing, done func(*clientv1.Position, error)) {
+func (f *Fabric) publishUnstored(
+	tenant string,
+	p *clientv1.Publication,
+	o bus.Outgoing,
+	done func(*clientv1.Position, error),
+) {
 	if confirm := func(err error) { done(nil, err) }; f.role.IsClient() {
 		o.Received = confirm
 	} else {
@@ -119,7 +124,12 @@ func (f *Fabric) publishUnstored(tenant string, p *clientv1.Publication, o bus.O
 }
 
 // holdPublication passes a copy of p to send when its channel has its new rule or leader, or passes an error to done.
-func (f *Fabric) holdPublication(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error), send func(*clientv1.Publication)) {
+func (f *Fabric) holdPublication(
+	tenant string,
+	p *clientv1.Publication,
+	done func(*clientv1.Position, error),
+	send func(*clientv1.Publication),
+) {
 	p = proto.CloneOf(p)
 	f.rules.Hold(tenant, proto.Size(p), func(err *status.Error) {
 		switch class := f.rules.ClassOf(p.Channel); {
@@ -135,8 +145,13 @@ func (f *Fabric) holdPublication(tenant string, p *clientv1.Publication, done fu
 	})
 }
 
-// withChannelEpoch returns a callback that converts a position in s to a position of the channel, and passes it to done.
-func withChannelEpoch(s *history.Stream, channel string, done func(*clientv1.Position, error)) func(*clientv1.Position, error) {
+// withChannelEpoch returns a callback that converts a position in s to a position of the channel, and
+// passes it to done.
+func withChannelEpoch(
+	s *history.Stream,
+	channel string,
+	done func(*clientv1.Position, error),
+) func(*clientv1.Position, error) {
 	if !s.MayHaveOwnEpoch(channel) {
 		return done
 	}
@@ -148,7 +163,10 @@ func withChannelEpoch(s *history.Stream, channel string, done func(*clientv1.Pos
 	}
 }
 
-var errPublishToState = &status.Error{Code: status.CodeBadName, Message: "cannot publish to a state channel; use the update method to change its keys"}
+var errPublishToState = &status.Error{
+	Code:    status.CodeBadName,
+	Message: "cannot publish to a state channel; use the update method to change its keys",
+}
 
 // keyID returns the Nats-Msg-Id for a publication with an idempotency key. NATS
 // deduplicates across all channels of a stream, so different arguments must produce
@@ -210,7 +228,8 @@ func (f *Fabric) Forwards(channel string) bool {
 // is true if the user was connected to any node. Its second argument is nil or a
 // *status.Error.
 func (f *Fabric) SendUser(tenant, user string, data []byte, done func(delivered bool, err error)) {
-	f.live.SendDirect(live.Direct{Tenant: tenant, User: user, Data: data}, func(sessions int, err error) { done(sessions > 0, err) })
+	f.live.SendDirect(live.Direct{Tenant: tenant, User: user, Data: data},
+		func(sessions int, err error) { done(sessions > 0, err) })
 }
 
 // SendSession is like SendUser, but sends to a single session. See live.Delivery.SendSession.
@@ -218,7 +237,8 @@ func (f *Fabric) SendSession(tenant, session string, data []byte, done func(deli
 	f.live.SendSession(tenant, session, data, done)
 }
 
-// RelayDirects makes the cluster pass each direct message of a backend to the other regions. See live.Delivery.SetRelay.
+// RelayDirects makes the cluster pass each direct message of a backend to the other regions. See
+// live.Delivery.SetRelay.
 func (f *Fabric) RelayDirects(r live.DirectRelay) {
 	f.live.SetRelay(r)
 	f.entry.Reroute(false)

@@ -29,7 +29,8 @@ func DialPublisher(url, prefix string) (*Publisher, error) {
 	if prefix == "" {
 		prefix = DefaultPrefix
 	}
-	connection, err := nats.Connect(url, nats.Name("hawser publisher"), nats.NoReconnect(), nats.Timeout(bus.DialTimeout))
+	connection, err := nats.Connect(url, nats.Name("hawser publisher"), nats.NoReconnect(),
+		nats.Timeout(bus.DialTimeout))
 	if err != nil {
 		return nil, fmt.Errorf("fabric: cannot connect publisher: %w", err)
 	}

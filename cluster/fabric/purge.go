@@ -68,18 +68,21 @@ func (f *Fabric) finishCopies(ctx context.Context, subject string, found history
 			if known, ok := errors.AsType[*status.Error](err); ok {
 				failure = *known
 			}
-			failure.Message = fmt.Sprintf("stream %s still has earlier publications of the channel: %s", s.Name, failure.Message)
+			failure.Message = fmt.Sprintf("stream %s still has earlier publications of the channel: %s",
+				s.Name, failure.Message)
 			return &failure
 		}
 	}
 	switch {
 	case searchErr != nil:
 		why := strings.ReplaceAll(searchErr.Error(), "\n", "; ")
-		return status.Unavailable("the streams of earlier channel rules may still have data of the channel, so repeat the call: " + why)
+		return status.Unavailable("the streams of earlier channel rules may still have data of the channel, " +
+			"so repeat the call: " + why)
 	case len(found.Retired) > 0:
 		return &status.Error{Code: status.CodeConflict, Message: fmt.Sprintf(
 			"earlier publications of the channel remain in the retired stream %s, and everything else was purged; "+
-				"an operator can delete that stream with hawser channel retired delete", strings.Join(found.Retired, ", "))}
+				"an operator can delete that stream with hawser channel retired delete",
+			strings.Join(found.Retired, ", "))}
 	}
 	return nil
 }

@@ -66,13 +66,15 @@ func TestPurgeCoversEarlierRules(t *testing.T) {
 	if err := f.Purge(t.Context(), "acme", "h.room"); err != nil {
 		t.Errorf("the retired stream has only markers: %v", err)
 	}
-	if err := f.Purge(t.Context(), "acme", "h.other"); codeOf(err) != status.CodeConflict || !strings.Contains(err.Error(), name) {
+	err := f.Purge(t.Context(), "acme", "h.other")
+	if codeOf(err) != status.CodeConflict || !strings.Contains(err.Error(), name) {
 		t.Errorf("the retired stream has publications: got %v, want a conflict that names it", err)
 	}
 	if err := f.DeleteRetiredStream(t.Context(), "HW_hw_h_any"); codeOf(err) != status.CodeNotFound {
 		t.Errorf("deleting a stream that is in use: got %v, want code 404", err)
 	}
-	if err := errors.Join(f.DeleteRetiredStream(t.Context(), name), f.Purge(t.Context(), "acme", "h.other")); err != nil {
+	if err := errors.Join(f.DeleteRetiredStream(t.Context(), name),
+		f.Purge(t.Context(), "acme", "h.other")); err != nil {
 		t.Errorf("after the retired stream was deleted: %v", err)
 	}
 }

@@ -26,7 +26,8 @@ func TestPurgeOnThreeReplicas(t *testing.T) {
 	}
 	subscribe(t, nodes[1], "acme", "h.room")
 	say(t, nodes[0], "h.other", "kept")
-	first, last := publishAt(t, nodes[0], "", roomPublication("secret")), publishAt(t, nodes[0], "", roomPublication("secret"))
+	first := publishAt(t, nodes[0], "", roomPublication("secret"))
+	last := publishAt(t, nodes[0], "", roomPublication("secret"))
 	if err := nodes[0].Purge(t.Context(), "acme", "h.room"); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,8 @@ func TestPurgeOnThreeReplicas(t *testing.T) {
 			for _, account := range info.AccountDetails {
 				for _, s := range account.Streams {
 					if s.Name == f.Streams()[0].Stream {
-						return s.State.LastSeq == next.Seq+1 && s.State.Msgs == uint64(f.cfg.Classes[0].HistoryMessages)+1
+						return s.State.LastSeq == next.Seq+1 &&
+							s.State.Msgs == uint64(f.cfg.Classes[0].HistoryMessages)+1
 					}
 				}
 			}

@@ -75,7 +75,8 @@ func TestPublishReturnsPosition(t *testing.T) {
 	eventuallyStored(t, f)
 	first := publishAt(t, f, "k", roomPublication("1"))
 	say(t, f, "h.room", "2")
-	if again := publishAt(t, f, "k", roomPublication("other")); again.Seq != first.Seq || again.Incarnation != first.Incarnation {
+	again := publishAt(t, f, "k", roomPublication("other"))
+	if again.Seq != first.Seq || again.Incarnation != first.Incarnation {
 		t.Errorf("duplicate: got position %v, want %v", again, first)
 	}
 	if got := recoverFrom(t, f, first); got != "2" {
@@ -157,12 +158,14 @@ func TestPurge(t *testing.T) {
 		if n := f.history.Reader.Gets.Load() - gets; n > 6 {
 			t.Errorf("the oldest page took %d reads, want it to jump over the markers", n)
 		}
-		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Newest: true, Limit: 10}), false, false, "1", "2")
+		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Newest: true, Limit: 10}),
+			false, false, "1", "2")
 		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Since: last, Limit: 10}), false, true, "1", "2")
 		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.other", Limit: 10}), false, false, "kept")
 		wantTruncated(t, f, "h.room", true)
 		wantTruncated(t, f, "h.other", false)
-		if r, err := f.Retained(t.Context(), "acme", "h.room"); err != nil || r.Messages != 2 || r.FirstSeq != end.Seq+1 {
+		if r, err := f.Retained(t.Context(), "acme", "h.room"); err != nil || r.Messages != 2 ||
+			r.FirstSeq != end.Seq+1 {
 			t.Errorf("retained: got %+v, %v, want the 2 new publications", r, err)
 		}
 	}
@@ -211,7 +214,8 @@ func TestPurgeIsRefused(t *testing.T) {
 	say(t, f, "h.room", "1")
 	wantError(t, f.Purge(t.Context(), "acme", "fire"), status.CodeNotFound, false)
 	for channel, setting := range map[string]string{"h.room": "history_bytes", "long.room": "history_messages"} {
-		if e := wantError(t, f.Purge(t.Context(), "acme", channel), status.CodeBadName, false); !strings.Contains(e.Message, setting) {
+		e := wantError(t, f.Purge(t.Context(), "acme", channel), status.CodeBadName, false)
+		if !strings.Contains(e.Message, setting) {
 			t.Errorf("%s: got %q, want advice on %s", channel, e.Message, setting)
 		}
 	}

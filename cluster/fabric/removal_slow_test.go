@@ -124,7 +124,9 @@ func TestHalfOfTheServersGoOn(t *testing.T) {
 	closeFabric(t, b)
 	natstest.Eventually(t, "JetStream has lost its leader", func() bool { return a.role.Group(nil).Leader == "" })
 	expel(t, a, "n2", embedded.RemovalOptions{})
-	natstest.Eventually(t, "publications go on", func() bool { return publishOnce(t, a, "acme", "h.room", "2", "2", nil) == nil })
+	natstest.Eventually(t, "publications go on", func() bool {
+		return publishOnce(t, a, "acme", "h.room", "2", "2", nil) == nil
+	})
 	if n := natstest.StreamOf(t, natstest.Connect(t, a.URL()), "HW_hw_h_all").CachedInfo().State.Msgs; n != 2 {
 		t.Errorf("got %d publications, want both", n)
 	}
@@ -163,7 +165,8 @@ func TestOnlyCopyStays(t *testing.T) {
 	}
 	var stays *embedded.RemovalBlockedError
 	natstest.Eventually(t, "it stays", func() bool {
-		return errors.As(others[0].role.RemoveServer(t.Context(), holder, embedded.RemovalOptions{}), &stays) && stays.LosesData
+		return errors.As(others[0].role.RemoveServer(t.Context(), holder, embedded.RemovalOptions{}), &stays) &&
+			stays.LosesData
 	})
 	if !strings.Contains(stays.Error(), "OWN") {
 		t.Errorf("got %q, want the stream's name", stays)
@@ -186,7 +189,8 @@ func TestLivingServerGivesItsStreamsAway(t *testing.T) {
 	expel(t, nodes[0], "n2", embedded.RemovalOptions{}) // does nothing, because the server is already removed
 	natstest.Eventually(t, "three others have the copies", func() bool {
 		c := nodes[0].Streams()[0].Replicas
-		return len(c.Replicas) == 3 && c.Missing() == 0 && !slices.ContainsFunc(c.Replicas, func(r streams.Replica) bool { return r.Server == "n2" })
+		return len(c.Replicas) == 3 && c.Missing() == 0 &&
+			!slices.ContainsFunc(c.Replicas, func(r streams.Replica) bool { return r.Server == "n2" })
 	})
 	off := func() bool { return !core.ServerOf(nodes[1].role).NATS().JetStreamEnabled() }
 	natstest.Eventually(t, "its JetStream is off", off)

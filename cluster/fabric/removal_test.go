@@ -31,7 +31,8 @@ func (c *inside) open(id string, change func(*Config)) *Fabric {
 	for {
 		cfg, listen := storedConfig(c.t), freeAddress(c.t)
 		cfg.NodeID, cfg.Embedded.Cluster = id, embedded.Cluster{Name: c.name, Listen: listen}
-		for _, route := range append(slices.Clone(c.routes), listen) { // NATS requires a route, and a route to itself is harmless
+		// NATS requires a route, and a route to itself is harmless.
+		for _, route := range append(slices.Clone(c.routes), listen) {
 			cfg.Embedded.Cluster.Routes = append(cfg.Embedded.Cluster.Routes, "nats://"+route)
 		}
 		if change != nil {

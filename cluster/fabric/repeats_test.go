@@ -43,7 +43,11 @@ func TestForwarderChangeRepeatsNothing(t *testing.T) {
 		cfg := externalConfig(s.ClientURL())
 		memberOf(other)(&cfg)
 		cfg.NodeID, cfg.Forward = s.Name(), func() bool { return false }
-		cfg.Export = &live.Export{Selects: func(string) bool { return true }, Send: func(string, *clientv1.Publication) {}, Lost: func() {}}
+		cfg.Export = &live.Export{
+			Selects: func(string) bool { return true },
+			Send:    func(string, *clientv1.Publication) {},
+			Lost:    func() {},
+		}
 		return openFabric(t, cfg, newRecorder())
 	}
 	a, b := open(sender, "next"), open(next, "sender")
@@ -63,7 +67,9 @@ func TestForwarderChangeRepeatsNothing(t *testing.T) {
 		if member != nil || marker != nil {
 			t.Fatal(member, marker)
 		}
-		natstest.Eventually(t, "the member is known", func() bool { return other.GlobalAccount().SubscriptionInterest("joined." + s.Name()) })
+		natstest.Eventually(t, "the member is known", func() bool {
+			return other.GlobalAccount().SubscriptionInterest("joined." + s.Name())
+		})
 		return conn, in
 	}
 	oldMember, _ := join(old, sender)
@@ -81,7 +87,9 @@ func TestForwarderChangeRepeatsNothing(t *testing.T) {
 	send("first")
 	_, passedOn := join(next, old)
 	oldMember.Close()
-	natstest.Eventually(t, "the old member has left", func() bool { return !old.GlobalAccount().SubscriptionInterest("joined.old") })
+	natstest.Eventually(t, "the old member has left", func() bool {
+		return !old.GlobalAccount().SubscriptionInterest("joined.old")
+	})
 	network.Mend("cut")
 	natstest.Take(t, "the second copy", passedOn)
 	send("second")

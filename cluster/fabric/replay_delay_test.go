@@ -24,7 +24,13 @@ func newTriangleRig(t *testing.T) (r *upgradeRig, delay func(from, to string)) {
 		servers = append(servers, natstest.RunServer(t, server.RANDOM_PORT, func(o *server.Options) {
 			o.ServerName = id
 			// The advertised port is closed, so that no route bypasses the proxies.
-			o.Cluster = server.ClusterOpts{Name: name, Host: "127.0.0.1", Port: server.RANDOM_PORT, PoolSize: -1, Advertise: "127.0.0.1:1"}
+			o.Cluster = server.ClusterOpts{
+				Name:      name,
+				Host:      "127.0.0.1",
+				Port:      server.RANDOM_PORT,
+				PoolSize:  -1,
+				Advertise: "127.0.0.1:1",
+			}
 			for _, other := range servers {
 				address, err := network.Listen(other.Name(), other.ClusterAddr().String(), proxy.From(id))
 				if err != nil {
@@ -46,7 +52,13 @@ func newTriangleRig(t *testing.T) (r *upgradeRig, delay func(from, to string)) {
 		natstest.Eventually(t, "the nodes are linked", func() bool { return len(f.endpoint.Barrier.Awaited()) == 2 })
 		eventuallyReady(t, f)
 	}
-	r = &upgradeRig{t: t, node: nodes[0], standIn: nodes[1], port: attachPort(t, nodes[1], nil), backend: natstest.Connect(t, nodes[2].URL())}
+	r = &upgradeRig{
+		t:       t,
+		node:    nodes[0],
+		standIn: nodes[1],
+		port:    attachPort(t, nodes[1], nil),
+		backend: natstest.Connect(t, nodes[2].URL()),
+	}
 	r.restore()
 	return r, func(from, to string) {
 		network.Break("slow", []string{from}, []string{to}, proxy.Toxic{Latency: 80 * time.Millisecond})

@@ -20,7 +20,8 @@ func TestFullBacklogAffectsOnlyItsTenant(t *testing.T) {
 	r.reopen()
 	r.wantReplay(unnumbered.ErrOverflow)
 	r.want(map[string]string{"acme.news": strings.Repeat("x", 25), "blog.news": "y"})
-	if isAffected := r.node.live.TakeLosses(); isAffected == nil || !isAffected("acme", "news") || isAffected("blog", "news") {
+	isAffected := r.node.live.TakeLosses()
+	if isAffected == nil || !isAffected("acme", "news") || isAffected("blog", "news") {
 		t.Error("want a loss only on the channel that has overflowed")
 	}
 	if n := r.standIn.Stats().BacklogDropped; n != 9 {

@@ -89,7 +89,8 @@ func (r *upgradeRig) reopen() {
 func (r *upgradeRig) wantReplay(want error) {
 	r.t.Helper()
 	if err := r.node.EndPause(testkit.Context(r.t), listCarried, true); !errors.Is(err, want) {
-		r.t.Fatalf("replay: got %v, want %v, after %v, with the stand-in in the state %+v", err, want, r.node.cfg.Replay, r.standIn.peers.state.Load())
+		r.t.Fatalf("replay: got %v, want %v, after %v, with the stand-in in the state %+v",
+			err, want, r.node.cfg.Replay, r.standIn.peers.state.Load())
 	}
 }
 
@@ -128,7 +129,8 @@ func (r *upgradeRig) wantConfirmation(subject string, sessions int) {
 	if err != nil || r.backend.PublishRequest(subject, responses.Subject, []byte("1")) != nil {
 		r.t.Fatal("cannot send the request")
 	}
-	for got, want := "", live.ResponseDelivered(sessions); got != want; { // on a busy machine, the arbiter can respond first
+	// On a busy machine, the arbiter can respond first.
+	for got, want := "", live.ResponseDelivered(sessions); got != want; {
 		m, err := responses.NextMsg(testkit.Patience)
 		if err != nil {
 			r.t.Fatalf("%s: got %q and %v, want %s", subject, got, err, want)
@@ -142,7 +144,9 @@ func TestReplay(t *testing.T) {
 	r := newUpgradeRig(t)
 	for i, step := range []func(){r.record, func() { closeFabric(t, r.node) }, r.reopen, func() { r.wantReplay(nil) }} {
 		step()
-		for _, subject := range []string{"hw.fire.acme.news", "hw.user.acme.ann", "hw.session.acme.s1", "hw.fire.acme.other"} {
+		for _, subject := range []string{
+			"hw.fire.acme.news", "hw.user.acme.ann", "hw.session.acme.s1", "hw.fire.acme.other",
+		} {
 			r.send(subject, fmt.Sprint(i), "=", "=")
 		}
 	}
@@ -159,7 +163,8 @@ func TestStandInConfirmsDirectMessages(t *testing.T) {
 	closeFabric(t, r.node)
 	r.wantConfirmation("hw.user.acme.ann", 2)
 	r.wantConfirmation("hw.session.acme.s2", 1)
-	natstest.Eventually(t, "another tenant's user is gone", func() bool { // NATS may still select the closed node as the arbiter
+	// NATS may still select the closed node as the arbiter.
+	natstest.Eventually(t, "another tenant's user is gone", func() bool {
 		m, err := r.backend.Request("hw.user.blog.ann", nil, time.Second)
 		return err == nil && string(m.Data) == responseGone
 	})

@@ -18,7 +18,8 @@ func TestRequestAndAnswer(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	nc := natstest.Connect(t, f.URL())
 	natstest.Service(t, nc, "hw.rpc.acme.billing.quote", func(m *nats.Msg) {
-		_ = m.Respond(fmt.Appendf(nil, "%s|%s|%s", m.Data, m.Header.Get(bus.HeaderUser), m.Header.Get(bus.HeaderSession)))
+		_ = m.Respond(fmt.Appendf(nil, "%s|%s|%s",
+			m.Data, m.Header.Get(bus.HeaderUser), m.Header.Get(bus.HeaderSession)))
 	})
 	for i := range 50 {
 		got := request(t, f, "acme", "billing.quote", "ann", "s1", fmt.Append(nil, i))
@@ -158,7 +159,8 @@ func TestRequestBesideAnArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, subject := range map[string]string{"CALLS": "hw.rpc.>", "ORDERS": "orders.>"} {
-		if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Subjects: []string{subject}}); err != nil {
+		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Subjects: []string{subject}})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -203,7 +205,11 @@ func TestRequestBesideAnArchive(t *testing.T) {
 func TestAcknowledgementAsAnswer(t *testing.T) {
 	s := natstest.RunServer(t, -1, func(o *server.Options) {
 		o.Users = []*server.User{
-			{Username: "hawser", Password: "x", Permissions: &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{"$JS.>"}}}},
+			{
+				Username:    "hawser",
+				Password:    "x",
+				Permissions: &server.Permissions{Publish: &server.SubjectPermission{Deny: []string{"$JS.>"}}},
+			},
 			{Username: "app", Password: "x"},
 		}
 	})
@@ -224,7 +230,9 @@ func TestAcknowledgementAsAnswer(t *testing.T) {
 		came <- true
 	}
 	answers := make(chan answer, 2)
-	f.Request("acme", "shop.order", "ann", "s1", "", "", nil, func(b []byte, err error) { answers <- answer{string(b), err} })
+	f.Request("acme", "shop.order", "ann", "s1", "", "", nil, func(b []byte, err error) {
+		answers <- answer{string(b), err}
+	})
 	natstest.Take(t, "acknowledgement", came)
 	f.expirePending(time.Now().Add(cfg.RPCTimeout))
 	if got := natstest.Take(t, "answer", answers); got.data != ack || got.err != nil {

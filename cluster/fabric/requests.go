@@ -32,11 +32,23 @@ func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session stri
 		done(bad)
 		return
 	}
-	o := f.withClaims(bus.Outgoing{Subject: subject, User: from.GetUser(), Claims: string(from.GetClaims()),
-		Tags: bus.WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, Session: session, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data})
+	o := f.withClaims(bus.Outgoing{
+		Subject: subject,
+		User:    from.GetUser(),
+		Claims:  string(from.GetClaims()),
+		Tags:    bus.WriteTags(p.Tags),
+		Event:   p.Event,
+		Exclude: p.ExcludeSession,
+		Session: session,
+		Trace:   trace.Join(p.Traceparent, p.Tracestate),
+		Data:    p.Data,
+	})
 	f.endpoint.Requests.Deliver(o, time.Now(), func(err error) {
 		if err == status.ErrNoSubscriber {
-			f.endpoint.Log.Warn("rejecting client publications because no backend is subscribed to their NATS subject; "+"start the backend, or set the channel rule's publish_to to \"channel\" or \"hook\"", conditions.Detail("subject", subject))
+			f.endpoint.Log.Warn("rejecting client publications because no backend is subscribed to their "+
+				"NATS subject; "+
+				"start the backend, or set the channel rule's publish_to to \"channel\" or \"hook\"",
+				conditions.Detail("subject", subject))
 		}
 		done(err)
 	})
@@ -53,7 +65,14 @@ func (f *Fabric) Request(tenant, method, user, session, path, trace string, data
 		done(nil, bad)
 		return
 	}
-	f.endpoint.Requests.SendTo(subject, f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data}), method, time.Now(), done)
+	f.endpoint.Requests.SendTo(subject, f.withClaims(bus.Outgoing{
+		Subject: subject,
+		User:    user,
+		Session: session,
+		Path:    path,
+		Trace:   trace,
+		Data:    data,
+	}), method, time.Now(), done)
 }
 
 // RequestTo is like Request, but uses a subject chosen by the backend. The caller is
@@ -63,7 +82,14 @@ func (f *Fabric) RequestTo(subject, tenant, user, session, path, trace string, d
 		done(nil, status.OrNil(bad))
 		return
 	}
-	o := f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data})
+	o := f.withClaims(bus.Outgoing{
+		Subject: subject,
+		User:    user,
+		Session: session,
+		Path:    path,
+		Trace:   trace,
+		Data:    data,
+	})
 	o.AddHeader(headerTenant, tenant)
 	f.endpoint.Requests.SendTo(subject, o, subject, time.Now(), done)
 }
@@ -72,7 +98,8 @@ func (f *Fabric) RequestTo(subject, tenant, user, session, path, trace string, d
 // trace parameter is the encoded trace context, or "" if the request is not traced.
 // RequestBackend copies data and calls done as described for Request.
 func (f *Fabric) RequestBackend(subject, trace string, data []byte, done func([]byte, error)) {
-	f.endpoint.Requests.SendTo(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data}, subject, time.Now(), done)
+	f.endpoint.Requests.SendTo(subject, bus.Outgoing{Subject: subject, Trace: trace, Data: data},
+		subject, time.Now(), done)
 }
 
 // withClaims adds the token claims of the session's user to o, one header per claim. Only

@@ -53,8 +53,13 @@ func TestTransformCoversEarlierMessages(t *testing.T) {
 // TestRetiredStreamReleasesStorage also verifies that a returning rule gets its messages and its limits back.
 func TestRetiredStreamReleasesStorage(t *testing.T) {
 	t.Parallel()
-	first, small, large, corrected := historyClass("a.first"), historyClass("a.>"), historyClass("b.>"), historyClass("c.>")
-	small.HistoryBytes, large.HistoryBytes, corrected.HistoryBytes = 16<<20, DefaultMaxStoreBytes/4*3, DefaultMaxStoreBytes/4*3
+	first := historyClass("a.first")
+	small := historyClass("a.>")
+	large := historyClass("b.>")
+	corrected := historyClass("c.>")
+	small.HistoryBytes = 16 << 20
+	large.HistoryBytes = DefaultMaxStoreBytes / 4 * 3
+	corrected.HistoryBytes = DefaultMaxStoreBytes / 4 * 3
 	c := newLiveCluster(t, 1, "", history.Classes{first, small, large})
 	n := c.nodes[0]
 	n.store(t, "a.1")
@@ -69,10 +74,12 @@ func TestRetiredStreamReleasesStorage(t *testing.T) {
 		t.Error("a rule can return although its storage is taken")
 	}
 	c.apply(c.nodes, small)
-	if got := n.streamInfo(t, before.Name); got.State.Msgs != 1 || got.Config.MaxBytes != before.MaxBytes || got.Config.MaxMsgSize != before.MaxMsgSize {
+	got := n.streamInfo(t, before.Name)
+	if got.State.Msgs != 1 || got.Config.MaxBytes != before.MaxBytes || got.Config.MaxMsgSize != before.MaxMsgSize {
 		t.Errorf("got %+v, want one message and the limits of %+v", got, before)
 	}
-	if _, err := natstest.Connect(t, n.URL()).RequestWithContext(testkit.Context(t), "hw.pub.acme.a.1", nil); err != nil {
+	_, err := natstest.Connect(t, n.URL()).RequestWithContext(testkit.Context(t), "hw.pub.acme.a.1", nil)
+	if err != nil {
 		t.Errorf("a backend cannot reach the stream, which has become direct: %v", err)
 	}
 }

@@ -29,15 +29,25 @@ const servingQueue = "hawser"
 //
 // stop unsubscribes and waits for the goroutine. Call it once, before Close. Errors are of
 // type *status.Error, with code 400 for an invalid name and code 503 after Close.
-func (f *Fabric) Serve(what string, fn func(tenant, channel string, data []byte, reply func(data []byte))) (stop func(), err error) {
-	return f.ServeTraced(what, func(tenant, channel, _ string, data []byte, reply func([]byte)) { fn(tenant, channel, data, reply) })
+func (f *Fabric) Serve(
+	what string,
+	fn func(tenant, channel string, data []byte, reply func(data []byte)),
+) (stop func(), err error) {
+	return f.ServeTraced(what, func(tenant, channel, _ string, data []byte, reply func([]byte)) {
+		fn(tenant, channel, data, reply)
+	})
 }
 
 // ServeTraced is like Serve, but also passes the encoded trace context of each request to
 // fn.
-func (f *Fabric) ServeTraced(what string, fn func(tenant, channel, carrier string, data []byte, reply func(data []byte))) (stop func(), err error) {
+func (f *Fabric) ServeTraced(
+	what string,
+	fn func(tenant, channel, carrier string, data []byte, reply func(data []byte)),
+) (stop func(), err error) {
 	if !names.IsToken(what) {
-		return nil, status.BadName(errors.New("service " + names.Clip(what) + ": name must contain only letters, digits, _ and -"))
+		return nil, status.BadName(
+			errors.New("service " + names.Clip(what) + ": name must contain only letters, digits, _ and -"),
+		)
 	}
 	if f.ctx.Err() != nil {
 		return nil, status.ErrStopping
@@ -60,7 +70,11 @@ func (f *Fabric) ServeTraced(what string, fn func(tenant, channel, carrier strin
 }
 
 // serveLoop passes requests to fn. It returns when it receives a nil message.
-func (f *Fabric) serveLoop(prefix string, in <-chan *nats.Msg, fn func(tenant, channel, carrier string, data []byte, reply func(data []byte))) {
+func (f *Fabric) serveLoop(
+	prefix string,
+	in <-chan *nats.Msg,
+	fn func(tenant, channel, carrier string, data []byte, reply func(data []byte)),
+) {
 	for m := range in {
 		if m == nil {
 			return
@@ -79,8 +93,10 @@ func (f *Fabric) serveLoop(prefix string, in <-chan *nats.Msg, fn func(tenant, c
 // sendReply sends a handler's response. If the response is too large for NATS, it sends an
 // error instead, so that the requester does not time out.
 func (f *Fabric) sendReply(subject string, response []byte) {
-	if err := f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: response}); err != nil && err.Code == status.CodeTooLarge {
-		text := fmt.Appendf(nil, `{"error":"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead","code":%d}`, len(response), err.Code)
+	err := f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: response})
+	if err != nil && err.Code == status.CodeTooLarge {
+		text := fmt.Appendf(nil, `{"error":"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead","code":%d}`,
+			len(response), err.Code)
 		_ = f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: text}) // fails only if NATS is unavailable
 	}
 }

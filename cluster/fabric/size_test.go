@@ -21,8 +21,10 @@ func TestPublicationLargerThanStream(t *testing.T) {
 		want       string
 	}{
 		{"no tenants", limit, nil, "channel rule's limit of 65536 bytes (history_bytes)"},
-		{"shared stream", limit, []*tenants.Tenant{tenantOf("other", 0)}, "channel rule's limit of 65536 bytes (history_bytes)"},
-		{"tenant's stream", 1 << 20, []*tenants.Tenant{tenantOf("acme", limit)}, "tenant's limit of 65536 bytes (history_bytes)"},
+		{"shared stream", limit, []*tenants.Tenant{tenantOf("other", 0)},
+			"channel rule's limit of 65536 bytes (history_bytes)"},
+		{"tenant's stream", 1 << 20, []*tenants.Tenant{tenantOf("acme", limit)},
+			"tenant's limit of 65536 bytes (history_bytes)"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -41,7 +43,8 @@ func TestPublicationLargerThanStream(t *testing.T) {
 
 			large := make([]byte, limit-10) // too large only together with its subject
 			err, _ := publish(n.Fabric, "acme", "h.big", large).(*status.Error)
-			if err == nil || err.Code != status.CodeTooLarge || err.Temporary || !strings.Contains(err.Message, test.want) {
+			if err == nil || err.Code != status.CodeTooLarge || err.Temporary ||
+				!strings.Contains(err.Message, test.want) {
 				t.Errorf("publication of a client: got %v, want 413 with %q", err, test.want)
 			}
 			for _, subject := range []string{"hw.pub.acme.h.big", "hw.fire.acme.h.big"} {

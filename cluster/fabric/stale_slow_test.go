@@ -40,7 +40,9 @@ func TestIsolatedLeaderIsNotTrusted(t *testing.T) {
 	natstest.Eventually(t, "the followers could have held an election", func() bool {
 		stream, err := js.Stream(t.Context(), s.Name)
 		return err != nil || stream.CachedInfo().Cluster.Leader == "" ||
-			!slices.ContainsFunc(stream.CachedInfo().Cluster.Replicas, func(p *jetstream.PeerInfo) bool { return p.Active < 4*time.Second })
+			!slices.ContainsFunc(stream.CachedInfo().Cluster.Replicas, func(p *jetstream.PeerInfo) bool {
+				return p.Active < 4*time.Second
+			})
 	})
 	checked := make(chan *status.Error, 1)
 	s.AfterCheck(func(_ history.CheckResult, err *status.Error) { checked <- err })

@@ -15,9 +15,20 @@ func (f *Fabric) newStates() *state.Store {
 	if onChange == nil {
 		onChange = func(string, *clientv1.State) {}
 	}
-	cfg := state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Embedded: f.cfg.URL == "", Limits: f.cfg.StateLimits,
-		IsLeader: f.maintainsStreams, OnChange: onChange, OnTenantLimit: f.cfg.OnStateLimit, CheckRoute: f.CheckRoute,
-		IsPaused: f.disks.IsPaused, OnPaused: f.disks.CountRefusal, Log: f.endpoint.Log, Outage: f.outage}
+	cfg := state.Config{
+		History:         f.history,
+		JetStreamDomain: f.cfg.JetStreamDomain,
+		Embedded:        f.cfg.URL == "",
+		Limits:          f.cfg.StateLimits,
+		IsLeader:        f.maintainsStreams,
+		OnChange:        onChange,
+		OnTenantLimit:   f.cfg.OnStateLimit,
+		CheckRoute:      f.CheckRoute,
+		IsPaused:        f.disks.IsPaused,
+		OnPaused:        f.disks.CountRefusal,
+		Log:             f.endpoint.Log,
+		Outage:          f.outage,
+	}
 	cfg.MayReconnect = func() bool { return f.live.MayRecover() }
 	if f.cfg.Subscribers != nil {
 		cfg.Hold, cfg.IsChanging = f.rules.Hold, f.rules.MustHold

@@ -50,8 +50,8 @@ type Stats struct {
 
 	// Number of API messages to a session that this node sent to the session's probable node instead of to all nodes.
 	DirectsAddressed uint64 `metric:"hawser_fabric_directs_addressed_total"`
-	// Number of those messages that then had to be sent to all nodes, because the session was elsewhere or not connected,
-	// or its node did not respond.
+	// Number of those messages that then had to be sent to all nodes, because the session was elsewhere or
+	// not connected, or its node did not respond.
 	DirectsSearched uint64 `metric:"hawser_fabric_directs_searched_total"`
 	// Number of times that this node told the sender of a direct message that the recipient is not connected (a "gone"
 	// response).
@@ -65,10 +65,11 @@ type Stats struct {
 	Links int `metric:"hawser_fabric_connections"`
 	// Number of this node's NATS connections that are up.
 	LinksUp int `metric:"hawser_fabric_connections_up"`
-	// Number of publications and updates that had to wait because the rule or stream leader of their channel was changing.
+	// Number of publications and updates that had to wait because the rule or stream leader of their
+	// channel was changing.
 	WritesHeld uint64 `metric:"hawser_fabric_rule_change_held_total"`
-	// Number of publications and updates that were refused because the rule of their channel took too long to change, or
-	// because too many were waiting.
+	// Number of publications and updates that were refused because the rule of their channel took too long
+	// to change, or because too many were waiting.
 	HeldWritesRefused uint64 `metric:"hawser_fabric_rule_change_refused_total"`
 	// Number of times that this node reconnected to NATS, summed over all of its NATS connections.
 	Reconnects uint64        `metric:"hawser_fabric_reconnects_total"`
@@ -88,15 +89,17 @@ type Stats struct {
 	// Number of times that publications without history may have failed to reach this node because a NATS connection
 	// broke. The node fetches them, or notifies their subscribers.
 	Losses uint64 `metric:"hawser_fabric_losses_total"`
-	// Number of publications without history and direct messages that this node missed and then fetched from their sender.
+	// Number of publications without history and direct messages that this node missed and then fetched
+	// from their sender.
 	LiveFetched uint64 `metric:"hawser_fabric_live_fetched_total"`
-	// Number of publications without history and direct messages that this node sent again because a node had missed them.
+	// Number of publications without history and direct messages that this node sent again because a node
+	// had missed them.
 	LiveResent uint64 `metric:"hawser_fabric_live_resent_total"`
 	// Number of publications without history and direct messages that this node discarded because it had already
 	// delivered them.
 	LiveDuplicates uint64 `metric:"hawser_fabric_live_duplicates_total"`
-	// Number of times that this node could not fetch the publications without history or the direct messages that it had
-	// missed. Subscribers are notified.
+	// Number of times that this node could not fetch the publications without history or the direct
+	// messages that it had missed. Subscribers are notified.
 	LiveLost uint64 `metric:"hawser_fabric_live_lost_total"`
 	// Memory used by the recent messages that this node keeps for nodes that have missed them, in bytes.
 	LiveRetainedBytes int64 `metric:"hawser_fabric_live_retained_bytes"`

@@ -11,7 +11,8 @@ import (
 	"hawser/cluster/fabric/storage"
 )
 
-// CheckClasses returns an error if the streams of the classes could not be created or updated. See storage.CheckClasses.
+// CheckClasses returns an error if the streams of the classes could not be created or updated. See
+// storage.CheckClasses.
 func (f *Fabric) CheckClasses(ctx context.Context, next history.Classes) error {
 	site := storage.Site{Endpoint: f.endpoint, History: f.history, JetStreamDomain: f.cfg.JetStreamDomain}
 	if !f.isExternal() {

@@ -27,7 +27,14 @@ import (
 // mixedClasses returns classes whose patterns overlap in every possible way. The patterns
 // a.x, c.> and > have no history, and each of them overlaps a pattern with history.
 func mixedClasses() history.Classes {
-	return history.Classes{{Rule: channelrule.Rule{Pattern: "a.x"}}, historyClass("a.*"), historyClass("h.>"), {Rule: channelrule.Rule{Pattern: "c.>"}}, historyClass("c.old"), {Rule: channelrule.Rule{Pattern: ">"}}}
+	return history.Classes{
+		{Rule: channelrule.Rule{Pattern: "a.x"}},
+		historyClass("a.*"),
+		historyClass("h.>"),
+		{Rule: channelrule.Rule{Pattern: "c.>"}},
+		historyClass("c.old"),
+		{Rule: channelrule.Rule{Pattern: ">"}},
+	}
 }
 
 // heardInOrder publishes numbers to subject and verifies that the channel's subscribers
@@ -72,7 +79,9 @@ func TestStrays(t *testing.T) {
 			t.Errorf("%s: Forwards says no", channel)
 		}
 	}
-	natstest.Eventually(t, "each on the wrong subject is counted", func() bool { return f.Stats().StrayMessages == 6*301 })
+	natstest.Eventually(t, "each on the wrong subject is counted", func() bool {
+		return f.Stats().StrayMessages == 6*301
+	})
 	// A forwarded publication is stored together with its sender.
 	page := turn(t, f, &clientv1.GetHistory{Channel: "h.room.1", Limit: 1000})
 	if n := len(page.h.GetPublications()); n != 100 {
@@ -120,7 +129,8 @@ func TestStrayAcks(t *testing.T) {
 	if _, err := js.Publish(t.Context(), "hw.pub.acme.nobody.here", []byte("2")); err != nil {
 		t.Errorf("without subscribers: got %v, want an answer", err)
 	}
-	if _, err := js.Publish(t.Context(), "hw.pub.acme.room", []byte("3"), jetstream.WithExpectStream("HW_hw_h_all")); err == nil {
+	if _, err := js.Publish(t.Context(), "hw.pub.acme.room", []byte("3"),
+		jetstream.WithExpectStream("HW_hw_h_all")); err == nil {
 		t.Error("a stream that the channel does not have: got an answer, want an error")
 	}
 	select {
@@ -161,7 +171,9 @@ func TestStrayOnStateChannel(t *testing.T) {
 
 // TestStraysOfTwoNodes verifies that a second node can take over the forwarding of strays.
 func TestStraysOfTwoNodes(t *testing.T) {
-	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	url := natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	h := newHearer()
 	var turns [2]atomic.Bool
 	turns[0].Store(true)
@@ -207,9 +219,12 @@ func TestStraysOfTwoNodes(t *testing.T) {
 	})
 }
 
-// TestStraysDuringUpgrade verifies that another node forwards the strays while the forwarding node is upgraded in place.
+// TestStraysDuringUpgrade verifies that another node forwards the strays while the forwarding node is
+// upgraded in place.
 func TestStraysDuringUpgrade(t *testing.T) {
-	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	url := natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	open := func(node string, r Receiver) *Fabric {
 		cfg := testConfig()
 		cfg.NodeID, cfg.URL = node, url
@@ -242,7 +257,8 @@ func TestStraysDuringUpgrade(t *testing.T) {
 	})
 }
 
-// TestExportDuringUpgrade verifies that the other regions get every publication, and no gap, while the forwarding node is upgraded.
+// TestExportDuringUpgrade verifies that the other regions get every publication, and no gap, while the
+// forwarding node is upgraded.
 func TestExportDuringUpgrade(t *testing.T) {
 	url, exported := natstest.RunServer(t, -1, nil).ClientURL(), make(chan string, 1)
 	var losses atomic.Int64
@@ -266,7 +282,9 @@ func TestExportDuringUpgrade(t *testing.T) {
 		return natstest.Take(t, "the export", exported)
 	}
 	other, first := open("other", nil), open("first", nil)
-	natstest.Eventually(t, "the first node reports that it has no predecessor", func() bool { return losses.Load() == 1 })
+	natstest.Eventually(t, "the first node reports that it has no predecessor", func() bool {
+		return losses.Load() == 1
+	})
 	if err := errors.Join(first.BeginPause(t.Context(), true, noSessions), first.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -287,11 +305,19 @@ func TestExportDuringUpgrade(t *testing.T) {
 // there. A publisher that expects a response gets an error.
 func TestStraysWithoutMappings(t *testing.T) {
 	cfg := testConfig()
-	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	cfg.Classes = mixedClasses()
 	f := openFabric(t, cfg, newHearer())
 	eventuallyStored(t, f)
-	for channel, want := range map[string]bool{"a.x": true, "a.b": false, "h.room": true, "c.new": true, "room": false} {
+	for channel, want := range map[string]bool{
+		"a.x":    true,
+		"a.b":    false,
+		"h.room": true,
+		"c.new":  true,
+		"room":   false,
+	} {
 		if got := f.Forwards(channel); got != want {
 			t.Errorf("Forwards(%s): got %v, want %v", channel, got, want)
 		}
@@ -300,7 +326,8 @@ func TestStraysWithoutMappings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := js.Publish(t.Context(), "hw.pub.acme.room", nil, jetstream.WithRetryAttempts(0)); !errors.Is(err, jetstream.ErrNoStreamResponse) {
+	if _, err := js.Publish(t.Context(), "hw.pub.acme.room", nil,
+		jetstream.WithRetryAttempts(0)); !errors.Is(err, jetstream.ErrNoStreamResponse) {
 		t.Errorf("got %v, want no stream", err)
 	}
 }
@@ -308,7 +335,9 @@ func TestStraysWithoutMappings(t *testing.T) {
 // TestStraysDoNotLoop verifies that a publication is forwarded only once if two nodes
 // disagree on whether its channel has history.
 func TestStraysDoNotLoop(t *testing.T) {
-	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	url := natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	var nodes [2]*Fabric
 	for i, classes := range []history.Classes{{historyClass("h.>")}, {{Rule: channelrule.Rule{Pattern: "h.>"}}}} {
 		cfg := testConfig()
@@ -379,6 +408,7 @@ func TestUnforwardedPublicationIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the node warns and stops watching", func() bool {
-		return strings.Contains(log.String(), "wrong NATS subject for a Pusher cache channel") && strings.Contains(log.String(), "hw.pub.acme.cache-last") && !isWatched("last")
+		return strings.Contains(log.String(), "wrong NATS subject for a Pusher cache channel") &&
+			strings.Contains(log.String(), "hw.pub.acme.cache-last") && !isWatched("last")
 	})
 }

@@ -120,7 +120,8 @@ func (f *Fabric) checkChannels() {
 	}
 }
 
-// AwaitDeliveries waits until the Receiver has been given the publications that the cluster had confirmed before the call.
+// AwaitDeliveries waits until the Receiver has been given the publications that the cluster had confirmed
+// before the call.
 func (f *Fabric) AwaitDeliveries(ctx context.Context) error {
 	if err := f.endpoint.Control.Flush(ctx); err != nil { // for those that this node has confirmed
 		return err

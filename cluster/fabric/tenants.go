@@ -65,19 +65,23 @@ func (f *Fabric) TenantProblems() (all []string) {
 	}
 	for _, s := range f.history.TenantStreams() {
 		if s.WasShortOfStorage(problemAge) {
-			all = append(all, fmt.Sprintf("tenant %s cannot store as much as its limit allows, because NATS could not reserve more storage for stream %s", s.Report().Tenant, s.Name))
+			all = append(all, fmt.Sprintf("tenant %s cannot store as much as its limit allows, "+
+				"because NATS could not reserve more storage for stream %s", s.Report().Tenant, s.Name))
 			break
 		}
 	}
 	if tenant, ok := f.entry.LastRefusal(problemAge); ok {
-		what := fmt.Sprintf("publications that a backend of tenant %s sent to NATS were dropped in the last minute", tenant)
+		what := fmt.Sprintf("publications that a backend of tenant %s sent to NATS were dropped in the last minute",
+			tenant)
 		if f.isExternal() {
-			what += "; hawser cannot slow down a backend on an external NATS cluster, so a flood can delay other tenants"
+			what += "; hawser cannot slow down a backend on an external NATS cluster, " +
+				"so a flood can delay other tenants"
 		}
 		all = append(all, what)
 	}
 	if !streams.CanPromoteMirror(f.endpoint.Control.Connection) {
-		all = append(all, "a newly registered tenant loses its earlier history and state, because copying them requires nats-server 2.12 or later")
+		all = append(all, "a newly registered tenant loses its earlier history and state, "+
+			"because copying them requires nats-server 2.12 or later")
 	}
 	return all
 }

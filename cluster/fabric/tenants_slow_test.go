@@ -43,12 +43,13 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 		}
 		for j := range 2 * size {
 			pending.Add(1)
-			other.Publish("noisy", "", &clientv1.Publication{Channel: fmt.Sprint("h.", j), Data: data[:1<<10]}, func(_ *clientv1.Position, err error) {
-				pending.Add(-1)
-				if err != nil {
-					refused.Add(1)
-				}
-			})
+			other.Publish("noisy", "", &clientv1.Publication{Channel: fmt.Sprint("h.", j), Data: data[:1<<10]},
+				func(_ *clientv1.Position, err error) {
+					pending.Add(-1)
+					if err != nil {
+						refused.Add(1)
+					}
+				})
 		}
 		var err error
 		if text := []byte(fmt.Sprint(i + 1)); i%2 == 0 {
@@ -68,7 +69,8 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 	for _, info := range tenantStreams(t, js) {
 		isTrimmed := info.State.Bytes <= 256<<10 && info.State.FirstSeq >= 2
 		if info.Config.Metadata["hawser.tenant"] == "noisy" && !isTrimmed {
-			t.Errorf("the noisy tenant stores %d bytes from sequence number %d, want its newest 256 KiB", info.State.Bytes, info.State.FirstSeq)
+			t.Errorf("the noisy tenant stores %d bytes from sequence number %d, want its newest 256 KiB",
+				info.State.Bytes, info.State.FirstSeq)
 		}
 	}
 	leader.history.Wake()
@@ -85,19 +87,24 @@ func TestLateNodeAcknowledgesOnlyWhatIsCopied(t *testing.T) {
 	t.Parallel()
 	cfg := storedConfig(t)
 	cfg.Classes = history.Classes{historyClass("h.vip.>"), historyClass("h.>")}
-	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	leader := openTenantNode(t, cfg)
 	cfg.NodeID, cfg.Reconcile, cfg.Forward = "n2", func() bool { return false }, func() bool { return false }
 	late := openTenantNode(t, cfg)
 	for _, tenant := range []string{"first", "second"} {
-		natstest.Eventually(t, "the name is usable", func() bool { return publish(late.Fabric, tenant, "h.room", []byte("before")) == nil })
+		natstest.Eventually(t, "the name is usable", func() bool {
+			return publish(late.Fabric, tenant, "h.room", []byte("before")) == nil
+		})
 		leader.register(tenantOf(tenant, 0))
 		natstest.Eventually(t, "the history is copied", func() bool {
 			_, err := leader.findStream(tenant, "h.room").WaitForEpoch(t.Context(), true)
 			return err == nil
 		})
 		var refusal *status.Error
-		if err := publish(late.Fabric, tenant, "h.room", []byte("after")); !errors.As(err, &refusal) || !refusal.Temporary {
+		err := publish(late.Fabric, tenant, "h.room", []byte("after"))
+		if !errors.As(err, &refusal) || !refusal.Temporary {
 			t.Errorf("tenant %s: got %v, want a temporary error", tenant, err)
 		}
 		leader.wantStored(tenant, "h.room", "before")

@@ -47,14 +47,20 @@ func openTenantPair(t *testing.T, registered ...*tenants.Tenant) (leader, other 
 func openSerialTenantPair(t *testing.T, registered ...*tenants.Tenant) (leader, other *tenantNode) {
 	cfg := storedConfig(t)
 	cfg.PendingMessages = DefaultPendingMessages
-	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir, o.JetStreamMaxStore = true, t.TempDir(), 64<<20 }).ClientURL()
+	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir, o.JetStreamMaxStore = true, t.TempDir(), 64<<20
+	}).ClientURL()
 	leader = openTenantNode(t, cfg, registered...)
 	cfg.NodeID, cfg.Reconcile, cfg.Forward = "n2", func() bool { return false }, func() bool { return false }
 	return leader, openTenantNode(t, cfg, registered...)
 }
 
 func tenantOf(name string, historyBytes int64) *tenants.Tenant {
-	return &tenants.Tenant{Name: name, Created: 1, Settings: tenants.Settings{Limits: tenants.Limits{HistoryBytes: historyBytes}}}
+	return &tenants.Tenant{
+		Name:     name,
+		Created:  1,
+		Settings: tenants.Settings{Limits: tenants.Limits{HistoryBytes: historyBytes}},
+	}
 }
 
 func (n *tenantNode) register(t *tenants.Tenant) { n.registry.Store(n.registry.Current().With(t)) }
@@ -132,7 +138,8 @@ func TestReservationGrowsAheadOfABurst(t *testing.T) {
 	results := make(chan error, 200)
 	for _, text := range numbers(1, 100) {
 		for _, n := range []*tenantNode{leader, other} {
-			n.Publish("acme", "", &clientv1.Publication{Channel: "h." + n.cfg.NodeID, Data: padded(text, 16<<10)}, func(_ *clientv1.Position, err error) { results <- err })
+			n.Publish("acme", "", &clientv1.Publication{Channel: "h." + n.cfg.NodeID, Data: padded(text, 16<<10)},
+				func(_ *clientv1.Position, err error) { results <- err })
 		}
 	}
 	for range cap(results) {
@@ -149,7 +156,9 @@ func TestReservationGrowsAheadOfABurst(t *testing.T) {
 	for _, n := range []*tenantNode{leader, other} {
 		n.register(tenantOf("acme", 128<<10))
 	}
-	natstest.Eventually(t, "the stream has shrunk", func() bool { return tenantStreams(t, js)[0].State.Bytes <= 128<<10 })
+	natstest.Eventually(t, "the stream has shrunk", func() bool {
+		return tenantStreams(t, js)[0].State.Bytes <= 128<<10
+	})
 	if got := catchUp(t, other.Fabric, "h.n1", first); got.recovered || got.err != nil {
 		t.Errorf("got recovered %v, %v, want a gap", got.recovered, got.err)
 	}
@@ -160,7 +169,8 @@ func TestReservationGrowsAheadOfABurst(t *testing.T) {
 func TestExhaustedStorage(t *testing.T) {
 	leader, other := openTenantPair(t, tenantOf("acme", 0), tenantOf("noisy", 0))
 	say(t, other.Fabric, "h.room", "kept")
-	if _, err := leader.backend().CreateStream(t.Context(), jetstream.StreamConfig{Name: "filler", MaxBytes: 46 << 20}); err != nil {
+	_, err := leader.backend().CreateStream(t.Context(), jetstream.StreamConfig{Name: "filler", MaxBytes: 46 << 20})
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, text := range numbers(1, 40) {
@@ -184,7 +194,8 @@ func TestIdleTenantsHaveNoStreams(t *testing.T) {
 	}
 	leader, other := openTenantPair(t, all...)
 	js := leader.backend()
-	if n := len(tenantStreams(t, js)) + len(leader.history.TenantStreams()) + len(other.history.TenantStreams()); n != 0 {
+	n := len(tenantStreams(t, js)) + len(leader.history.TenantStreams()) + len(other.history.TenantStreams())
+	if n != 0 {
 		t.Fatalf("got %d streams of idle tenants, want 0", n)
 	}
 	// The storage would suffice for three tenants if each reserved the rule's limit.
@@ -194,7 +205,9 @@ func TestIdleTenantsHaveNoStreams(t *testing.T) {
 		}
 	}
 	for _, tenant := range all[:20] {
-		natstest.Eventually(t, "the first publication is stored", func() bool { return slices.Equal(other.stored(tenant.Name, "h.room"), []string{tenant.Name}) })
+		natstest.Eventually(t, "the first publication is stored", func() bool {
+			return slices.Equal(other.stored(tenant.Name, "h.room"), []string{tenant.Name})
+		})
 	}
 	if n := len(tenantStreams(t, js)); n != 20 {
 		t.Errorf("got %d streams, want 20", n)
@@ -233,7 +246,9 @@ func TestRegistrationKeepsHistory(t *testing.T) {
 	js := leader.backend()
 	other.history.Invalidate()
 	shared := other.history.Find("h.room")
-	natstest.Eventually(t, "the other node has seen the fence", func() bool { return other.history.HasTenants() && shared.CheckFence("acme") != nil })
+	natstest.Eventually(t, "the other node has seen the fence", func() bool {
+		return other.history.HasTenants() && shared.CheckFence("acme") != nil
+	})
 	if err := publish(other.Fabric, "acme", "h.room", []byte("late")); err != error(status.ErrTenantMoved) {
 		t.Errorf("a late publication: got %v, want %v", err, status.ErrTenantMoved)
 	}
@@ -346,7 +361,10 @@ func TestTenantsWithOverlappingRules(t *testing.T) {
 	}
 	js = restart(rules[1:], tenantOf("acme", 0))
 	natstest.Eventually(t, "the unused stream is retired and the other is maintained", func() bool {
-		return len(n.Streams()) == 2 && slices.ContainsFunc(tenantStreams(t, js), func(s *jetstream.StreamInfo) bool { return s.Config.RePublish == nil })
+		return len(n.Streams()) == 2 &&
+			slices.ContainsFunc(tenantStreams(t, js), func(s *jetstream.StreamInfo) bool {
+				return s.Config.RePublish == nil
+			})
 	})
 	js = restart(rules)
 	if len(tenantStreams(t, js)) != 2 {

@@ -70,7 +70,12 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 				omitted++
 				continue
 			}
-			next := WatchedPublication{Time: now, From: bus.ReadSender(m.Header, f.endpoint.Log), Data: m.Data, Omitted: omitted}
+			next := WatchedPublication{
+				Time:    now,
+				From:    bus.ReadSender(m.Header, f.endpoint.Log),
+				Data:    m.Data,
+				Omitted: omitted,
+			}
 			next.Event, _ = bus.ReadEvent(m.Header, f.endpoint.Log)
 			if p, ok := streams.ReadMessage(m); ok {
 				next.Seq = p.Seq

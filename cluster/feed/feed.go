@@ -64,14 +64,18 @@ type Feed struct {
 	saving   sync.WaitGroup
 	writing  sync.Mutex // held while the file is written
 
-	mu       sync.Mutex                            // serializes install
-	copy     atomic.Pointer[clusterv1.TenantsCopy] // nil until the records are known; stored after OnChange has returned
-	caughtUp atomic.Bool                           // the copy has matched a ring that contains this run of the node
+	mu sync.Mutex // serializes install
+	// Nil until the records are known; stored after OnChange has returned.
+	copy     atomic.Pointer[clusterv1.TenantsCopy]
+	caughtUp atomic.Bool // the copy has matched a ring that contains this run of the node
 }
 
 // Open loads the saved copy. It does not use the network.
 func Open(deps Deps) *Feed {
-	outdated := conditions.Kind{Began: "cannot fetch the current " + deps.Table.Name + " from other nodes", Grace: conditions.DefaultGrace}
+	outdated := conditions.Kind{
+		Began: "cannot fetch the current " + deps.Table.Name + " from other nodes",
+		Grace: conditions.DefaultGrace,
+	}
 	f := &Feed{
 		deps:     deps,
 		opened:   time.Now(),
@@ -161,7 +165,12 @@ func (f *Feed) Run(ctx context.Context) {
 
 // HeaderOf returns the position and the hash of a state, without records.
 func (f *Feed) HeaderOf(s *clusterv1.State) *clusterv1.TenantsCopy {
-	return &clusterv1.TenantsCopy{ClusterId: s.GetClusterId(), Term: s.GetTerm(), ModifyIndex: s.GetModifyIndex(), TenantsHash: f.deps.Table.Hash(s)}
+	return &clusterv1.TenantsCopy{
+		ClusterId:   s.GetClusterId(),
+		Term:        s.GetTerm(),
+		ModifyIndex: s.GetModifyIndex(),
+		TenantsHash: f.deps.Table.Hash(s),
+	}
 }
 
 // isNewer compares the terms first, because indexes can repeat after hawser raft recover.
@@ -172,7 +181,9 @@ func isNewer(a, b *clusterv1.TenantsCopy) bool {
 // covers reports whether the copy has the records of the target or later ones.
 func (f *Feed) covers(target *clusterv1.TenantsCopy) bool {
 	have := f.copy.Load()
-	return have != nil && (have.GetTenantsHash() == target.GetTenantsHash() || have.GetClusterId() == target.GetClusterId() && isNewer(have, target))
+	return have != nil &&
+		(have.GetTenantsHash() == target.GetTenantsHash() ||
+			have.GetClusterId() == target.GetClusterId() && isNewer(have, target))
 }
 
 // ReadLocal updates the copy from the sources that need no network: the node's Raft member,

@@ -51,7 +51,9 @@ func newCluster(t *testing.T) *cluster {
 		c.apply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{
 			Node: &clusterv1.Node{Id: id, Incarnation: 1, Weight: 1, CommandSet: ring.CommandSet}}}})
 	}
-	c.apply(&clusterv1.Command{Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TenantSet}}})
+	c.apply(&clusterv1.Command{
+		Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TenantSet}},
+	})
 	return c
 }
 
@@ -67,12 +69,22 @@ func (c *cluster) apply(cmd *clusterv1.Command) {
 }
 
 func (c *cluster) put(name, pool string) {
-	c.apply(&clusterv1.Command{Body: &clusterv1.Command_PutTenant{PutTenant: &clusterv1.PutTenant{Name: name, Document: tenants.Settings{Pool: pool}.Encode(),
-		Create: !ring.IsRegistered(ring.FindTenant(c.state.Load().GetTenants(), name)), Salt: make([]byte, ring.TenantSaltBytes)}}})
+	c.apply(&clusterv1.Command{
+		Body: &clusterv1.Command_PutTenant{
+			PutTenant: &clusterv1.PutTenant{
+				Name:     name,
+				Document: tenants.Settings{Pool: pool}.Encode(),
+				Create:   !ring.IsRegistered(ring.FindTenant(c.state.Load().GetTenants(), name)),
+				Salt:     make([]byte, ring.TenantSaltBytes),
+			},
+		},
+	})
 }
 
 func (c *cluster) remove(name string, purge bool) {
-	c.apply(&clusterv1.Command{Body: &clusterv1.Command_RemoveTenant{RemoveTenant: &clusterv1.RemoveTenant{Name: name, Purge: purge}}})
+	c.apply(&clusterv1.Command{
+		Body: &clusterv1.Command_RemoveTenant{RemoveTenant: &clusterv1.RemoveTenant{Name: name, Purge: purge}},
+	})
 }
 
 // announce sends the current ring to the nodes and waits until they are idle.
@@ -92,8 +104,16 @@ func (c *cluster) start(id string, cutOff bool) *node {
 	n, log := &node{ring: follower}, conditions.NewLog(slog.New(slog.DiscardHandler))
 	n.cutOff.Store(cutOff)
 	c.announce(n)
-	n.Feed = Open(Deps{Self: id, Table: ring.Tenants, Dir: filepath.Dir(c.path(id)), OnChange: n.registry.Replace, Log: log, View: follower.View, Changed: follower.Changed,
-		Leader: func() (string, bool) { return "n1", true }, Incarnation: func() uint64 { return 1 },
+	n.Feed = Open(Deps{
+		Self:        id,
+		Table:       ring.Tenants,
+		Dir:         filepath.Dir(c.path(id)),
+		OnChange:    n.registry.Replace,
+		Log:         log,
+		View:        follower.View,
+		Changed:     follower.Changed,
+		Leader:      func() (string, bool) { return "n1", true },
+		Incarnation: func() uint64 { return 1 },
 		Local: func() *clusterv1.State {
 			if id != "n1" {
 				return nil
@@ -108,7 +128,8 @@ func (c *cluster) start(id string, cutOff bool) *node {
 			response, err := other.(*node).Routes()[path](ctx, id, request)
 			c.received.Add(int64(len(response)))
 			return response, err
-		}})
+		},
+	})
 	c.nodes.Store(id, n)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -124,12 +145,14 @@ func (c *cluster) path(id string) string { return Path(filepath.Join(c.dir, id),
 func (c *cluster) wantCurrent(n *node) {
 	c.t.Helper()
 	want := c.state.Load().GetTenants()
-	if !slices.EqualFunc(n.Records(), want, func(a, b *clusterv1.TenantRecord) bool { return proto.Equal(a, b) }) || n.Ready() != nil || n.Outdated() {
+	if !slices.EqualFunc(n.Records(), want, func(a, b *clusterv1.TenantRecord) bool { return proto.Equal(a, b) }) ||
+		n.Ready() != nil || n.Outdated() {
 		c.t.Fatalf("%s has %v (%v), want %v", n.deps.Self, n.Records(), n.Ready(), want)
 	}
 	for _, r := range want {
 		set := n.registry.Current()
-		if got := set.Get(r.GetName()); set.Removed(r.GetName()) != r.GetRemoved() || !r.GetRemoved() && got.Pool != tenants.FromRecord(r).Pool {
+		got := set.Get(r.GetName())
+		if set.Removed(r.GetName()) != r.GetRemoved() || !r.GetRemoved() && got.Pool != tenants.FromRecord(r).Pool {
 			c.t.Fatalf("the registry of %s has %+v for %v", n.deps.Self, got, r)
 		}
 	}
@@ -239,7 +262,8 @@ func TestRestart(t *testing.T) {
 			if err := os.WriteFile(c.path("n2"), saved[:size], 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if n2 = c.start("n2", true); n2.registry.Current().Known() {
+			n2 = c.start("n2", true)
+			if n2.registry.Current().Known() {
 				t.Errorf("the node trusts the first %d of %d bytes of its file", size, len(saved))
 			}
 			n2.stop()

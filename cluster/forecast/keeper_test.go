@@ -45,11 +45,17 @@ func (c *cluster) start(node string) *Keeper {
 	for _, id := range []string{"a", "b", "c"} {
 		state.Nodes = append(state.Nodes, &clusterv1.Node{Id: id, State: clusterv1.NodeState_NODE_STATE_ACTIVE})
 	}
-	c.keepers[node] = Open(Deps{Node: node, File: filepath.Join(c.dir, node), Bus: c, Log: slog.New(slog.DiscardHandler),
-		Leader: func() (string, bool) { return c.leader, true }, State: func() *clusterv1.State { return state },
+	c.keepers[node] = Open(Deps{
+		Node:   node,
+		File:   filepath.Join(c.dir, node),
+		Bus:    c,
+		Log:    slog.New(slog.DiscardHandler),
+		Leader: func() (string, bool) { return c.leader, true },
+		State:  func() *clusterv1.State { return state },
 		Traffic: func(context.Context, time.Duration, int64) (*api.Traffic, error) {
 			return &api.Traffic{Steps: c.steps}, nil
-		}})
+		},
+	})
 	return c.keepers[node]
 }
 
@@ -110,7 +116,11 @@ func TestReleasedFile(t *testing.T) {
 func TestRecordSkipsMissingNodes(t *testing.T) {
 	c := newCluster(t)
 	for i := range 120 {
-		s := api.TrafficStep{Time: timeOf(monday).Add(time.Duration(i) * stepLength), Connections: uint64(1000 + i), Delivered: 500}
+		s := api.TrafficStep{
+			Time:        timeOf(monday).Add(time.Duration(i) * stepLength),
+			Connections: uint64(1000 + i),
+			Delivered:   500,
+		}
 		if i >= 30 && i < 115 {
 			s.Partial, s.Delivered = true, 0
 		}
@@ -118,7 +128,8 @@ func TestRecordSkipsMissingNodes(t *testing.T) {
 	}
 	k := c.start("a")
 	k.update(t.Context(), timeOf(monday+2).Add(time.Minute))
-	if got, want := *c.start("a").history.Load(), (sample{monday, load{connections: 1029, delivered: 100}}); len(got) != 1 || got[0] != want {
+	got, want := *c.start("a").history.Load(), (sample{monday, load{connections: 1029, delivered: 100}})
+	if len(got) != 1 || got[0] != want {
 		t.Errorf("got %v, want only %v", got, want)
 	}
 }

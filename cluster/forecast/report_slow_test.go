@@ -26,11 +26,14 @@ func TestFullDate(t *testing.T) {
 		m := newModel(all[:5*week])
 		expected := m.predictAll(now, longHorizon)
 		// A date beyond the horizon counts as the end of the horizon.
-		days := func(t *time.Time) float64 { return float64(slotOf(*cmp.Or(t, new(timeOf(now+longHorizon))))-now) / day }
+		days := func(t *time.Time) float64 {
+			return float64(slotOf(*cmp.Or(t, new(timeOf(now+longHorizon))))-now) / day
+		}
 		for _, limit := range []uint64{121_000, 130_000} {
 			r := buildHeadroom(m, expected, now, longHorizon, capacity{3, limit})
 			var full *time.Time
-			if i := slices.IndexFunc(all[5*week:], func(s sample) bool { return s.load[connections] >= float64(limit) }); i >= 0 {
+			i := slices.IndexFunc(all[5*week:], func(s sample) bool { return s.load[connections] >= float64(limit) })
+			if i >= 0 {
 				full = new(timeOf(now + int64(i)))
 			}
 			switch {
@@ -39,14 +42,16 @@ func TestFullDate(t *testing.T) {
 			case days(full) > math.Ceil(days(r.LatestFullAt)):
 				late++
 			}
-			errors, widths = append(errors, days(r.FullAt)-days(full)), append(widths, days(r.LatestFullAt)-days(r.EarliestFullAt))
+			errors = append(errors, days(r.FullAt)-days(full))
+			widths = append(widths, days(r.LatestFullAt)-days(r.EarliestFullAt))
 		}
 	}
 	bias := median(errors)
 	for i := range errors {
 		errors[i] = math.Abs(errors[i])
 	}
-	t.Logf("%d of %d dates before and %d after the range; median bias %+.0f, error %.0f and width %.0f days", early, len(errors), late, bias, median(errors), median(widths))
+	t.Logf("%d of %d dates before and %d after the range; median bias %+.0f, error %.0f and width %.0f days",
+		early, len(errors), late, bias, median(errors), median(widths))
 	if early+late > len(errors)/5 || math.Abs(bias) > 7 {
 		t.Errorf("%d of %d dates are outside the range, and the bias is %.0f days", early+late, len(errors), bias)
 	}

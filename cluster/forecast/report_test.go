@@ -31,7 +31,10 @@ func synthetic(seed uint64, slots int) (h history) {
 	for i := range slots {
 		drift = 0.97*drift + 0.008*random.NormFloat64()
 		n := wave(i) * math.Exp(drift+0.005*random.NormFloat64())
-		h = append(h, sample{monday + int64(i), load{connections: n, delivered: n / 5 * math.Exp(0.01*random.NormFloat64()), writtenBytes: 60 * n}})
+		h = append(h, sample{
+			monday + int64(i),
+			load{connections: n, delivered: n / 5 * math.Exp(0.01*random.NormFloat64()), writtenBytes: 60 * n},
+		})
 	}
 	return h
 }
@@ -54,9 +57,11 @@ func TestError(t *testing.T) {
 			t.Fatalf("got %+v, want two lead times without an error for received messages", errors)
 		}
 		reported := *errors[0].Connections
-		t.Logf("seed %d: mean error %.2f%%; reported %.1f%%, deliveries %.1f%%, a day ahead %.1f%%", seed, sum/n, reported, *errors[0].Delivered, *errors[1].Connections)
+		t.Logf("seed %d: mean error %.2f%%; reported %.1f%%, deliveries %.1f%%, a day ahead %.1f%%",
+			seed, sum/n, reported, *errors[0].Delivered, *errors[1].Connections)
 		if sum/n >= 3.7 || math.Abs(reported-sum/n) > 0.5 {
-			t.Errorf("seed %d: the error is %.2f%% and is reported as %.1f%%, want both under 3.7%% and similar", seed, sum/n, reported)
+			t.Errorf("seed %d: the error is %.2f%% and is reported as %.1f%%, want both under 3.7%% and similar",
+				seed, sum/n, reported)
 		}
 	}
 }
@@ -86,8 +91,10 @@ func TestAmountOfData(t *testing.T) {
 		{3 * week, api.ForecastReady, "", day, 2},
 	} {
 		f := forecastAfter(synthetic(1, c.slots), capacity{})
-		if f.State != c.state || !strings.Contains(f.Notice, c.notice) || len(f.Expected) != c.expected || len(f.Errors) != c.errors {
-			t.Errorf("%d samples: got %s, %q, %d expected samples and %d errors", c.slots, f.State, f.Notice, len(f.Expected), len(f.Errors))
+		if f.State != c.state || !strings.Contains(f.Notice, c.notice) || len(f.Expected) != c.expected ||
+			len(f.Errors) != c.errors {
+			t.Errorf("%d samples: got %s, %q, %d expected samples and %d errors",
+				c.slots, f.State, f.Notice, len(f.Expected), len(f.Errors))
 		}
 	}
 }
@@ -110,10 +117,18 @@ func TestGapsAndOutliers(t *testing.T) {
 func TestDescribeFullDate(t *testing.T) {
 	on := func(days int64) *time.Time { return new(timeOf(monday + days*day)) }
 	for want, r := range map[string]api.Headroom{
-		"around 2026-01-07, and probably between 2026-01-06 and 2026-01-08.": {FullAt: on(2), EarliestFullAt: on(1), LatestFullAt: on(3)},
-		"as early as 2026-01-06, or not within 84 days.":                     {FullAt: on(2), EarliestFullAt: on(1), HorizonDays: 84},
-		"within 84 days, but it could do so as early as 2026-01-06.":         {EarliestFullAt: on(1), HorizonDays: 84},
-		"too little data to tell how certain that date is.":                  {FullAt: on(2)},
+		"around 2026-01-07, and probably between 2026-01-06 and 2026-01-08.": {
+			FullAt:         on(2),
+			EarliestFullAt: on(1),
+			LatestFullAt:   on(3),
+		},
+		"as early as 2026-01-06, or not within 84 days.": {
+			FullAt:         on(2),
+			EarliestFullAt: on(1),
+			HorizonDays:    84,
+		},
+		"within 84 days, but it could do so as early as 2026-01-06.": {EarliestFullAt: on(1), HorizonDays: 84},
+		"too little data to tell how certain that date is.":          {FullAt: on(2)},
 	} {
 		if got := describeFullDate(&r); !strings.HasSuffix(got, want) {
 			t.Errorf("got %q, want it to end with %q", got, want)
@@ -123,9 +138,14 @@ func TestDescribeFullDate(t *testing.T) {
 
 func TestHeadroom(t *testing.T) {
 	h := synthetic(1, 5*week)
-	for c, want := range map[capacity]string{{3, 10_000}: "already reached", {3, 500_000}: "not expected to reach that number within 84 days",
-		{1, 0}: "fewer than two", {3, 0}: "no connection limit"} {
-		if r := forecastAfter(h, c).Headroom; !strings.Contains(r.Text, want) || (r.FullAt != nil) != (c.limit == 10_000) {
+	for c, want := range map[capacity]string{
+		{3, 10_000}:  "already reached",
+		{3, 500_000}: "not expected to reach that number within 84 days",
+		{1, 0}:       "fewer than two",
+		{3, 0}:       "no connection limit",
+	} {
+		r := forecastAfter(h, c).Headroom
+		if !strings.Contains(r.Text, want) || (r.FullAt != nil) != (c.limit == 10_000) {
 			t.Errorf("%+v: got %+v, want %q", c, r, want)
 		}
 	}
@@ -136,10 +156,16 @@ func TestCapacity(t *testing.T) {
 		limits []uint32
 		want   uint64
 	}{{[]uint32{100, 300, 200}, 300}, {[]uint32{100}, 0}, {[]uint32{100, 0, 200}, 300}, {[]uint32{100, 0, 0}, 0}} {
-		state := &clusterv1.State{Nodes: []*clusterv1.Node{{State: clusterv1.NodeState_NODE_STATE_DOWN, Weight: 100, MaxSessions: 50},
-			{State: clusterv1.NodeState_NODE_STATE_ACTIVE, MaxSessions: 50}}}
+		state := &clusterv1.State{
+			Nodes: []*clusterv1.Node{{State: clusterv1.NodeState_NODE_STATE_DOWN, Weight: 100, MaxSessions: 50},
+				{State: clusterv1.NodeState_NODE_STATE_ACTIVE, MaxSessions: 50}},
+		}
 		for _, limit := range c.limits {
-			state.Nodes = append(state.Nodes, &clusterv1.Node{State: clusterv1.NodeState_NODE_STATE_ACTIVE, Weight: 100, MaxSessions: limit})
+			state.Nodes = append(state.Nodes, &clusterv1.Node{
+				State:       clusterv1.NodeState_NODE_STATE_ACTIVE,
+				Weight:      100,
+				MaxSessions: limit,
+			})
 		}
 		if got := capacityOf(state); got != (capacity{len(c.limits), c.want}) {
 			t.Errorf("%v: got %+v, want %d", c.limits, got, c.want)

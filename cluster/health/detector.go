@@ -49,7 +49,12 @@ type Detector struct {
 // NewDetector returns a Detector that is not monitoring any nodes yet. It does not request
 // evictions until SettleTime has elapsed.
 func NewDetector(now time.Time) *Detector {
-	return &Detector{members: make(map[string]*member), releases: NewReleases(now), gate: NewGate(now), policy: DefaultPolicy()}
+	return &Detector{
+		members:  make(map[string]*member),
+		releases: NewReleases(now),
+		gate:     NewGate(now),
+		policy:   DefaultPolicy(),
+	}
 }
 
 // RecordHeartbeat records a heartbeat. The caller must not modify b afterward.
@@ -101,7 +106,8 @@ func (d *Detector) recordOutdated(now time.Time, m *member, b *clusterv1.Heartbe
 		return
 	}
 	m.duplicate = now
-	why := "two processes use the same node ID and incarnation, so one machine is probably a copy of the other; give the copy a new node ID and an empty data directory"
+	why := "two processes use the same node ID and incarnation, so one machine is probably a copy of the other; " +
+		"give the copy a new node ID and an empty data directory"
 	if b.GetIncarnation() < m.record.GetIncarnation() {
 		why = "an earlier instance of this node is still running; stop the old process"
 	}
@@ -142,7 +148,8 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 		d.gate.RecordSuspect(m.suspectAt, p.Node)
 	}
 	if p.Refused && m.suspicion.Missed(now, d.policy.Heartbeat) > 0 {
-		d.markSuspect(now, m, "the node's cluster port (cluster.listen) refuses connections, so its process has probably stopped")
+		d.markSuspect(now, m,
+			"the node's cluster port (cluster.listen) refuses connections, so its process has probably stopped")
 	}
 }
 
@@ -199,7 +206,8 @@ func (d *Detector) RecordOutcome(now time.Time, node string, incarnation uint64,
 	m.nextConfirm = now.Add(confirmRetryDelay)
 	if o == Alive && m.suspect != "" {
 		m.clearSuspicion(now)
-		d.addNotice(Refuted, m, "the node responds to the voters' probes, but its heartbeats are not arriving; check its NATS connection")
+		d.addNotice(Refuted, m,
+			"the node responds to the voters' probes, but its heartbeats are not arriving; check its NATS connection")
 	}
 }
 
@@ -262,7 +270,8 @@ func (d *Detector) syncMembers(now time.Time, records []*clusterv1.Node) {
 // not monitored until it registers again.
 func isWatched(r *clusterv1.Node) bool {
 	switch r.GetState() {
-	case clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING:
+	case clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_ACTIVE,
+		clusterv1.NodeState_NODE_STATE_DRAINING:
 		return true
 	}
 	return false
@@ -302,7 +311,10 @@ func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 		return d.unfreezeIfStable(now, s)
 	}
 	if why, yes := d.tooManySuspects(nil); yes && d.verdict.Evict {
-		return d.requestFreeze(now, SetFrozen{true, AutoReason + why + "; check whether they are running, then unfreeze the ring or mark them as down"})
+		return d.requestFreeze(now, SetFrozen{
+			true,
+			AutoReason + why + "; check whether they are running, then unfreeze the ring or mark them as down",
+		})
 	}
 	effects := d.requestProbes(now)
 	if d.verdict.Evict {
@@ -325,7 +337,9 @@ func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	if len(suspects) == len(maybe) {
 		return "", false
 	}
-	return d.gate.TooMany(d.policy.FreezeShare, suspects, len(d.members), func(node string) bool { return d.members[node] != nil })
+	return d.gate.TooMany(d.policy.FreezeShare, suspects, len(d.members), func(node string) bool {
+		return d.members[node] != nil
+	})
 }
 
 // isAcknowledged reports whether an operator has acknowledged the failure of m. It returns
@@ -386,7 +400,12 @@ func (d *Detector) requestConfirmations(now time.Time) (effects []Effect) {
 		m.confirming = true
 		asking++
 		r := m.record
-		effects = append(effects, Confirm{Node: r.GetId(), Addr: r.GetPeerAddr(), Incarnation: r.GetIncarnation(), Why: m.suspect})
+		effects = append(effects, Confirm{
+			Node:        r.GetId(),
+			Addr:        r.GetPeerAddr(),
+			Incarnation: r.GetIncarnation(),
+			Why:         m.suspect,
+		})
 	}
 	return effects
 }
@@ -432,7 +451,8 @@ func (d *Detector) Refund(e SetHealth) { d.budget.Refund(e.At) }
 // ignored.
 func (d *Detector) HasFreshHeartbeat(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
-	return m != nil && m.beat != nil && m.beat.GetIncarnation() >= incarnation && m.suspicion.Missed(now, d.policy.Heartbeat) < 1
+	return m != nil && m.beat != nil && m.beat.GetIncarnation() >= incarnation &&
+		m.suspicion.Missed(now, d.policy.Heartbeat) < 1
 }
 
 // BlockedReason returns the reason why evictions are currently blocked, or "" if they are

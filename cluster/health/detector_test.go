@@ -28,7 +28,10 @@ type fleet struct {
 
 func newFleet(t *testing.T, nodes int) *fleet {
 	f := &fleet{t: t, d: NewDetector(begin), now: begin, silent: map[string]bool{}}
-	f.s = TickInput{VoterStatus: VoterStatus{Connected: true, Leading: true, LeadingSince: begin}, Policy: DefaultPolicy()}
+	f.s = TickInput{
+		VoterStatus: VoterStatus{Connected: true, Leading: true, LeadingSince: begin},
+		Policy:      DefaultPolicy(),
+	}
 	for i := range nodes {
 		f.s.Record = append(f.s.Record, &clusterv1.Node{
 			Id: fmt.Sprint("n", i), Incarnation: 1, PeerAddr: fmt.Sprint("10.0.0.", i, ":7"), Weight: 100,
@@ -130,7 +133,8 @@ func TestDetectorCrash(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)
 	f.silent["n3"] = true
-	if asks := find[ProbeRequest](f.run(2 * time.Second)); len(asks) != 1 || asks[0].Node != "n3" || asks[0].Addr != "10.0.0.3:7" {
+	asks := find[ProbeRequest](f.run(2 * time.Second))
+	if len(asks) != 1 || asks[0].Node != "n3" || asks[0].Addr != "10.0.0.3:7" {
 		t.Fatalf("asks %v, want one after n3", asks)
 	}
 	f.d.RecordProbe(f.now, Probe{By: "n0", Node: "n3", Incarnation: 1, Requested: true})
@@ -304,7 +308,8 @@ func (f *fleet) vote(d time.Duration) (evicted []string) {
 func (f *fleet) wantFrozen() {
 	f.t.Helper()
 	if !strings.HasPrefix(f.s.Frozen, AutoReason) {
-		f.t.Errorf("a third node of five fell silent within %s: got frozen %q, want it by the leader", FreezeWindow, f.s.Frozen)
+		f.t.Errorf("a third node of five fell silent within %s: got frozen %q, want it by the leader",
+			FreezeWindow, f.s.Frozen)
 	}
 }
 
@@ -623,7 +628,13 @@ func TestPolicyOf(t *testing.T) {
 	if got := PolicyOf(nil); got != DefaultPolicy() {
 		t.Errorf("nil: got %+v, want the defaults", got)
 	}
-	got := PolicyOf(&clusterv1.HealthPolicy{SuspectAfter: 5, HeartbeatMs: 500, StepUpMs: 1000, DeadbandPermille: 900, FreezePermille: 500})
+	got := PolicyOf(&clusterv1.HealthPolicy{
+		SuspectAfter:     5,
+		HeartbeatMs:      500,
+		StepUpMs:         1000,
+		DeadbandPermille: 900,
+		FreezePermille:   500,
+	})
 	want := Policy{5, 500 * time.Millisecond, time.Second, maxDeadband, 0.5, false}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)

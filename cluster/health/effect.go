@@ -62,7 +62,8 @@ const (
 	Duplicate NoticeKind = "duplicate" // two processes use the same node ID
 	Overdue   NoticeKind = "overdue"   // a paused node has not returned in time
 	Jitters   NoticeKind = "jitter"    // a hawser release is increasing the round-trip times of clients
-	Steady    NoticeKind = "steady"    // a hawser release is no longer slower than the other releases, or can no longer be compared with them
+	// A hawser release is no longer slower than the other releases, or can no longer be compared with them.
+	Steady NoticeKind = "steady"
 )
 
 // Outcome is the result of the vote that a Confirm effect requested.
@@ -92,13 +93,15 @@ type Status struct {
 	Jitter      JitterReading `json:"jitter"`
 	Observers   int           `json:"observers"` // Number of nodes that probed this node in the last 3 seconds.
 	Reached     int           `json:"reached"`
-	Suspect     string        `json:"suspect,omitempty"` // Why the node is suspected of having failed; empty if it is not.
-	Penalty     string        `json:"penalty,omitempty"` // Why the node's weight is reduced; empty if it is not.
+	// Why the node is suspected of having failed; empty if it is not.
+	Suspect string `json:"suspect,omitempty"`
+	Penalty string `json:"penalty,omitempty"` // Why the node's weight is reduced; empty if it is not.
 
 	// IsRecovering is true if the node's weight is still reduced, although the cause has ended.
 	IsRecovering bool `json:"recovering,omitempty"`
 
-	Release       string `json:"release,omitempty"`        // The hawser release that the node runs; empty until the node reports it.
+	// The hawser release that the node runs; empty until the node reports it.
+	Release       string `json:"release,omitempty"`
 	ReleaseJitter string `json:"release_jitter,omitempty"` // How that release slows down clients; empty if it does not.
 
 	// Heartbeat is the most recent heartbeat, or nil if none has arrived. It must not be

@@ -40,7 +40,8 @@ func (l *jitterPenalty) step() {
 		return
 	}
 	l.full = 0
-	if l.idle += jitterStep; l.idle >= l.pause {
+	l.idle += jitterStep
+	if l.idle >= l.pause {
 		l.cap += jitterHalf
 		l.idle, l.abnormal, l.retried = 0, 0, true
 	}

@@ -66,7 +66,8 @@ func newMember(now time.Time, record *clusterv1.Node) *member {
 		jitter:    NewJitter(now),
 		seen:      make(map[string]sighting),
 		health:    record.GetHealthPermille(),
-		starting:  record.GetHealthPermille() == Full && now.Sub(time.UnixMilli(record.GetStateSinceMs())) < startWindow,
+		starting: record.GetHealthPermille() == Full &&
+			now.Sub(time.UnixMilli(record.GetStateSinceMs())) < startWindow,
 	}
 }
 

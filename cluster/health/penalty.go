@@ -101,7 +101,8 @@ func (d *Detector) explainPenalty(m *member) string {
 	case want > have:
 		return "it has recovered, and its weight is about to be restored"
 	case want == m.steps.Level() && !m.unhealthy:
-		return fmt.Sprintf("it is recovering from %s and regains a quarter of its weight every %v", cause, m.steps.Dwell(d.policy))
+		return fmt.Sprintf("it is recovering from %s and regains a quarter of its weight every %v",
+			cause, m.steps.Dwell(d.policy))
 	}
 	return "it is penalized for " + cause
 }

@@ -115,14 +115,23 @@ func (w *town) beat(c *crowd) *clusterv1.Heartbeat {
 		}
 		answers[p.network].Add(time.Duration(ms * float64(time.Millisecond)))
 	}
-	b := &clusterv1.Heartbeat{Node: c.record.GetId(), Release: c.release, Connections: uint32(len(c.clients)), Opened: uint32(len(c.clients) * w.every / 1500)}
+	b := &clusterv1.Heartbeat{
+		Node:        c.record.GetId(),
+		Release:     c.release,
+		Connections: uint32(len(c.clients)),
+		Opened:      uint32(len(c.clients) * w.every / 1500),
+	}
 	if c.busy > 0 {
 		c.busy = max(0, c.busy-w.every)
 		b.Opened = uint32(len(c.clients) / 10)
 	}
 	for i := range answers {
 		if counts := answers[i].Since(new(latency.Mark)); counts != nil {
-			b.RoundTrips = append(b.RoundTrips, &clusterv1.RoundTrips{Tenant: "acme", Network: networks[i].name, Counts: counts})
+			b.RoundTrips = append(b.RoundTrips, &clusterv1.RoundTrips{
+				Tenant:  "acme",
+				Network: networks[i].name,
+				Counts:  counts,
+			})
 		}
 	}
 	return b
@@ -183,7 +192,8 @@ func TestJitterOfReleaseIsFound(t *testing.T) {
 				late++
 				news = w.run(5 * time.Second)
 			}
-			if len(news) != 1 || news[0].Kind != Jitters || !strings.HasPrefix(news[0].Why, "release v2 causes jitter in client round trips on n2: ") {
+			if len(news) != 1 || news[0].Kind != Jitters ||
+				!strings.HasPrefix(news[0].Why, "release v2 causes jitter in client round trips on n2: ") {
 				t.Fatalf("%s: got %q within 20 s, want v2 named", name, news)
 			}
 			if _, why := w.r.Describe("n2"); why != news[0].Why || w.r.Cap("n2") != 500 || w.r.Cap("n1") != Full {
@@ -291,7 +301,8 @@ func TestReleaseLosesWeight(t *testing.T) {
 			c.slow = late
 		}
 		effects := f.run(10 * time.Minute)
-		if notices := find[Notice](effects); len(notices) != 1 || !strings.Contains(notices[0].Why, "round trips on n3, n4, n5") {
+		notices := find[Notice](effects)
+		if len(notices) != 1 || !strings.Contains(notices[0].Why, "round trips on n3, n4, n5") {
 			t.Errorf("jitter %v: got %v, want one notice of three nodes", on, notices)
 		}
 		lowered := 0
@@ -324,7 +335,11 @@ func BenchmarkReleases(b *testing.B) {
 			for n := range 100 {
 				beat := &clusterv1.Heartbeat{Node: fmt.Sprint("n", n), Release: fmt.Sprint("v", n%2), Connections: 1000}
 				for g := range 47 {
-					beat.RoundTrips = append(beat.RoundTrips, &clusterv1.RoundTrips{Tenant: "acme", Network: fmt.Sprint(g), Counts: counts})
+					beat.RoundTrips = append(beat.RoundTrips, &clusterv1.RoundTrips{
+						Tenant:  "acme",
+						Network: fmt.Sprint(g),
+						Counts:  counts,
+					})
 				}
 				r.Add(now, &clusterv1.Node{}, beat)
 			}

@@ -32,7 +32,8 @@ type Steps struct {
 	since  time.Time // when the health level last changed
 	rose   time.Time // when the health level last rose; zero if it never has
 	damped time.Duration
-	above  time.Time // when the score crossed the boundary to the next higher level; zero while the score is below that boundary
+	// When the score crossed the boundary to the next higher level; zero while the score is below that boundary.
+	above time.Time
 }
 
 // NewSteps returns a Steps that starts at the given level.
@@ -71,7 +72,8 @@ func (s Steps) Step(now time.Time, score float64, p Policy) Steps {
 
 // raiseTo adopts a higher health level that the leader has stored in the ring.
 func (s Steps) raiseTo(now time.Time, level uint32) Steps {
-	if level = min(level, Full) / stepSize * stepSize; level > s.level {
+	level = min(level, Full) / stepSize * stepSize
+	if level > s.level {
 		s.level, s.since = level, now
 	}
 	return s

@@ -103,11 +103,12 @@ type Evacuation[C Evacuee] struct {
 	since   time.Time // when the Outlook (whether a healthier node exists) last changed
 	active  bool      // whether the node has started to ask clients to move
 
-	clients       map[C]*evacuee
-	returned      map[string]bool // sessions whose clients tried to move but reconnected to this node
-	batch, turn   int
-	round         time.Time // start of the last round in which a sample of clients was asked to move
-	invited, left int       // numbers of clients that were asked to move and that left; reset when a round starts or "evidence" is updated
+	clients     map[C]*evacuee
+	returned    map[string]bool // sessions whose clients tried to move but reconnected to this node
+	batch, turn int
+	round       time.Time // start of the last round in which a sample of clients was asked to move
+	// Numbers of clients that were asked to move and that left; reset when a round starts or "evidence" is updated.
+	invited, left int
 	evidence      time.Time // when departing clients last proved that a healthy node exists
 
 	releases     int

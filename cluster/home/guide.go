@@ -60,7 +60,13 @@ var poolGuideBackoff = backoff.Policy{First: initialGuideDelay, Max: 5 * time.Mi
 
 // Step returns the relayed clients that should be asked to reconnect now. The "self"
 // parameter is this node's ID.
-func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Load, guests []RelayedClient[C]) (due []Due[C]) {
+func (g *Guide[C]) Step(
+	now time.Time,
+	v *ring.View,
+	self string,
+	loads ring.Load,
+	guests []RelayedClient[C],
+) (due []Due[C]) {
 	url := v.Node(self).GetPublicUrl()
 	if !ring.Placeable(v.Node(self)) {
 		return nil // this node does not accept sessions, so it must not attract clients
@@ -72,7 +78,8 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		a.seen = false
 	}
 	most := max(minGuideBatch, len(guests)/guideBatchDivisor)
-	helps := make(map[string]bool) // keyed by entry node; true if that node's clients would no longer be relayed after reconnecting
+	// Keyed by entry node; true if that node's clients would no longer be relayed after reconnecting.
+	helps := make(map[string]bool)
 	for _, guest := range guests {
 		tenant, session, _, ok := guest.Conn.Session()
 		if !ok {
@@ -96,7 +103,8 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 				a.next = soon
 			}
 		}
-		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() { // the client is considered again in a later step
+		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() {
+			// The client is considered again in a later step.
 			continue
 		}
 		otherPool, policy := v.Node(guest.Entry).GetPool() != v.Node(self).GetPool(), guideBackoff
@@ -112,7 +120,8 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		}
 	}
 	for key, a := range g.backoffs {
-		if !a.seen && now.Sub(a.next) > initialGuideDelay { // keep the backoff state for a while, because the client may be reconnecting
+		if !a.seen && now.Sub(a.next) > initialGuideDelay {
+			// Keep the backoff state for a while, because the client may be reconnecting.
 			delete(g.backoffs, key)
 		}
 	}
@@ -129,5 +138,6 @@ func keepsURL(c any) bool {
 func hasRoom(v *ring.View, node string, loads ring.Load) bool {
 	own, _ := loads(node)
 	const most = 0.5
-	return ring.Placeable(v.Node(node)) && Entry{Self: node, Own: own, Loads: loads, Known: true}.serveFraction(v) > most
+	return ring.Placeable(v.Node(node)) &&
+		Entry{Self: node, Own: own, Loads: loads, Known: true}.serveFraction(v) > most
 }

@@ -29,13 +29,16 @@ func TestBlindBalancer(t *testing.T) {
 				judge := func(when string) {
 					t.Helper()
 					if got := float64(w.relayed) / clients; got > c.relayed {
-						t.Errorf("%s, %d/s, seed %d, %s: %.1f %% are passed on, want %.1f %%", name, perTick*100, seed, when, 100*got, 100*c.relayed)
+						t.Errorf("%s, %d/s, seed %d, %s: %.1f %% are passed on, want %.1f %%",
+							name, perTick*100, seed, when, 100*got, 100*c.relayed)
 					}
 					for _, node := range w.nodes {
 						weight, all := w.view.Weight(node)
 						want := clients * float64(weight) / float64(all)
-						if off := math.Abs(float64(w.has[node])/want - 1); off > 0.05 && math.Abs(float64(w.has[node])-want) > 64 {
-							t.Errorf("%s, %d/s, seed %d, %s: %s has %d sessions, want %.0f", name, perTick*100, seed, when, node, w.has[node], want)
+						off := math.Abs(float64(w.has[node])/want - 1)
+						if off > 0.05 && math.Abs(float64(w.has[node])-want) > 64 {
+							t.Errorf("%s, %d/s, seed %d, %s: %s has %d sessions, want %.0f",
+								name, perTick*100, seed, when, node, w.has[node], want)
 						}
 					}
 				}
@@ -90,7 +93,8 @@ func TestLateCounts(t *testing.T) {
 					}
 				}
 				if w.relayed > clients/50 || w.has["n1"] < clients*95/300 || w.has["n1"] > clients*105/300 {
-					t.Errorf("n1 counts every %d0 ms, %d00/s, seed %d: %d are passed on, and sessions are on %v", every, perTick, seed, w.relayed, w.has)
+					t.Errorf("n1 counts every %d0 ms, %d00/s, seed %d: %d are passed on, and sessions are on %v",
+						every, perTick, seed, w.relayed, w.has)
 				}
 			}
 		}

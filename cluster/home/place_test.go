@@ -30,7 +30,11 @@ func drains(node int) func(*clusterv1.State) {
 
 func rebalances(from, to string, moved uint32, state clusterv1.RebalanceState) func(*clusterv1.State) {
 	return func(s *clusterv1.State) {
-		s.Rebalance = &clusterv1.Rebalance{Id: "r", State: state, Transfers: []*clusterv1.Transfer{{From: from, To: to, Sessions: 5, Moved: moved}}}
+		s.Rebalance = &clusterv1.Rebalance{
+			Id:        "r",
+			State:     state,
+			Transfers: []*clusterv1.Transfer{{From: from, To: to, Sessions: 5, Moved: moved}},
+		}
 	}
 }
 
@@ -66,15 +70,26 @@ func TestPlaceOfSessions(t *testing.T) {
 		"the entry has weight 0":            {viewOf([]int{0, 100, 100}), "", even, "others"},
 		"the entry has more than its share": {viewOf(three), "", ahead, "others"},
 		"a drain sent it, though the entry has more than its share": {viewOf(three, drains(2)), "n2", ahead, "n1"},
-		"a rebalance sent it":                          {viewOf(three, rebalances("n2", "n1", 1, running)), "n2", ahead, "n1"},
-		"a rebalance that is finished sent it":         {viewOf(three, rebalances("n2", "n1", 5, finished)), "n2", ahead, "others"},
-		"a rebalance led it back to the entry":         {viewOf(three, rebalances("n1", "n2", 1, running)), "n1", ahead, "n1"},
-		"the entry has given what it was to give":      {viewOf(three, rebalances("n1", "n2", 5, running)), "n1", even, "n1"},
+		"a rebalance sent it": {viewOf(three, rebalances("n2", "n1", 1, running)),
+			"n2", ahead, "n1"},
+		"a rebalance that is finished sent it": {viewOf(three, rebalances("n2", "n1", 5, finished)),
+			"n2", ahead, "others"},
+		"a rebalance led it back to the entry": {viewOf(three, rebalances("n1", "n2", 1, running)),
+			"n1", ahead, "n1"},
+		"the entry has given what it was to give": {viewOf(three, rebalances("n1", "n2", 5, running)),
+			"n1", even, "n1"},
 		"behind one address a drain sends it anywhere": {viewOf(three, drains(2), oneAddress), "n2", ahead, "others"},
 	} {
 		for i := range 50 {
 			own, _ := c.loads("n1")
-			got := Entry{Self: "n1", Own: own, Loads: c.loads, Known: true, Sent: none, Random: float64(i) / 50}.Place(c.view, Session{"t", "s", c.node})
+			got := Entry{
+				Self:   "n1",
+				Own:    own,
+				Loads:  c.loads,
+				Known:  true,
+				Sent:   none,
+				Random: float64(i) / 50,
+			}.Place(c.view, Session{"t", "s", c.node})
 			isOther := got == "n2" || got == "n3"
 			matchesOthers := c.want == "others" && isOther
 			if got != c.want && !matchesOthers {
@@ -83,14 +98,27 @@ func TestPlaceOfSessions(t *testing.T) {
 			}
 		}
 	}
-	if got := (Entry{Self: "n1", Loads: unknown, Sent: none}).Place(ring.NewView(nil), Session{"t", "s", ""}); got != "" {
+	got := (Entry{Self: "n1", Loads: unknown, Sent: none}).Place(ring.NewView(nil), Session{"t", "s", ""})
+	if got != "" {
 		t.Errorf("without nodes: got %q, want none", got)
 	}
-	if got := (Entry{Self: "n1", Own: 2000, Loads: ahead, Known: true, Sent: none, HasSession: true}).Place(viewOf(three), Session{"t", "s", "n1"}); got != "n1" {
+	if got := (Entry{
+		Self:       "n1",
+		Own:        2000,
+		Loads:      ahead,
+		Known:      true,
+		Sent:       none,
+		HasSession: true,
+	}).Place(viewOf(three), Session{"t", "s", "n1"}); got != "n1" {
 		t.Errorf("a client that was asked to come directly: got %q, want it to stay", got)
 	}
 	full := viewOf(three, func(s *clusterv1.State) { s.Nodes[0].MaxSessions = 10 })
-	if got := (Entry{Self: "n1", Own: 10, Loads: unknown, Sent: none}).Place(full, Session{"t", "s", ""}); got == "n1" || got == "" {
+	if got := (Entry{
+		Self:  "n1",
+		Own:   10,
+		Loads: unknown,
+		Sent:  none,
+	}).Place(full, Session{"t", "s", ""}); got == "n1" || got == "" {
 		t.Errorf("at its hard limit: got %q, want another node", got)
 	}
 }
@@ -112,7 +140,13 @@ type town struct {
 }
 
 func newTown(weights ...int) *town {
-	w := &town{view: viewOf(weights), has: map[string]int{}, beat: map[string]int{}, at: map[string]int{}, loads: map[string]*Loads{}}
+	w := &town{
+		view:  viewOf(weights),
+		has:   map[string]int{},
+		beat:  map[string]int{},
+		at:    map[string]int{},
+		loads: map[string]*Loads{},
+	}
 	for i := range weights {
 		node := fmt.Sprintf("n%d", i+1)
 		w.nodes = append(w.nodes, node)
@@ -136,7 +170,11 @@ func (w *town) tick() {
 	if w.step%200 == 0 {
 		told := &clusterv1.Loads{Term: 1}
 		for _, node := range w.nodes {
-			told.Nodes = append(told.Nodes, &clusterv1.NodeLoad{Node: node, Sessions: uint32(w.beat[node]), Late: w.step-w.at[node] > 150})
+			told.Nodes = append(told.Nodes, &clusterv1.NodeLoad{
+				Node:     node,
+				Sessions: uint32(w.beat[node]),
+				Late:     w.step-w.at[node] > 150,
+			})
 		}
 		for _, l := range w.loads {
 			l.Update(told)

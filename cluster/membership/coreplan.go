@@ -19,7 +19,9 @@ const candidateAge = 3 * time.Second
 // wantedCores returns the IDs of the nodes that should be core nodes. It prefers the operator's choice,
 // then a zone with few core nodes, and then the nodes that already have the role.
 func wantedCores(s *clusterv1.State, now time.Time) (wanted []string) {
-	candidates := slices.DeleteFunc(slices.Clone(s.GetNodes()), func(n *clusterv1.Node) bool { return !mayBeCore(n, now) })
+	candidates := slices.DeleteFunc(slices.Clone(s.GetNodes()), func(n *clusterv1.Node) bool {
+		return !mayBeCore(n, now)
+	})
 	inZone := map[string]int{}
 	isPreferred := func(n *clusterv1.Node) bool { return slices.Contains(s.GetCore().GetPreferred(), n.GetId()) }
 	for len(wanted) < int(s.GetCore().GetSize()) && len(candidates) > 0 {
@@ -45,7 +47,8 @@ func mayBeCore(n *clusterv1.Node, now time.Time) bool {
 	if ring.IsCore(n) {
 		return !HasGone(n) || age < ring.CoreLostAfter
 	}
-	return n.GetNatsRoute() != "" && n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && n.GetHealthPermille() > 0 && age >= candidateAge
+	return n.GetNatsRoute() != "" && n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE &&
+		n.GetHealthPermille() > 0 && age >= candidateAge
 }
 
 func trueFirst(a, b bool) int {
@@ -92,7 +95,8 @@ func rankCores(s *clusterv1.State, self string) (ranked []string) {
 	first := assignClients(s)[self]
 	order := func(n *clusterv1.Node) uint64 { return xxhash.Sum64String(self + "/" + n.GetId()) }
 	slices.SortFunc(cores, func(a, b *clusterv1.Node) int {
-		return cmp.Or(trueFirst(ring.IsUp(a), ring.IsUp(b)), trueFirst(a.GetId() == first, b.GetId() == first), cmp.Compare(order(a), order(b)))
+		return cmp.Or(trueFirst(ring.IsUp(a), ring.IsUp(b)), trueFirst(a.GetId() == first, b.GetId() == first),
+			cmp.Compare(order(a), order(b)))
 	})
 	for _, n := range cores {
 		ranked = append(ranked, n.GetId())
@@ -108,7 +112,9 @@ func assignClients(s *clusterv1.State) map[string]string {
 	if len(cores) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(clients, func(a, b *clusterv1.Node) int { return cmp.Compare(a.GetJoinedMs(), b.GetJoinedMs()) })
+	slices.SortStableFunc(clients, func(a, b *clusterv1.Node) int {
+		return cmp.Compare(a.GetJoinedMs(), b.GetJoinedMs())
+	})
 	share := (len(clients) + len(cores) - 1) / len(cores)
 	assigned, load := make(map[string]string, len(clients)), map[*clusterv1.Node]int{}
 	for _, mayLeaveZone := range []bool{false, true} {

@@ -46,17 +46,18 @@ func TestRoleChanges(t *testing.T) {
 		core   *clusterv1.Core
 		want   string // a plus sign marks a promotion, and a minus sign a demotion
 	}{
-		"a full mesh stays":          {"A A A A A", nil, ""},
-		"a full mesh is converted":   {"A A A B C", three, "-n2 -n3"},
-		"nothing to do":              {"A B C a b c", three, ""},
-		"a short failure":            {"A B? C a b c", three, ""},
-		"a lost core node":           {"A B! C a b c", three, "+n5 -n2"},
-		"no replacement":             {"A B! C", three, ""},
-		"a failed client":            {"A B! C b? c", three, "+n5 -n2"},
-		"a new zone":                 {"A A A b c", three, "+n4 +n5 -n2 -n3"},
-		"five":                       {"A B C a a b", &clusterv1.Core{Size: 5}, "+n4 +n6"},
-		"five of four":               {"A B C a", &clusterv1.Core{Size: 5}, "+n4"},
-		"the operator's choice wins": {"A B C a a", &clusterv1.Core{Size: 3, Preferred: []string{"n4", "n5"}}, "+n4 +n5 -n1 -n3"},
+		"a full mesh stays":        {"A A A A A", nil, ""},
+		"a full mesh is converted": {"A A A B C", three, "-n2 -n3"},
+		"nothing to do":            {"A B C a b c", three, ""},
+		"a short failure":          {"A B? C a b c", three, ""},
+		"a lost core node":         {"A B! C a b c", three, "+n5 -n2"},
+		"no replacement":           {"A B! C", three, ""},
+		"a failed client":          {"A B! C b? c", three, "+n5 -n2"},
+		"a new zone":               {"A A A b c", three, "+n4 +n5 -n2 -n3"},
+		"five":                     {"A B C a a b", &clusterv1.Core{Size: 5}, "+n4 +n6"},
+		"five of four":             {"A B C a", &clusterv1.Core{Size: 5}, "+n4"},
+		"the operator's choice wins": {"A B C a a",
+			&clusterv1.Core{Size: 3, Preferred: []string{"n4", "n5"}}, "+n4 +n5 -n1 -n3"},
 	} {
 		s := stateOf(test.layout, test.core)
 		var steps []string
@@ -82,12 +83,14 @@ func TestClientsSpreadOverCoreNodes(t *testing.T) {
 			first := rankCores(s, n.Id)[0]
 			load[first]++
 			before[n.Id] = first
-			if s.Nodes[slices.IndexFunc(s.Nodes, func(core *clusterv1.Node) bool { return core.Id == first })].Zone == n.Zone {
+			if s.Nodes[slices.IndexFunc(s.Nodes,
+				func(core *clusterv1.Node) bool { return core.Id == first })].Zone == n.Zone {
 				near++
 			}
 		}
 		if load["n1"] != 10 || load["n2"] != 10 || near != wantNear {
-			t.Errorf("%s: got the loads %v with %d clients in their zone, want 10 each and %d", layout, load, near, wantNear)
+			t.Errorf("%s: got the loads %v with %d clients in their zone, want 10 each and %d",
+				layout, load, near, wantNear)
 		}
 		s.Nodes[0].State = clusterv1.NodeState_NODE_STATE_DOWN
 		for id, was := range before {

@@ -62,7 +62,9 @@ func (m *Member) listenGet() (stop func(), err error) {
 	if m.Group == nil {
 		return func() {}, nil
 	}
-	return m.fabric.Listen(subjectGet, voterQueue, func(_ string, data []byte, reply func([]byte)) { m.serveRingGet(data, reply) })
+	return m.fabric.Listen(subjectGet, voterQueue, func(_ string, data []byte, reply func([]byte)) {
+		m.serveRingGet(data, reply)
+	})
 }
 
 // handleView passes a new view from the Raft group to the Follower. If this node is the
@@ -113,7 +115,8 @@ func (m *Member) offerUpdate(update *clusterv1.RingUpdate) {
 
 func (m *Member) serveRingGet(data []byte, reply func([]byte)) {
 	get := new(clusterv1.RingGet)
-	if proto.Unmarshal(data, get) != nil || get.GetClusterId() != "" && get.GetClusterId() != m.Follower.Update(0).GetClusterId() {
+	if proto.Unmarshal(data, get) != nil ||
+		get.GetClusterId() != "" && get.GetClusterId() != m.Follower.Update(0).GetClusterId() {
 		return // the request is for another cluster that shares this NATS deployment
 	}
 	if answer, err := proto.Marshal(m.Follower.Update(get.GetModifyIndex())); err == nil {
@@ -143,7 +146,8 @@ func (m *Member) FollowRing(ctx context.Context) {
 		case <-m.behind:
 			m.fetchRing(ctx)
 		case <-ticker.C:
-			if m.Group == nil && m.fabric.Ready() != nil { // the Ready method detects a hung connection sooner than the Connected method does
+			if m.Group == nil && m.fabric.Ready() != nil {
+				// The Ready method detects a hung connection sooner than the Connected method does.
 				m.pollRing(ctx)
 			}
 		}
@@ -153,7 +157,10 @@ func (m *Member) FollowRing(ctx context.Context) {
 // fetchRing requests the ring from any voter over NATS.
 func (m *Member) fetchRing(ctx context.Context) {
 	state := m.View().State
-	request, err := proto.Marshal(&clusterv1.RingGet{ClusterId: state.GetClusterId(), ModifyIndex: state.GetModifyIndex()})
+	request, err := proto.Marshal(&clusterv1.RingGet{
+		ClusterId:   state.GetClusterId(),
+		ModifyIndex: state.GetModifyIndex(),
+	})
 	if err != nil {
 		return
 	}

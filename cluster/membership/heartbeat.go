@@ -96,10 +96,26 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 		return nil
 	}
 	f := figures()
-	b := &clusterv1.Heartbeat{ClusterId: m.ClusterID(), Node: m.Self, Incarnation: m.Incarnation(),
-		Sessions: uint32(f.Sessions), Connections: uint32(f.Connections), Ready: f.Ready, Saturated: f.Saturated, StandsAside: f.StandsAside,
-		MovesPending: uint32(f.MovesPending), MovesDone: uint64(f.MovesDone), MoveStatus: f.MoveStatus, Reports: true, Troubles: f.Troubles,
-		TicketGeneration: f.TicketGeneration, RoundTrips: f.RoundTrips, Opened: f.Opened, Release: f.Release, Settings: f.Settings}
+	b := &clusterv1.Heartbeat{
+		ClusterId:        m.ClusterID(),
+		Node:             m.Self,
+		Incarnation:      m.Incarnation(),
+		Sessions:         uint32(f.Sessions),
+		Connections:      uint32(f.Connections),
+		Ready:            f.Ready,
+		Saturated:        f.Saturated,
+		StandsAside:      f.StandsAside,
+		MovesPending:     uint32(f.MovesPending),
+		MovesDone:        uint64(f.MovesDone),
+		MoveStatus:       f.MoveStatus,
+		Reports:          true,
+		Troubles:         f.Troubles,
+		TicketGeneration: f.TicketGeneration,
+		RoundTrips:       f.RoundTrips,
+		Opened:           f.Opened,
+		Release:          f.Release,
+		Settings:         f.Settings,
+	}
 	b.CoreNode = m.fabric.Role().CoreInUse()
 	m.usage.fillHeartbeat(b, time.Now(), m.fabric.Stats())
 	m.lastStats.Store(&f)
@@ -110,13 +126,18 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 // voter, the detector also monitors the other nodes. StartDetector arranges for "figures"
 // to be called for each heartbeat and "show" for each detector event. The caller sets the
 // node-specific callbacks in deps, and StartDetector fills in the remaining fields.
-func (m *Member) StartDetector(figures func() HeartbeatStats, show func(*clusterv1.ClusterEvent), deps detector.Deps) (*detector.Monitor, error) {
+func (m *Member) StartDetector(
+	figures func() HeartbeatStats,
+	show func(*clusterv1.ClusterEvent),
+	deps detector.Deps,
+) (*detector.Monitor, error) {
 	c := detector.DefaultConfig()
 	c.NodeID, c.HeartbeatSeq = m.Self, m.cfg.HeartbeatSeq
 	deps.Gossip, deps.Prober, deps.View, deps.Conditions = m.fabric, m.Port, m.View, m.log
 	deps.Self = func() *clusterv1.Heartbeat { return m.heartbeat(figures) }
 	deps.Placement = func() detector.Placement {
-		if m.Group == nil || m.Group.IsReserve() { // otherwise the heartbeats' cost would grow with the square of the cluster's size
+		if m.Group == nil || m.Group.IsReserve() {
+			// Otherwise the heartbeats' cost would grow with the square of the cluster's size.
 			return nil
 		}
 		return raftPlacement{m.Group}

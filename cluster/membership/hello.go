@@ -67,7 +67,12 @@ func startOf(record *clusterv1.Node) *earlierStart {
 	if record == nil {
 		return nil
 	}
-	return &earlierStart{Incarnation: record.GetIncarnation(), PeerAddr: record.GetPeerAddr(), Gone: HasGone(record), JoinedMs: record.GetJoinedMs()}
+	return &earlierStart{
+		Incarnation: record.GetIncarnation(),
+		PeerAddr:    record.GetPeerAddr(),
+		Gone:        HasGone(record),
+		JoinedMs:    record.GetJoinedMs(),
+	}
 }
 
 // ServeHello handles GET /v1/hello.
@@ -112,7 +117,8 @@ func (m *Member) requestHello(ctx context.Context, seed string) (hello, error) {
 func requestHello(ctx context.Context, web *http.Client, seed, self string) (h hello, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(seed, "/")+"/v1/hello?node="+self, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		strings.TrimSuffix(seed, "/")+"/v1/hello?node="+self, nil)
 	if err != nil {
 		return h, err
 	}

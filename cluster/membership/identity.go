@@ -79,7 +79,9 @@ func FindID(dir string) (string, error) {
 		}
 		return id.Node, nil
 	}
-	return "", fmt.Errorf("node: no %s found in %s; specify either a voter's data directory (node.data_dir) or the node ID", identityFile, dir)
+	return "", fmt.Errorf(
+		"node: no %s found in %s; specify either a voter's data directory (node.data_dir) or the node ID",
+		identityFile, dir)
 }
 
 func loadIdentity(dir string) (id Identity, err error) {
@@ -110,11 +112,15 @@ func readIdentity(dir, node string) (Identity, error) {
 	case errors.As(err, &unreadable):
 		return Identity{}, fmt.Errorf("node: cannot read the node identity: %w", err)
 	case err != nil:
-		return Identity{}, fmt.Errorf("node: %s is damaged (%w); restore the file, or start the node with an empty node.data_dir and a new node.id", path, err)
+		return Identity{}, fmt.Errorf("node: %s is damaged (%w); "+
+			"restore the file, or start the node with an empty node.data_dir and a new node.id", path, err)
 	}
 	id.Node = cmp.Or(id.Node, node)
 	if id.Node != node {
-		return Identity{}, fmt.Errorf("node: %s belongs to node %s, but node.id is %s; either leave node.id empty or set it to %s to continue as the original node, or use a different node.data_dir", path, id.Node, node, id.Node)
+		return Identity{}, fmt.Errorf("node: %s belongs to node %s, but node.id is %s; "+
+			"either leave node.id empty or set it to %s to continue as the original node, "+
+			"or use a different node.data_dir",
+			path, id.Node, node, id.Node)
 	}
 	return id, nil
 }

@@ -42,7 +42,12 @@ func (m *Member) Enter(ctx context.Context) {
 func (m *Member) enterRing(ctx context.Context) bool {
 	m.entering.Lock()
 	defer m.entering.Unlock()
-	outside := m.log.New(conditions.Kind{Began: "not in the cluster yet; retrying", Over: "node is now in the cluster", Grace: conditions.DefaultGrace}, "node", m.Self)
+	outside := m.log.New(conditions.Kind{
+		Began: "not in the cluster yet; retrying",
+		Over:  "node is now in the cluster",
+		Grace: conditions.DefaultGrace,
+	},
+		"node", m.Self)
 	for wait := RetryEvery; ; {
 		err := m.tryToEnter(ctx)
 		if ctx.Err() != nil {
@@ -131,7 +136,8 @@ func (m *Member) bootstrapOrJoin(ctx context.Context) error {
 
 func (m *Member) bootstrap(ctx context.Context, voters []placement.Voter) error {
 	if m.Group == nil {
-		return errors.New("node: cluster.bootstrap_expect requires cluster.voter, because a node that bootstraps a cluster must be a voter")
+		return errors.New("node: cluster.bootstrap_expect requires cluster.voter, " +
+			"because a node that bootstraps a cluster must be a voter")
 	}
 	err := m.Group.Bootstrap(ctx, voters)
 	if errors.Is(err, placement.ErrHasState) {
@@ -155,7 +161,8 @@ func (m *Member) bootstrapTogether(ctx context.Context) error {
 			return m.join(ctx)
 		}
 		if h.Expect != expect {
-			return fmt.Errorf("node: cluster.bootstrap_expect differs: node %s is configured with %d, but this node is configured with %d; use the same value on all nodes", h.Node, h.Expect, expect)
+			return fmt.Errorf("node: cluster.bootstrap_expect differs: node %s is configured with %d, "+
+				"but this node is configured with %d; use the same value on all nodes", h.Node, h.Expect, expect)
 		}
 		if h.NATSRoute != "" {
 			routes = append(routes, "nats://"+h.NATSRoute)
@@ -165,7 +172,8 @@ func (m *Member) bootstrapTogether(ctx context.Context) error {
 		}
 	}
 	if len(voters) != expect {
-		return fmt.Errorf("node: cluster.join lists %d nodes (counting this node), but cluster.bootstrap_expect is %d; the two numbers must match", len(voters), expect)
+		return fmt.Errorf("node: cluster.join lists %d nodes (counting this node), "+
+			"but cluster.bootstrap_expect is %d; the two numbers must match", len(voters), expect)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*RetryEvery)
 	defer cancel()
@@ -217,7 +225,8 @@ func (m *Member) join(ctx context.Context) error {
 	if err := m.checkMemberReleases(ctx, accepted); err != nil {
 		return err
 	}
-	if m.fabric.Role().Held() || m.fabric.Role().IsClient() { // a client repeats this, because the core nodes may have changed
+	if m.fabric.Role().Held() || m.fabric.Role().IsClient() {
+		// A client repeats this, because the core nodes may have changed.
 		if err := m.startNATS(ctx); err != nil {
 			return err
 		}
@@ -232,16 +241,22 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	m.accepted.Store(incarnation)
-	m.joinedMs.Store(0) // the node is joining as a new member, so keepRegistered will read the new join time from the ring
+	// The node is joining as a new member, so keepRegistered will read the new join time from the ring.
+	m.joinedMs.Store(0)
 	m.log.Info("joined", "node", m.Self, "cluster", joined.ClusterID, "leader", joined.Leader)
 	m.rejectedAsRemoved.Store(false)
 	return m.fetchFirstRing(ctx, joined)
 }
 
-func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, how ...adminclient.Option) (*api.Joined, error) {
+func (m *Member) requestJoin(
+	ctx context.Context,
+	client *adminclient.Client,
+	how ...adminclient.Option,
+) (*api.Joined, error) {
 	record, seeds := m.Record(), m.seedURLs()
 	weight := record.GetWeight()
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*requestTimeout) // allow extra time, because some seed nodes may be unreachable
+	// Allow extra time, because some seed nodes may be unreachable.
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*requestTimeout)
 	defer cancel()
 	joined, err := client.Join(ctx, api.Join{
 		Token:    m.cfg.JoinToken,
@@ -312,7 +327,8 @@ func (m *Member) startNATS(ctx context.Context) error {
 		err = m.joinServerOf(ctx, seed)
 	}
 	if err == nil && ticks.Await(ctx, 10*time.Millisecond, m.fabric.Connected) != nil {
-		err = fmt.Errorf("node: cannot connect to the cluster's NATS servers: %w", cmp.Or(m.fabric.Ready(), context.Cause(ctx)))
+		err = fmt.Errorf("node: cannot connect to the cluster's NATS servers: %w",
+			cmp.Or(m.fabric.Ready(), context.Cause(ctx)))
 	}
 	return err
 }
@@ -327,7 +343,8 @@ func (m *Member) joinServerOf(ctx context.Context, seed hello) error {
 	if route == "" {
 		return m.fabric.Role().Admit(ctx)
 	}
-	if seed.HasJetStream || !m.cfg.HasNATSRoutes { // otherwise the seed may be waiting for this node to form the JetStream cluster
+	if seed.HasJetStream || !m.cfg.HasNATSRoutes {
+		// Otherwise the seed may be waiting for this node to form the JetStream cluster.
 		if err := m.fabric.Role().Follow(member); err != nil {
 			return err
 		}

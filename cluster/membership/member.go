@@ -45,25 +45,30 @@ type Member struct {
 	entering sync.Mutex // held by Enter until the node is in the ring
 	rejoins  bool       // guarded by the "entering" mutex; true if the node was removed and has a new join token
 
-	natsVerified      atomic.Bool                    // another node has reached this process over NATS
-	joined            atomic.Pointer[string]         // the cluster ID; set once a seed node has accepted this node's join request
-	registered        atomic.Bool                    // the node's current incarnation is registered in the ring
-	registeredAt      atomic.Uint64                  // the ring's modify_index when the current incarnation was registered
-	proposed          atomic.Uint64                  // the last incarnation that this process tried to register
-	accepted          atomic.Uint64                  // the last incarnation that this process registered successfully
-	joinedMs          atomic.Int64                   // when this node joined the cluster with its current data directory (see joinTime); 0 if unknown
-	pausedAtMs        atomic.Int64                   // when this process announced a pause; 0 if it has not
-	wasGone           atomic.Bool                    // another node reported this node's previous incarnation as DOWN or LEFT; cleared on registration
-	rejectedAsRemoved atomic.Bool                    // the cluster rejected the registration because the node was removed
-	abandoned         atomic.Bool                    // all nodes are stopping together, so Close does not wait for the other nodes
-	left              atomic.Bool                    // the node has left the cluster and has stopped sending heartbeats
-	joinErr           atomic.Pointer[error]          // why the node is not in the cluster yet; nil if it has joined or no attempt has failed
-	natsCheckErr      atomic.Pointer[error]          // why this node appears to use a different NATS deployment from the other nodes; nil if it does not
-	cores             atomic.Pointer[rankedCores]    // see Cores
-	hasCoreSupport    atomic.Bool                    // a seed node has reported that this node may be given a role
-	lastStats         atomic.Pointer[HeartbeatStats] // of the latest heartbeat; nil while the node sends none
-	usage             usage
-	probes            probeRound
+	natsVerified atomic.Bool // another node has reached this process over NATS
+	// The cluster ID; set once a seed node has accepted this node's join request.
+	joined       atomic.Pointer[string]
+	registered   atomic.Bool   // the node's current incarnation is registered in the ring
+	registeredAt atomic.Uint64 // the ring's modify_index when the current incarnation was registered
+	proposed     atomic.Uint64 // the last incarnation that this process tried to register
+	accepted     atomic.Uint64 // the last incarnation that this process registered successfully
+	// When this node joined the cluster with its current data directory (see joinTime); 0 if unknown.
+	joinedMs   atomic.Int64
+	pausedAtMs atomic.Int64 // when this process announced a pause; 0 if it has not
+	// Another node reported this node's previous incarnation as DOWN or LEFT; cleared on registration.
+	wasGone           atomic.Bool
+	rejectedAsRemoved atomic.Bool // the cluster rejected the registration because the node was removed
+	abandoned         atomic.Bool // all nodes are stopping together, so Close does not wait for the other nodes
+	left              atomic.Bool // the node has left the cluster and has stopped sending heartbeats
+	// Why the node is not in the cluster yet; nil if it has joined or no attempt has failed.
+	joinErr atomic.Pointer[error]
+	// Why this node appears to use a different NATS deployment from the other nodes; nil if it does not.
+	natsCheckErr   atomic.Pointer[error]
+	cores          atomic.Pointer[rankedCores]    // see Cores
+	hasCoreSupport atomic.Bool                    // a seed node has reported that this node may be given a role
+	lastStats      atomic.Pointer[HeartbeatStats] // of the latest heartbeat; nil while the node sends none
+	usage          usage
+	probes         probeRound
 
 	mu      sync.Mutex
 	id      Identity          // guarded by mu
@@ -74,8 +79,18 @@ type Member struct {
 // Open creates the Member from the state in the node's data directory. On failure, it
 // releases everything that it opened.
 func Open(ctx context.Context, cfg Config, s *StartupStatus, deps Deps) (m *Member, err error) {
-	m = &Member{Self: cfg.Record.GetId(), cfg: cfg, deps: deps, fabric: deps.Fabric, log: deps.Log, leader: deps.Leader, rejoins: s.removed,
-		record: proto.CloneOf(cfg.Record), behind: make(chan struct{}, 1), hints: make(map[string]string)}
+	m = &Member{
+		Self:    cfg.Record.GetId(),
+		cfg:     cfg,
+		deps:    deps,
+		fabric:  deps.Fabric,
+		log:     deps.Log,
+		leader:  deps.Leader,
+		rejoins: s.removed,
+		record:  proto.CloneOf(cfg.Record),
+		behind:  make(chan struct{}, 1),
+		hints:   make(map[string]string),
+	}
 	identify := NextIncarnation
 	if cfg.Continues {
 		identify, m.cfg.Peer.Listen = readIdentity, keepPort(cfg.Peer.Listen, s.Last.Node(m.Self))
@@ -149,7 +164,11 @@ func (m *Member) openPort() (*peer.Port, error) {
 
 // openFollower opens the Follower with the last ring that the node saved.
 func openFollower(cfg Config, log *conditions.Log) (*placement.Follower, error) {
-	return placement.OpenFollower(placement.FollowerConfig{Path: filepath.Join(cfg.DataDir, ringFile), NodeID: cfg.Record.GetId(), Conditions: log})
+	return placement.OpenFollower(placement.FollowerConfig{
+		Path:       filepath.Join(cfg.DataDir, ringFile),
+		NodeID:     cfg.Record.GetId(),
+		Conditions: log,
+	})
 }
 
 // openGroup starts the node's Raft member from the data on disk. The first ring view
@@ -252,14 +271,17 @@ func (m *Member) IsRegistered() bool { return m.registered.Load() }
 // heartbeats, would mistake its own record for that of another process, and would stop.
 func (m *Member) isInRing() bool {
 	if m.registered.Load() {
-		return !m.isNameReused() // if another machine now has this node's ID, heartbeats would be credited to that machine
+		// If another machine now has this node's ID, heartbeats would be credited to that machine.
+		return !m.isNameReused()
 	}
 	own, ours := m.View().Node(m.Self), m.Record()
-	if m.proposed.Load() != ours.GetIncarnation() || !isRecordOf(own, ours) || own.GetAdminUrl() != ours.GetAdminUrl() ||
+	if m.proposed.Load() != ours.GetIncarnation() || !isRecordOf(own, ours) ||
+		own.GetAdminUrl() != ours.GetAdminUrl() ||
 		own.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
 		return false
 	}
-	m.log.Info("the response to this node's registration was lost, but the ring shows that the registration succeeded", "node", m.Self, "incarnation", own.GetIncarnation())
+	m.log.Info("the response to this node's registration was lost, but the ring shows that the registration succeeded",
+		"node", m.Self, "incarnation", own.GetIncarnation())
 	m.registered.Store(true)
 	return true
 }

@@ -133,7 +133,8 @@ func (m *Member) checkNATS(ctx context.Context, others []string) error {
 	requests.Wait()
 	m.natsVerified.Store(heard.Load())
 	if by := unreachableFrom.Load(); by != nil && !heard.Load() {
-		err := fmt.Errorf("node: %s cannot reach this node over NATS; check that both nodes use the same NATS password and the same NATS cluster%s, then restart this node", *by, m.natsClusterKey())
+		err := fmt.Errorf("node: %s cannot reach this node over NATS; check that both nodes use the same NATS "+
+			"password and the same NATS cluster%s, then restart this node", *by, m.natsClusterKey())
 		m.natsCheckErr.Store(&err)
 		return err
 	}
@@ -141,7 +142,8 @@ func (m *Member) checkNATS(ctx context.Context, others []string) error {
 	return nil
 }
 
-// natsClusterKey returns the setting that selects this node's NATS cluster, in parentheses, or "" if the node finds it by itself.
+// natsClusterKey returns the setting that selects this node's NATS cluster, in parentheses, or "" if the
+// node finds it by itself.
 func (m *Member) natsClusterKey() string {
 	switch {
 	case m.cfg.HasNATSRoutes:
@@ -176,8 +178,12 @@ func (m *Member) checkNATSWithSeed(ctx context.Context) error {
 // awaitNATSVerified repeats the NATS check until the check succeeds or ctx is done. This is
 // needed if the node entered the ring while no other node could run the check.
 func (m *Member) awaitNATSVerified(ctx context.Context) {
-	apart := m.log.New(conditions.Kind{Began: "this node is in the ring, but other nodes cannot reach it over NATS", Over: "other nodes can now reach this node over NATS",
-		Level: slog.LevelError, Grace: conditions.DefaultGrace}, "node", m.Self)
+	apart := m.log.New(conditions.Kind{
+		Began: "this node is in the ring, but other nodes cannot reach it over NATS",
+		Over:  "other nodes can now reach this node over NATS",
+		Level: slog.LevelError,
+		Grace: conditions.DefaultGrace,
+	}, "node", m.Self)
 	for !m.natsVerified.Load() && !m.isAloneAsFounder() {
 		if !ticks.Sleep(ctx, RetryEvery) {
 			return

@@ -33,7 +33,10 @@ func (g *NATSGroup) adjustCore(ctx context.Context, now time.Time) error {
 		if group.Count() == 0 {
 			return nil // the lack of a leader is reported elsewhere
 		}
-		if i := slices.IndexFunc(group.Servers, func(s embedded.GroupServer) bool { return view.Node(s.Node).GetNatsClient() }); i >= 0 {
+		i := slices.IndexFunc(group.Servers, func(s embedded.GroupServer) bool {
+			return view.Node(s.Node).GetNatsClient()
+		})
+		if i >= 0 {
 			return g.removeDemoted(ctx, group.Servers[i])
 		}
 		if next == nil {
@@ -57,7 +60,9 @@ func (g *NATSGroup) adjustCore(ctx context.Context, now time.Time) error {
 // checkCoresJoined returns an error unless the server of every running core node is a working member of JetStream.
 func checkCoresJoined(view *ring.View, group *embedded.Group) error {
 	for _, n := range ring.CoreNodes(view.State) {
-		if ring.IsUp(n) && !slices.ContainsFunc(group.Servers, func(s embedded.GroupServer) bool { return s.Node == n.GetId() && s.Up }) {
+		if ring.IsUp(n) &&
+			!slices.ContainsFunc(group.Servers,
+				func(s embedded.GroupServer) bool { return s.Node == n.GetId() && s.Up }) {
 			return fmt.Errorf("the NATS server of core node %s has not joined JetStream", n.GetId())
 		}
 	}
@@ -83,7 +88,9 @@ func (g *NATSGroup) changeRole(ctx context.Context, n *clusterv1.Node) error {
 		Actor:         "node:" + g.member.Self,
 		Automatic:     true,
 		IfModifyIndex: n.GetModifyIndex(),
-		Body:          &clusterv1.Command_SetNatsClient{SetNatsClient: &clusterv1.SetNatsClient{Id: n.GetId(), NatsClient: !n.GetNatsClient()}},
+		Body: &clusterv1.Command_SetNatsClient{
+			SetNatsClient: &clusterv1.SetNatsClient{Id: n.GetId(), NatsClient: !n.GetNatsClient()},
+		},
 	})
 	switch {
 	case err != nil:

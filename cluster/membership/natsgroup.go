@@ -40,8 +40,9 @@ type NATSGroup struct {
 	before     []string // IDs of the cluster members when the ring was last checked
 	readmitter embedded.Readmitter
 
-	mu      sync.Mutex
-	former  map[string]bool          // guarded by mu; removed nodes whose NATS servers are still in the JetStream group; saved to disk
+	mu sync.Mutex
+	// Guarded by mu; removed nodes whose NATS servers are still in the JetStream group; saved to disk.
+	former  map[string]bool
 	orphans map[string]*orphanServer // guarded by mu; keyed by NATS peer ID; empty unless this node is the leader
 }
 
@@ -64,10 +65,18 @@ type orphanServer struct {
 
 // NewNATSGroup returns the NATSGroup of a member. The streams function must not block.
 func NewNATSGroup(m *Member, streams func() []Stream) *NATSGroup {
-	g := &NATSGroup{member: m, fabric: m.fabric, streams: streams, file: filepath.Join(m.cfg.DataDir, "ring", "removed.json"),
-		before: ring.NodeIDs(m.View()), former: make(map[string]bool), orphans: make(map[string]*orphanServer)}
+	g := &NATSGroup{
+		member:  m,
+		fabric:  m.fabric,
+		streams: streams,
+		file:    filepath.Join(m.cfg.DataDir, "ring", "removed.json"),
+		before:  ring.NodeIDs(m.View()),
+		former:  make(map[string]bool),
+		orphans: make(map[string]*orphanServer),
+	}
 	var former []string
-	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil { // if the file is unreadable, an operator must repeat the removal of each node in it
+	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil {
+		// If the file is unreadable, an operator must repeat the removal of each node in it.
 		for _, id := range former {
 			g.former[id] = true
 		}
@@ -133,7 +142,9 @@ func (g *NATSGroup) clearOrphans() {
 func (g *NATSGroup) trackRemoved(ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	gone := slices.DeleteFunc(append(slices.Collect(maps.Keys(g.former)), g.before...), func(id string) bool { return slices.Contains(ids, id) })
+	gone := slices.DeleteFunc(append(slices.Collect(maps.Keys(g.former)), g.before...), func(id string) bool {
+		return slices.Contains(ids, id)
+	})
 	former := make(map[string]bool)
 	if len(gone) > 0 { // query NATS only if nodes have been removed, which is rare
 		group := g.fabric.Role().Group(gone)
@@ -141,7 +152,9 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 			return
 		}
 		for _, id := range gone {
-			if group.Leader == "" || slices.ContainsFunc(group.Servers, func(s embedded.GroupServer) bool { return s.Peer == embedded.PeerID(id) }) {
+			if group.Leader == "" ||
+				slices.ContainsFunc(group.Servers,
+					func(s embedded.GroupServer) bool { return s.Peer == embedded.PeerID(id) }) {
 				former[id] = true
 			}
 		}
@@ -156,7 +169,8 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 		err = textfile.Replace(g.file, text)
 	}
 	if err != nil {
-		g.member.log.Warn("cannot save the list of removed nodes; if the whole cluster restarts now, you will have to remove these nodes again", "nodes", former, "err", err)
+		g.member.log.Warn("cannot save the list of removed nodes; if the whole cluster restarts now, you will have to remove these nodes again",
+			"nodes", former, "err", err)
 	}
 }
 
@@ -222,7 +236,10 @@ func (g *NATSGroup) removeServer(ctx context.Context, s embedded.GroupServer) {
 	l := g.orphans[s.Peer]
 	abandon := l != nil && l.abandon
 	g.mu.Unlock()
-	g.logExpulsion(s, g.fabric.Role().RemoveServer(ctx, s.Node, embedded.RemovalOptions{Peer: s.Peer, Abandon: abandon}))
+	g.logExpulsion(s, g.fabric.Role().RemoveServer(ctx, s.Node, embedded.RemovalOptions{
+		Peer:    s.Peer,
+		Abandon: abandon,
+	}))
 }
 
 // isGone uses a linearizable read to confirm that the given node is not a member. The read
@@ -250,7 +267,8 @@ func (g *NATSGroup) logExpulsion(s embedded.GroupServer, err error) {
 	}
 	if l != nil && l.reason != err.Error() {
 		l.reason = err.Error()
-		g.member.log.Warn("cannot expel the NATS server of a node that is not a cluster member; retrying", "node", name, "err", err)
+		g.member.log.Warn("cannot expel the NATS server of a node that is not a cluster member; retrying",
+			"node", name, "err", err)
 	}
 }
 
@@ -319,10 +337,13 @@ func (g *NATSGroup) Free(ctx context.Context, node string, abandon, dry bool) er
 	case err == nil:
 		return nil
 	case errors.As(err, &stays) && stays.LosesData:
-		return api.Errorf(api.ReasonConflict, "%v; to proceed anyway and accept the data loss, use the \"abandon\" option", err)
+		return api.Errorf(api.ReasonConflict,
+			"%v; to proceed anyway and accept the data loss, use the \"abandon\" option", err)
 	case errors.As(err, &stays) && stays.Unresponsive:
-		return api.Errorf(api.ReasonUnavailable, "nothing has been removed: %v; retry shortly in case the stream is electing a leader, "+
-			"start the nodes that are down, or use the \"abandon\" option to accept the loss of the stream's data", err)
+		return api.Errorf(api.ReasonUnavailable,
+			"nothing has been removed: %v; retry shortly in case the stream is electing a leader, "+
+				"start the nodes that are down, or use the \"abandon\" option to accept the loss of the stream's data",
+			err)
 	case errors.As(err, &stays) && !stays.InProgress:
 		return api.Errorf(api.ReasonConflict, "%v", err)
 	case dry:
@@ -380,12 +401,23 @@ func nodeOf(server string, ids []string) string {
 }
 
 func streamOf(s Stream, ids []string) api.NATSStream {
-	out := api.NATSStream{Name: s.Name, Replicas: s.Copies.Want, Missing: s.Copies.Missing(), Leader: s.Copies.Leader, Copies: []api.StreamCopy{}}
+	out := api.NATSStream{
+		Name:     s.Name,
+		Replicas: s.Copies.Want,
+		Missing:  s.Copies.Missing(),
+		Leader:   s.Copies.Leader,
+		Copies:   []api.StreamCopy{},
+	}
 	if s.Err != nil {
 		out.Reason = s.Err.Error()
 	}
 	for _, r := range s.Copies.Replicas {
-		out.Copies = append(out.Copies, api.StreamCopy{Server: nodeOf(r.Server, ids), Up: r.Up, Whole: r.Current, Lag: r.Lag})
+		out.Copies = append(out.Copies, api.StreamCopy{
+			Server: nodeOf(r.Server, ids),
+			Up:     r.Up,
+			Whole:  r.Current,
+			Lag:    r.Lag,
+		})
 	}
 	slices.SortFunc(out.Copies, func(a, b api.StreamCopy) int { return strings.Compare(a.Server, b.Server) })
 	return out

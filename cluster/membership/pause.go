@@ -95,7 +95,9 @@ func (m *Member) CancelPause(ctx context.Context) {
 }
 
 func (m *Member) hasRunningPeers() bool {
-	return slices.ContainsFunc(m.View().State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() != m.Self && ring.IsUp(n) })
+	return slices.ContainsFunc(m.View().State.GetNodes(), func(n *clusterv1.Node) bool {
+		return n.GetId() != m.Self && ring.IsUp(n)
+	})
 }
 
 // earlierPause returns another node whose pause must end before this node's can begin, or nil.
@@ -128,7 +130,8 @@ func mayPauseTogether(state *clusterv1.State, nodes []*clusterv1.Node, voters []
 		mayBeVoter := len(voters) == 0 && n.GetVoterEligible()
 		return !n.GetNatsClient() || slices.Contains(voters, n.GetId()) || mayBeVoter
 	}
-	return len(nodes) <= ring.MaxAbsent(len(state.GetNodes()), state.GetHealth().GetFreezePermille()) && !slices.ContainsFunc(nodes, isInQuorum)
+	return len(nodes) <= ring.MaxAbsent(len(state.GetNodes()), state.GetHealth().GetFreezePermille()) &&
+		!slices.ContainsFunc(nodes, isInQuorum)
 }
 
 // ResignLeadership transfers the leadership, if this node has it, to a node that is not excluded.
@@ -144,7 +147,10 @@ func (m *Member) ResignLeadership(ctx context.Context, excluded ...string) error
 // announce sets paused_at_ms in this node's record, and waits until this node's ring shows it.
 func (m *Member) announce(ctx context.Context, pausedAtMs int64) error {
 	m.pausedAtMs.Store(pausedAtMs)
-	command := &clusterv1.Command{ClusterId: m.ClusterID(), Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: m.Record()}}}
+	command := &clusterv1.Command{
+		ClusterId: m.ClusterID(),
+		Body:      &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: m.Record()}},
+	}
 	if err := awaitLeader(ctx, leaveTimeout, func() error { return m.proposeWithTimeout(ctx, command) }); err != nil {
 		return err
 	}

@@ -66,8 +66,16 @@ func (m *Member) openPeerAPI() {
 		},
 	}
 	layer := m.Port.Layer(peer.Admin)
-	m.peers = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 2, IdleConnTimeout: time.Minute, ResponseHeaderTimeout: maxRingWait + 5*time.Second,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return m.dialPeer(ctx, layer, address) }}}
+	m.peers = &http.Client{
+		Transport: &http.Transport{
+			MaxIdleConnsPerHost:   2,
+			IdleConnTimeout:       time.Minute,
+			ResponseHeaderTimeout: maxRingWait + 5*time.Second,
+			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+				return m.dialPeer(ctx, layer, address)
+			},
+		},
+	}
 	m.serving.Go(func() { _ = m.server.Serve(layer) }) // runs until Close
 }
 
@@ -99,7 +107,8 @@ func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this node is not a voter", http.StatusMisdirectedRequest)
 		return
 	}
-	if asked := command.GetRegisterNode(); asked != nil && m.wasRemoved(r.Context(), asked.GetNode(), r.Header.Get(headerJoined)) {
+	asked := command.GetRegisterNode()
+	if asked != nil && m.wasRemoved(r.Context(), asked.GetNode(), r.Header.Get(headerJoined)) {
 		http.Error(w, ErrRemoved.Error(), http.StatusGone)
 		return
 	}

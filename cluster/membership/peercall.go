@@ -12,7 +12,8 @@ import (
 	"hawser/cluster/ring"
 )
 
-// Limits of CallPeer. The largest request proposes settings with their files, and the largest response contains a whole table.
+// Limits of CallPeer. The largest request proposes settings with their files, and the largest response
+// contains a whole table.
 const (
 	maxCallBytes     = ring.MaxAllSettingsBytes
 	maxResponseBytes = 2 * ring.MaxAllTenantsBytes
@@ -23,14 +24,20 @@ var errNotMember = errors.New("the calling node is not a member of the cluster")
 // HandleCalls adds a POST route to the peer API for another component of the node. Only nodes in
 // the ring can call it. If the handler returns an error, CallPeer returns the error's text.
 func (m *Member) HandleCalls(path string, handle func(request []byte) ([]byte, error)) {
-	m.HandleCallsFrom(path, func(_ context.Context, _ string, request []byte) ([]byte, error) { return handle(request) })
+	m.HandleCallsFrom(path, func(_ context.Context, _ string, request []byte) ([]byte, error) {
+		return handle(request)
+	})
 }
 
 // HandleCallsFrom is like HandleCalls, but also passes the request's context and the calling node.
-func (m *Member) HandleCallsFrom(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error)) {
+func (m *Member) HandleCallsFrom(
+	path string,
+	handle func(ctx context.Context, caller string, request []byte) ([]byte, error),
+) {
 	m.server.Handler.(*http.ServeMux).HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		caller := callingNode(r)
-		if m.View().Node(caller) == nil { // a removed node may still have a valid certificate, but it must not receive new secrets
+		if m.View().Node(caller) == nil {
+			// A removed node may still have a valid certificate, but it must not receive new secrets.
 			// The status is temporary, because this node's ring may not show a new member yet.
 			http.Error(w, errNotMember.Error(), http.StatusServiceUnavailable)
 			return

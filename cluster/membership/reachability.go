@@ -123,12 +123,18 @@ func (m *Member) probeOthers(ctx context.Context) (passed []string, failed []api
 		return round.passed, round.failed
 	}
 	ids := probeTargets(m.View().State, m.Self, time.Now())
-	_, failures := nodecall.All(ids, max(1, len(ids)), func(id string) (struct{}, error) { return struct{}{}, m.probe(ctx, id, probeTimeout) })
+	_, failures := nodecall.All(ids, max(1, len(ids)), func(id string) (struct{}, error) {
+		return struct{}{}, m.probe(ctx, id, probeTimeout)
+	})
 	if ctx.Err() != nil {
 		return nil, nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(failures)) {
-		failed = append(failed, api.FailedProbe{Node: id, Refused: isRefused(failures[id]), Error: failures[id].Error()})
+		failed = append(failed, api.FailedProbe{
+			Node:    id,
+			Refused: isRefused(failures[id]),
+			Error:   failures[id].Error(),
+		})
 	}
 	passed = slices.DeleteFunc(ids, func(id string) bool { return failures[id] != nil })
 	round.at, round.passed, round.failed = time.Now(), passed, failed

@@ -75,7 +75,8 @@ func (m *Member) proposeRegistration(ctx context.Context) error {
 	case !ring.IsDone(result):
 		return fmt.Errorf("node: the cluster refused to register this node: %s", result.GetMessage())
 	case result.GetCode() == clusterv1.Code_CODE_UNCHANGED && m.accepted.Load() != record.GetIncarnation():
-		return errIncarnationTaken // if this process had registered the number, the ring would have returned the cached result instead
+		// If this process had registered the number, the ring would have returned the cached result instead.
+		return errIncarnationTaken
 	}
 	m.accepted.Store(record.GetIncarnation())
 	m.registeredAt.Store(result.GetModifyIndex())
@@ -84,7 +85,8 @@ func (m *Member) proposeRegistration(ctx context.Context) error {
 	if err := m.markTokenUsed(); err != nil {
 		m.log.Warn("cannot record that the join token was used", "node", m.Self, "err", err)
 	}
-	m.log.Debug("registered in the ring", "node", m.Self, "incarnation", record.GetIncarnation(), "ring_version", result.GetVersion())
+	m.log.Debug("registered in the ring",
+		"node", m.Self, "incarnation", record.GetIncarnation(), "ring_version", result.GetVersion())
 	return nil
 }
 
@@ -129,7 +131,11 @@ func (m *Member) keepRegistered(ctx context.Context) {
 	const patience = 2 * RetryEvery
 	// A leader of an earlier release admits outdated nodes. The grace period allows for the eviction of
 	// records that are left over from before an upgrade of the whole cluster.
-	outdated := m.log.New(conditions.Kind{Began: "the cluster contains a node whose release is not supported; stop that node", Grace: time.Minute}, "node", m.Self)
+	outdated := m.log.New(conditions.Kind{
+		Began: "the cluster contains a node whose release is not supported; stop that node",
+		Grace: time.Minute,
+	},
+		"node", m.Self)
 	var since time.Time
 	for now := range ticks.Each(ctx, RetryEvery) {
 		outdated.Report(ring.CheckReleases(m.View().State))

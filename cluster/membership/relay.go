@@ -26,9 +26,10 @@ const (
 // Intermediary returns "" if the link to a node works, or if the node has stopped. Otherwise, it returns a third node.
 func (m *Member) Intermediary(ctx context.Context, node string) string {
 	view := m.View()
-	others := slices.DeleteFunc(slices.Concat(ring.CoreNodes(view.State), view.State.GetNodes()), func(n *clusterv1.Node) bool {
-		return n.GetId() == m.Self || n.GetId() == node || !ring.IsUp(n) || ring.IsPaused(n, time.Now())
-	})
+	others := slices.DeleteFunc(slices.Concat(ring.CoreNodes(view.State), view.State.GetNodes()),
+		func(n *clusterv1.Node) bool {
+			return n.GetId() == m.Self || n.GetId() == node || !ring.IsUp(n) || ring.IsPaused(n, time.Now())
+		})
 	if len(others) == 0 || !ring.IsUp(view.Node(node)) {
 		return ""
 	}
@@ -38,9 +39,12 @@ func (m *Member) Intermediary(ctx context.Context, node string) string {
 	return others[0].GetId()
 }
 
-// HandleRelayedCalls is like HandleCallsFrom, but also lets this node relay the call between two other nodes. The handler
-// sees the relaying node as the caller, so it must grant every member the same rights.
-func (m *Member) HandleRelayedCalls(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error)) {
+// HandleRelayedCalls is like HandleCallsFrom, but also lets this node relay the call between two other
+// nodes. The handler sees the relaying node as the caller, so it must grant every member the same rights.
+func (m *Member) HandleRelayedCalls(
+	path string,
+	handle func(ctx context.Context, caller string, request []byte) ([]byte, error),
+) {
 	m.HandleCallsFrom(path, handle)
 	m.HandleCallsFrom(path+relaySuffix, func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 		node, request, _ := bytes.Cut(body, []byte("\n"))

@@ -48,7 +48,8 @@ func checkRunningReleases(ctx context.Context, cfg Config, web *http.Client, las
 			ours := last.State.GetClusterId()
 			isForeign := ours != "" && h.Cluster != "" && h.Cluster != ours
 			if !isForeign && lacksRoute(ctx, web, url, rollout.Path) {
-				errs[i] = fmt.Errorf("%w; this node's data is unchanged, so its previous binary can be started again", ring.OutdatedError(h.Node))
+				errs[i] = fmt.Errorf("%w; this node's data is unchanged, so its previous binary can be started again",
+					ring.OutdatedError(h.Node))
 			}
 		})
 	}
@@ -93,13 +94,20 @@ func (m *Member) refuseOutdated(ctx context.Context, record *clusterv1.Node, act
 	reason := ring.OutdatedError(record.GetId()).Error()
 	m.log.Warn("refusing a node whose release is not supported", "node", m.Self, "err", reason)
 	previous := m.View().Node(record.GetId())
-	hasRestarted := previous.GetPeerAddr() == record.GetPeerAddr() && previous.GetIncarnation() < record.GetIncarnation()
+	hasRestarted := previous.GetPeerAddr() == record.GetPeerAddr() &&
+		previous.GetIncarnation() < record.GetIncarnation()
 	if hasRestarted && ring.IsUp(previous) {
 		down := &clusterv1.SetNodeState{
-			Id: previous.GetId(), Incarnation: previous.GetIncarnation(), State: clusterv1.NodeState_NODE_STATE_DOWN, Reason: reason,
+			Id:          previous.GetId(),
+			Incarnation: previous.GetIncarnation(),
+			State:       clusterv1.NodeState_NODE_STATE_DOWN,
+			Reason:      reason,
 		}
 		// The node repeats its registration every second, which also repeats a failed proposal.
-		_, _ = m.Group.Propose(ctx, &clusterv1.Command{Actor: actor, Body: &clusterv1.Command_SetNodeState{SetNodeState: down}})
+		_, _ = m.Group.Propose(ctx, &clusterv1.Command{
+			Actor: actor,
+			Body:  &clusterv1.Command_SetNodeState{SetNodeState: down},
+		})
 	}
 	return &clusterv1.Result{Code: clusterv1.Code_CODE_UNSUPPORTED, Message: reason}
 }

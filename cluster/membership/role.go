@@ -121,7 +121,8 @@ func (m *Member) takeRole(ctx context.Context, view *ring.View) error {
 func (m *Member) retireStore() error {
 	kept, err := embedded.RetireStore(m.cfg.DataDir)
 	if kept != "" {
-		m.log.Warn("this node lost its role as a core node while it was down; its old copies of the streams are no longer used and can be deleted", "path", kept)
+		m.log.Warn("this node lost its role as a core node while it was down; its old copies of the streams are no longer used and can be deleted",
+			"path", kept)
 	}
 	return err
 }

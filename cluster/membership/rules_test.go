@@ -12,7 +12,9 @@ import (
 // TestForwarder verifies that the choice of forwarder is deterministic and that the chosen
 // node is serving clients.
 func TestForwarder(t *testing.T) {
-	active, draining, down := clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING, clusterv1.NodeState_NODE_STATE_DOWN
+	active := clusterv1.NodeState_NODE_STATE_ACTIVE
+	draining := clusterv1.NodeState_NODE_STATE_DRAINING
+	down := clusterv1.NodeState_NODE_STATE_DOWN
 	for _, c := range []struct {
 		states []clusterv1.NodeState // states of nodes a, b and c
 		want   string
@@ -25,7 +27,12 @@ func TestForwarder(t *testing.T) {
 	} {
 		s := new(clusterv1.State)
 		for i, state := range c.states {
-			s.Nodes = append(s.Nodes, &clusterv1.Node{Id: string(rune('a' + i)), Weight: 100, HealthPermille: 1000, State: state})
+			s.Nodes = append(s.Nodes, &clusterv1.Node{
+				Id:             string(rune('a' + i)),
+				Weight:         100,
+				HealthPermille: 1000,
+				State:          state,
+			})
 		}
 		if got := Forwarder(ring.NewView(s)); got != c.want {
 			t.Errorf("%v: got %s, want %s", c.states, got, c.want)
@@ -57,12 +64,20 @@ func TestIsDown(t *testing.T) {
 // TestRegistration verifies that an incarnation can be registered twice from the same
 // address, but not from a copy of the machine at another address.
 func TestRegistration(t *testing.T) {
-	state, _ := ring.Apply(nil, 1, 1, &clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}}})
+	state, _ := ring.Apply(nil, 1, 1, &clusterv1.Command{
+		Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}},
+	})
 	for i, c := range []struct {
 		addr string
 		want bool
 	}{{"a:7946", true}, {"a:7946", true}, {"b:7946", false}} {
-		record := &clusterv1.Node{Id: strings.Repeat("n", ring.MaxIDBytes), Incarnation: 2, PeerAddr: c.addr, Weight: 100, CommandSet: 1}
+		record := &clusterv1.Node{
+			Id:          strings.Repeat("n", ring.MaxIDBytes),
+			Incarnation: 2,
+			PeerAddr:    c.addr,
+			Weight:      100,
+			CommandSet:  1,
+		}
 		after, result := ring.Apply(state, uint64(i+2), 1, Registration("c1", record, c.addr))
 		if ring.IsDone(result) != c.want {
 			t.Errorf("%d. from %s: got %v, want done: %v", i+1, c.addr, result, c.want)
@@ -78,14 +93,19 @@ func TestDeparture(t *testing.T) {
 	state := &clusterv1.State{ClusterId: "c1", Nodes: []*clusterv1.Node{
 		{Id: "a", Incarnation: 1, Weight: 100, HealthPermille: 1000, State: clusterv1.NodeState_NODE_STATE_ACTIVE},
 		{Id: long, Incarnation: 7, Weight: 100, HealthPermille: 1000, State: clusterv1.NodeState_NODE_STATE_ACTIVE}}}
-	operators, _ := ring.Apply(state, 1, 1, &clusterv1.Command{Body: &clusterv1.Command_StartDrain{StartDrain: &clusterv1.StartDrain{Id: long, Drain: &clusterv1.Drain{Id: "d1"}}}})
+	operators, _ := ring.Apply(state, 1, 1, &clusterv1.Command{
+		Body: &clusterv1.Command_StartDrain{
+			StartDrain: &clusterv1.StartDrain{Id: long, Drain: &clusterv1.Drain{Id: "d1"}},
+		},
+	})
 	for _, c := range []struct {
 		before *clusterv1.State
 		drain  string
 	}{{state, "stop-7"}, {operators, "d1"}} {
 		command := shutdownDrain(long, 7, ring.NewView(c.before).Node(long), 100, time.UnixMilli(2_000))
 		after, result := ring.Apply(c.before, 2, 1, command)
-		if drain := ring.NewView(after).Node(long).GetDrain(); !ring.IsDone(result) || drain.GetId() != c.drain || !drain.GetLeave() {
+		drain := ring.NewView(after).Node(long).GetDrain()
+		if !ring.IsDone(result) || drain.GetId() != c.drain || !drain.GetLeave() {
 			t.Errorf("want drain %s: got %v, %v", c.drain, drain, result)
 		}
 	}
@@ -120,7 +140,9 @@ func TestNameReused(t *testing.T) {
 		if own.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING {
 			t.Fatalf("%s process: got %v after its departure, want draining", process, own)
 		}
-		apply(&clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: "n1", Force: true}}})
+		apply(&clusterv1.Command{
+			Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: "n1", Force: true}},
+		})
 	}
 }
 
@@ -148,7 +170,12 @@ func TestMustSkip(t *testing.T) {
 // TestSuccessor verifies that a removed machine stays out of the cluster after another
 // machine has taken its ID.
 func TestSuccessor(t *testing.T) {
-	member := ring.NewView(&clusterv1.State{ClusterId: "c1", Term: 1, ModifyIndex: 5, Nodes: []*clusterv1.Node{{Id: "n1", JoinedMs: 100}}})
+	member := ring.NewView(&clusterv1.State{
+		ClusterId:   "c1",
+		Term:        1,
+		ModifyIndex: 5,
+		Nodes:       []*clusterv1.Node{{Id: "n1", JoinedMs: 100}},
+	})
 	removed := ring.NewView(&clusterv1.State{ClusterId: "c1", Term: 1, ModifyIndex: 5})
 	for _, c := range []struct {
 		name string
@@ -161,7 +188,8 @@ func TestSuccessor(t *testing.T) {
 		{"successor after the removal was seen", removed, earlierStart{PeerAddr: "b:1", JoinedMs: 200}, true},
 		{"old copy of the disk on the same machine", member, earlierStart{PeerAddr: "a:1", JoinedMs: 200}, false},
 	} {
-		if got := isRemoved([]hello{{Cluster: "c1", Term: 1, ModifyIndex: 9, You: &c.you}}, c.last, "n1", "a:1"); got != c.want {
+		got := isRemoved([]hello{{Cluster: "c1", Term: 1, ModifyIndex: 9, You: &c.you}}, c.last, "n1", "a:1")
+		if got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}

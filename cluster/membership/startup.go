@@ -25,8 +25,10 @@ import (
 // immediately count toward the JetStream quorum.
 
 // ErrRemoved is returned if the node cannot run because it was removed from its cluster.
-var ErrRemoved = errors.New("this node was removed from its cluster; to add it again, run hawser token join on a member, and run the printed hawser cluster join command on this machine. " +
-	"If no such command is printed, set cluster.join_token to the new token and cluster.join to a member's admin URL, and restart the node")
+var ErrRemoved = errors.New("this node was removed from its cluster; to add it again, " +
+	"run hawser token join on a member, and run the printed hawser cluster join command on this machine. " +
+	"If no such command is printed, set cluster.join_token to the new token and cluster.join to a member's admin " +
+	"URL, and restart the node")
 
 // StartupStatus describes a node's cluster membership at startup.
 type StartupStatus struct {
@@ -95,7 +97,8 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	case cfg.JoinToken == "":
 		return nil, fmt.Errorf("node %s: %w", self, ErrRemoved)
 	case digest(cfg.JoinToken) == id.Token:
-		return nil, fmt.Errorf("node %s: this node has already used the token in cluster.join_token: %w", self, ErrRemoved)
+		return nil, fmt.Errorf("node %s: this node has already used the token in cluster.join_token: %w",
+			self, ErrRemoved)
 	}
 	return s, nil
 }

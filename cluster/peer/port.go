@@ -33,10 +33,11 @@ type Deps struct {
 // to them. A Port is safe for concurrent use.
 type Port struct {
 	// These fields do not change after Open returns.
-	config    Config
-	log       *conditions.Log
-	endLog    func()
-	transient *conditions.Condition // logs normally harmless connection rejections if they persist; see refusal.isTransient
+	config Config
+	log    *conditions.Log
+	endLog func()
+	// Logs normally harmless connection rejections if they persist; see refusal.isTransient.
+	transient *conditions.Condition
 	now       func() time.Time
 	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	listener  net.Listener
@@ -201,7 +202,8 @@ func (p *Port) acceptLoop() {
 			return
 		default: // the process is most likely out of file descriptors, so wait for some to be released
 			delay = acceptBackoff.Next(delay)
-			p.log.Warn("cannot accept connections on the peer port; if the error is \"too many open files\", raise the open-file limit", "err", err)
+			p.log.Warn("cannot accept connections on the peer port; if the error is \"too many open files\", raise the open-file limit",
+				"err", err)
 			if !ticks.Sleep(p.ctx, delay) {
 				return
 			}

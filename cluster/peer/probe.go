@@ -69,7 +69,10 @@ func (p *Port) startTask(fn func()) bool {
 }
 
 // runProbe sends a probe over an idle connection, or else over a new one.
-func (p *Port) runProbe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error) {
+func (p *Port) runProbe(
+	ctx context.Context,
+	node, addr string,
+) (answer *clusterv1.Probe, rtt time.Duration, err error) {
 	if idle := p.getIdleConn(target{node, addr}); idle != nil {
 		if answer, rtt, err = p.sendProbe(ctx, idle, target{node, addr}); err == nil || ctx.Err() != nil {
 			return answer, rtt, err

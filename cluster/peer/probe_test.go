@@ -137,7 +137,8 @@ func TestProbersAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		var refused *peer.RefusedError
-		if _, _, err := open(t, "n3", files("n3")).Probe(t.Context(), "n2", b.Addr()); !errors.As(err, &refused) || refused.Reason != peer.RefusedBusy {
+		_, _, err := open(t, "n3", files("n3")).Probe(t.Context(), "n2", b.Addr())
+		if !errors.As(err, &refused) || refused.Reason != peer.RefusedBusy {
 			t.Errorf("got %v, want busy", err)
 		}
 	})

@@ -129,7 +129,10 @@ func (c AutopilotConfig) nextChange(members []member) decision {
 	if !p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
 		return decision{} // without a quorum, no change can be committed
 	}
-	for _, rule := range []func() decision{p.transferIfLeaderLeft, p.removeLeft, p.promote, p.removeDead, p.demote, p.preferRank, p.spreadZones, p.addStandby} {
+	for _, rule := range []func() decision{
+		p.transferIfLeaderLeft, p.removeLeft, p.promote, p.removeDead, p.demote, p.preferRank,
+		p.spreadZones, p.addStandby,
+	} {
 		if d := rule(); d.Change != "" {
 			return d
 		}
@@ -165,7 +168,9 @@ func (p *planner) hasQuorum(voters, healthy int) bool { return healthy >= voters
 
 // candidates returns the standbys that may be promoted now.
 func (p *planner) candidates() []member {
-	return p.filter(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor && m.Behind == 0 && !m.IsOutranked })
+	return p.filter(isStandby, isHealthy, isEligible, func(m member) bool {
+		return m.For >= p.c.StableFor && m.Behind == 0 && !m.IsOutranked
+	})
 }
 
 // bestOf returns the member with the best rank, and among those one in the zone with the fewest voters.
@@ -357,8 +362,10 @@ func canVote(n *clusterv1.Node) bool {
 		return false
 	}
 	switch n.GetState() {
-	case clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_JOINING, clusterv1.NodeState_NODE_STATE_DRAINING,
-		clusterv1.NodeState_NODE_STATE_DOWN: // the DOWN state only affects session placement, so a node that still responds can vote
+	case clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_JOINING,
+		clusterv1.NodeState_NODE_STATE_DRAINING,
+		// The DOWN state only affects session placement, so a node that still responds can vote.
+		clusterv1.NodeState_NODE_STATE_DOWN:
 		return true
 	}
 	return false

@@ -54,7 +54,8 @@ type autopilotState struct {
 	mu     sync.Mutex
 	report Autopilot // guarded by mu
 
-	turn  chan struct{}          // channel used as a lock; held during an autopilot round or a call to HandOver; never closed
+	// Channel used as a lock; held during an autopilot round or a call to HandOver; never closed.
+	turn  chan struct{}
 	since map[string]healthSince // guarded by the lock in the "turn" field
 	goals map[string]logGoal     // guarded by the lock in the "turn" field
 }
@@ -98,7 +99,8 @@ func (goal logGoal) advance(now time.Time, have, lead uint64) (next logGoal, beh
 // Autopilot returns the latest autopilot report. The report is empty unless this node is
 // the leader.
 func (g *Group) Autopilot() Autopilot {
-	servers := g.raft.GetConfiguration().Configuration().Servers // the configuration is read from memory, so this never fails
+	// The configuration is read from memory, so this never fails.
+	servers := g.raft.GetConfiguration().Configuration().Servers
 	g.autopilot.mu.Lock()
 	defer g.autopilot.mu.Unlock()
 	report := g.autopilot.report
@@ -161,7 +163,8 @@ func (g *Group) runAutopilot(ctx context.Context) {
 		g.autopilotFailure.Report(nil)
 		return
 	}
-	g.log.Info("autopilot is changing the Raft membership", "change", string(d.Change), "member", d.ID, "reason", d.Reason)
+	g.log.Info("autopilot is changing the Raft membership",
+		"change", string(d.Change), "member", d.ID, "reason", d.Reason)
 	if err := g.applyDecision(ctx, d, index); err != nil {
 		g.autopilotFailure.Report(err, "change", string(d.Change), "member", d.ID)
 		return
@@ -232,8 +235,16 @@ func (g *Group) listMembers(view *ring.View, servers []Server) (members []member
 	for _, s := range servers {
 		in[s.ID] = true
 		n := view.Node(s.ID) // nil for an initial voter that has not registered yet
-		members = append(members, member{ID: s.ID, Zone: n.GetZone(), Leader: s.ID == g.cfg.NodeID, Member: true, Voter: s.Voter,
-			Eligible: n == nil || canVote(n), Leaving: n.GetDrain().GetLeave(), Left: n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT})
+		members = append(members, member{
+			ID:       s.ID,
+			Zone:     n.GetZone(),
+			Leader:   s.ID == g.cfg.NodeID,
+			Member:   true,
+			Voter:    s.Voter,
+			Eligible: n == nil || canVote(n),
+			Leaving:  n.GetDrain().GetLeave(),
+			Left:     n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT,
+		})
 	}
 	candidates := 0
 	for _, n := range view.State.GetNodes() {
@@ -281,8 +292,16 @@ func (a *autopilotState) publishReport(members []member, reasons map[string]stri
 			}
 		}
 		if m.Member {
-			report.Members = append(report.Members, MemberHealth{ID: m.ID, Zone: m.Zone, Voter: m.Voter, Leader: m.Leader,
-				Healthy: m.Healthy, For: m.For, Reason: reasons[m.ID], Behind: m.Behind})
+			report.Members = append(report.Members, MemberHealth{
+				ID:      m.ID,
+				Zone:    m.Zone,
+				Voter:   m.Voter,
+				Leader:  m.Leader,
+				Healthy: m.Healthy,
+				For:     m.For,
+				Reason:  reasons[m.ID],
+				Behind:  m.Behind,
+			})
 		}
 	}
 	report.Healthy = healthy == voters

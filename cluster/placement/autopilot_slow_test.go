@@ -32,7 +32,9 @@ func TestAutopilot(t *testing.T) {
 		}
 		return ids
 	}
-	testkit.Eventually(t, "three voters and a standby", func() bool { return len(voters()) == 3 && len(c.leader().servers()) == 4 })
+	testkit.Eventually(t, "three voters and a standby", func() bool {
+		return len(voters()) == 3 && len(c.leader().servers()) == 4
+	})
 	testkit.Eventually(t, "a healthy report", func() bool {
 		report := c.leader().Autopilot()
 		return report.Healthy && report.Tolerance == 1 && len(report.Members) == 4 && report.LastChange != ""

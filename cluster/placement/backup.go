@@ -76,7 +76,8 @@ func (g *Group) Restore(ctx context.Context, from io.Reader) error {
 	restored := proto.CloneOf(state)
 	restored.ClusterId = now.GetClusterId()
 	restored.Term = g.raft.CurrentTerm()
-	restored.ModifyIndex = max(state.GetModifyIndex(), g.raft.LastIndex()) + 1 // the raft library reserves this log index for the restore
+	// The raft library reserves this log index for the restore.
+	restored.ModifyIndex = max(state.GetModifyIndex(), g.raft.LastIndex()) + 1
 	restored.Version = max(state.GetVersion(), now.GetVersion()) + 1
 	b, err := snapshotBytes(restored)
 	if err != nil {

@@ -129,7 +129,8 @@ func (c Config) Validate() error {
 		return err
 	}
 	if c.BootstrapExpect < 0 || c.BootstrapExpect > MaxVoters {
-		return fmt.Errorf("placement: invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxVoters)
+		return fmt.Errorf("placement: invalid BootstrapExpect %d: must be between 0 and %d",
+			c.BootstrapExpect, MaxVoters)
 	}
 	for _, v := range c.Peers {
 		if err := checkVoter(v); err != nil {
@@ -158,7 +159,8 @@ func (c Config) validateTimes() error {
 	}
 	const mostLogs = 1 << 20 // log entries are about 200 bytes each
 	if c.SnapshotThreshold < 1 || c.SnapshotThreshold > mostLogs {
-		return fmt.Errorf("placement: invalid SnapshotThreshold %d: must be between 1 and %d", c.SnapshotThreshold, mostLogs)
+		return fmt.Errorf("placement: invalid SnapshotThreshold %d: must be between 1 and %d",
+			c.SnapshotThreshold, mostLogs)
 	}
 	if c.TrailingLogs > mostLogs {
 		return fmt.Errorf("placement: invalid TrailingLogs %d: must be between 0 and %d", c.TrailingLogs, mostLogs)
@@ -168,7 +170,8 @@ func (c Config) validateTimes() error {
 
 func checkID(field, id string) error {
 	if len(id) > maxNodeID || !names.IsToken(id) {
-		return fmt.Errorf("placement: invalid %s %q: must be 1 to %d letters, digits, underscores or hyphens", field, names.Clip(id), maxNodeID)
+		return fmt.Errorf("placement: invalid %s %q: must be 1 to %d letters, digits, underscores or hyphens",
+			field, names.Clip(id), maxNodeID)
 	}
 	return nil
 }

@@ -32,7 +32,8 @@ func TestLeaderCutOff(t *testing.T) {
 	c.do(setWeight("n1", 150))
 	var old *Group
 	var err error
-	testkit.Eventually(t, "a leader that is cut off is asked before it knows", func() bool { // on a busy machine, the leader may have stepped down already
+	// On a busy machine, the leader may have stepped down already.
+	testkit.Eventually(t, "a leader that is cut off is asked before it knows", func() bool {
 		c.net.partition()
 		old = c.leader()
 		c.net.partition(old.cfg.NodeID)
@@ -83,7 +84,8 @@ func TestAlone(t *testing.T) {
 	const commands = 30
 	for i := range uint32(commands) {
 		c.do(setWeight("n1", 101+i))
-		for _, g := range c.running() { // wait for each member, or a lagging follower would store several entries together
+		// Wait for each member, or a lagging follower would store several entries together.
+		for _, g := range c.running() {
 			weightAt(t, g, "n1", 101+i)
 		}
 	}
@@ -96,7 +98,8 @@ func TestAlone(t *testing.T) {
 		// The stored commit index lags by one command on the leader and by up to two
 		// commands on a follower.
 		if got := g.View().Node("n1").GetWeight(); got < 101+commands-3 || g.ClusterID() != cluster {
-			t.Fatalf("%s alone: weight %d of cluster %q, want at least %d of %q", node, got, g.ClusterID(), 101+commands-3, cluster)
+			t.Fatalf("%s alone: weight %d of cluster %q, want at least %d of %q",
+				node, got, g.ClusterID(), 101+commands-3, cluster)
 		}
 		if _, _, err := g.Read(testContext(t), Stale); err != nil {
 			t.Fatalf("stale read alone: %v", err)
@@ -198,7 +201,8 @@ func TestRestore(t *testing.T) {
 		weightAt(t, g, "n1", 42)
 		after := g.View().State
 		if after.GetVersion() <= before.GetVersion() || after.GetClusterId() != before.GetClusterId() {
-			t.Fatalf("after a restore: version %d, index %d, cluster %s; before %d, %d, %s", after.GetVersion(), after.GetModifyIndex(),
+			t.Fatalf("after a restore: version %d, index %d, cluster %s; before %d, %d, %s",
+				after.GetVersion(), after.GetModifyIndex(),
 				after.GetClusterId(), before.GetVersion(), before.GetModifyIndex(), before.GetClusterId())
 		}
 	}
@@ -210,7 +214,8 @@ func TestRestore(t *testing.T) {
 		t.Fatalf("restore into another cluster: %v", err)
 	}
 	if got := g.View(); got.State.GetClusterId() != g.ClusterID() || got.Node("n1").GetWeight() != 42 {
-		t.Fatalf("got cluster %s with %v, want %s with weight 42", got.State.GetClusterId(), got.Node("n1"), g.ClusterID())
+		t.Fatalf("got cluster %s with %v, want %s with weight 42",
+			got.State.GetClusterId(), got.Node("n1"), g.ClusterID())
 	}
 	other.do(setWeight("n1", 45))
 	other.stop(g)
@@ -232,7 +237,9 @@ func TestTransfer(t *testing.T) {
 	}
 	testkit.Eventually(t, to+" leads", func() bool { return c.node(to).IsLeader() })
 	var other *NotLeaderError
-	testkit.Eventually(t, "the old leader knows the new one", func() bool { return errors.As(leader.TransferLeadership(testContext(t), ""), &other) })
+	testkit.Eventually(t, "the old leader knows the new one", func() bool {
+		return errors.As(leader.TransferLeadership(testContext(t), ""), &other)
+	})
 	testkit.Eventually(t, "only the leader's heartbeats have a longer pause", func() bool {
 		return !slices.ContainsFunc(nodes, func(id string) bool {
 			timeout := c.node(id).raft.ReloadableConfig().HeartbeatTimeout

@@ -58,8 +58,15 @@ type Follower struct {
 // OpenFollower renames it, logs an error and starts without a ring. OpenFollower returns
 // ErrOtherCluster if the saved ring does not match cfg.ClusterID.
 func OpenFollower(cfg FollowerConfig) (*Follower, error) {
-	log, _ := conditions.Of(cfg.Conditions, cfg.Logger) // the Follower only logs individual events, so the log does not need to be closed
-	f := &Follower{cfg: cfg, log: log, dirty: make(chan struct{}, 1), cluster: cfg.ClusterID, changed: make(chan struct{})}
+	// The Follower only logs individual events, so the log does not need to be closed.
+	log, _ := conditions.Of(cfg.Conditions, cfg.Logger)
+	f := &Follower{
+		cfg:     cfg,
+		log:     log,
+		dirty:   make(chan struct{}, 1),
+		cluster: cfg.ClusterID,
+		changed: make(chan struct{}),
+	}
 	state, err := f.load()
 	if err != nil {
 		return nil, err
@@ -83,7 +90,8 @@ func (f *Follower) Offer(u *clusterv1.RingUpdate) (changed bool) {
 	next, err := f.validateUpdate(u)
 	if err != nil {
 		f.rejected.Add(1)
-		f.log.Error("rejected a ring update from another node", "peer", u.GetFrom(), "cluster", u.GetClusterId(), "ring_version", state.GetVersion(), "err", err)
+		f.log.Error("rejected a ring update from another node",
+			"peer", u.GetFrom(), "cluster", u.GetClusterId(), "ring_version", state.GetVersion(), "err", err)
 		return false
 	}
 	return next != nil && f.install(next)
@@ -95,7 +103,8 @@ func (f *Follower) Offer(u *clusterv1.RingUpdate) (changed bool) {
 func (f *Follower) validateUpdate(u *clusterv1.RingUpdate) (*ring.View, error) {
 	state := u.GetState()
 	if id := state.GetClusterId(); id == "" || id != u.GetClusterId() {
-		return nil, fmt.Errorf("%w: the update is for cluster %q, but its state is for cluster %q", ErrOtherCluster, u.GetClusterId(), id)
+		return nil, fmt.Errorf("%w: the update is for cluster %q, but its state is for cluster %q",
+			ErrOtherCluster, u.GetClusterId(), id)
 	}
 	if ours := f.ClusterID(); ours != "" && ours != state.GetClusterId() {
 		return nil, fmt.Errorf("%w: this node belongs to cluster %q", ErrOtherCluster, ours)
@@ -183,7 +192,12 @@ func (f *Follower) Update(from uint64) *clusterv1.RingUpdate {
 // UpdateOf returns a ring update that carries v to other nodes. The update omits the data
 // that only voters need. The "from" parameter is the ID of the sending node.
 func UpdateOf(v *ring.View, from string) *clusterv1.RingUpdate {
-	u := &clusterv1.RingUpdate{ClusterId: v.State.GetClusterId(), Term: v.State.GetTerm(), ModifyIndex: v.State.GetModifyIndex(), From: from}
+	u := &clusterv1.RingUpdate{
+		ClusterId:   v.State.GetClusterId(),
+		Term:        v.State.GetTerm(),
+		ModifyIndex: v.State.GetModifyIndex(),
+		From:        from,
+	}
 	if u.ClusterId != "" {
 		u.State = ring.Public(v.State)
 	}

@@ -21,8 +21,19 @@ func testStates(t testing.TB, cluster string) (states []*clusterv1.State) {
 	var s *clusterv1.State
 	for i, command := range []*clusterv1.Command{
 		{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: cluster}}},
-		{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{Id: "n1", Incarnation: 1,
-			PeerAddr: "127.0.0.1:1", PublicUrl: "ws://127.0.0.1:2", AdminUrl: "http://127.0.0.1:3", Weight: 100, CommandSet: 1}}}},
+		{
+			Body: &clusterv1.Command_RegisterNode{
+				RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
+					Id:          "n1",
+					Incarnation: 1,
+					PeerAddr:    "127.0.0.1:1",
+					PublicUrl:   "ws://127.0.0.1:2",
+					AdminUrl:    "http://127.0.0.1:3",
+					Weight:      100,
+					CommandSet:  1,
+				}},
+			},
+		},
 		setWeight("n1", 200),
 		setWeight("n1", 300),
 	} {
@@ -72,7 +83,8 @@ func TestFollower(t *testing.T) {
 	if f.Offer(&clusterv1.RingUpdate{ClusterId: "c1", ModifyIndex: 99}) {
 		t.Fatal("an update without a state changed something")
 	}
-	if f.Update(0).GetState() == nil || f.Update(3).GetState() == nil || f.Update(4).GetState() != nil || f.Update(9).GetState() != nil {
+	if f.Update(0).GetState() == nil || f.Update(3).GetState() == nil || f.Update(4).GetState() != nil ||
+		f.Update(9).GetState() != nil {
 		t.Fatal("Update tells the wrong askers")
 	}
 	if f.Rejected() != 0 {
@@ -103,8 +115,11 @@ func TestFollowerRefuses(t *testing.T) {
 	nameless := update(states[3])
 	nameless.ClusterId = "c2"
 	for name, u := range map[string]*clusterv1.RingUpdate{
-		"another cluster": update(others[3]), "another hash": update(hash), "unsorted": update(unsorted), "two names": nameless,
-		"no name": {State: &clusterv1.State{ModifyIndex: 9}},
+		"another cluster": update(others[3]),
+		"another hash":    update(hash),
+		"unsorted":        update(unsorted),
+		"two names":       nameless,
+		"no name":         {State: &clusterv1.State{ModifyIndex: 9}},
 	} {
 		f := openTestFollower(t, "", "")
 		f.Offer(update(states[1]))
@@ -131,8 +146,10 @@ func TestFollowerTerms(t *testing.T) {
 func TestFollowerDamage(t *testing.T) {
 	states := testStates(t, "c1")
 	for name, damage := range map[string]func([]byte) []byte{
-		"empty": func([]byte) []byte { return nil }, "cut": func(b []byte) []byte { return b[:len(b)/2] },
-		"flipped": func(b []byte) []byte { b[len(b)/2] ^= 1; return b }, "text": func([]byte) []byte { return []byte("hello") },
+		"empty":   func([]byte) []byte { return nil },
+		"cut":     func(b []byte) []byte { return b[:len(b)/2] },
+		"flipped": func(b []byte) []byte { b[len(b)/2] ^= 1; return b },
+		"text":    func([]byte) []byte { return []byte("hello") },
 	} {
 		path := filepath.Join(t.TempDir(), "last.ring")
 		f := openTestFollower(t, path, "")
@@ -163,7 +180,8 @@ func TestFollowerDamage(t *testing.T) {
 func TestFollowerDisk(t *testing.T) {
 	dir := t.TempDir()
 	f := openTestFollower(t, filepath.Join(dir, "sub", "last.ring"), "")
-	if err := os.WriteFile(filepath.Join(dir, "sub"), nil, 0o600); err != nil { // put a file where the Follower expects a directory
+	if err := os.WriteFile(filepath.Join(dir, "sub"), nil, 0o600); err != nil {
+		// Put a file where the Follower expects a directory.
 		t.Fatal(err)
 	}
 	if !f.Offer(update(testStates(t, "c1")[3])) || f.View().Node("n1").GetWeight() != 300 {

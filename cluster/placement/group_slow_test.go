@@ -50,7 +50,8 @@ func TestGroupOfThree(t *testing.T) {
 			continue
 		}
 		var other *NotLeaderError
-		if _, err := g.Propose(testContext(t), setWeight("n2", 1)); !errors.As(err, &other) || other.Leader != leader.cfg.NodeID {
+		_, err := g.Propose(testContext(t), setWeight("n2", 1))
+		if !errors.As(err, &other) || other.Leader != leader.cfg.NodeID {
 			t.Fatalf("propose at a follower: got %v, want *NotLeaderError of %s", err, leader.cfg.NodeID)
 		}
 	}
@@ -65,7 +66,8 @@ func TestGroupOfThree(t *testing.T) {
 func TestNoPipeline(t *testing.T) {
 	c := newTestCluster(t, nil)
 	leader := c.bootstrap("n1", "n2", "n3")
-	if _, err := leader.transport.AppendEntriesPipeline("n2", "n2"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
+	_, err := leader.transport.AppendEntriesPipeline("n2", "n2")
+	if !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		t.Errorf("got %v, want raft told to send one request at a time", err)
 	}
 }

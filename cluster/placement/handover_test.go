@@ -46,7 +46,10 @@ func TestHandOver(t *testing.T) {
 func TestToleranceAfterRemoval(t *testing.T) {
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Autopilot.MaxSilence = 5 * time.Second })
 	leader := c.bootstrap("n1", "n2", "n3")
-	testkit.Eventually(t, "one voter may fail", func() bool { leader = c.leader(); return leader.Autopilot().Tolerance == 1 })
+	testkit.Eventually(t, "one voter may fail", func() bool {
+		leader = c.leader()
+		return leader.Autopilot().Tolerance == 1
+	})
 	if !leader.autopilot.acquire(testContext(t)) { // prevents further reports
 		t.Fatal("autopilot does not pause")
 	}

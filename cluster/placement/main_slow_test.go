@@ -27,8 +27,10 @@ func weightAt(t testing.TB, g *Group, node string, want uint32) {
 // sameState fails the test unless both views have the same state.
 func sameState(t testing.TB, got, want *ring.View) {
 	t.Helper()
-	if got.State.GetModifyIndex() != want.State.GetModifyIndex() || got.Ring.Hash() != want.Ring.Hash() || got.State.GetVersion() != want.State.GetVersion() {
-		t.Fatalf("got version %d, index %d, hash %x; want %d, %d, %x", got.State.GetVersion(), got.State.GetModifyIndex(), got.Ring.Hash(),
+	if got.State.GetModifyIndex() != want.State.GetModifyIndex() || got.Ring.Hash() != want.Ring.Hash() ||
+		got.State.GetVersion() != want.State.GetVersion() {
+		t.Fatalf("got version %d, index %d, hash %x; want %d, %d, %x",
+			got.State.GetVersion(), got.State.GetModifyIndex(), got.Ring.Hash(),
 			want.State.GetVersion(), want.State.GetModifyIndex(), want.Ring.Hash())
 	}
 }

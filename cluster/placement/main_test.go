@@ -177,7 +177,9 @@ func (c *testCluster) dir(node string) string {
 func testConfig(node, dir string) Config {
 	cfg := DefaultConfig()
 	cfg.NodeID, cfg.DataDir = node, dir
-	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaseTimeout = 400*time.Millisecond, 400*time.Millisecond, 400*time.Millisecond
+	cfg.HeartbeatTimeout = 400 * time.Millisecond
+	cfg.ElectionTimeout = 400 * time.Millisecond
+	cfg.LeaseTimeout = 400 * time.Millisecond
 	cfg.CommitTimeout = 10 * time.Millisecond
 	cfg.Autopilot.Off = true
 	cfg.Autopilot.Interval = 50 * time.Millisecond
@@ -284,13 +286,24 @@ func (c *testCluster) registerAs(node string, incarnation uint64, zone string) {
 	c.t.Helper()
 	addr := c.net.addr(node)
 	c.do(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{
-		Node: &clusterv1.Node{Id: node, Incarnation: incarnation, PeerAddr: addr, PublicUrl: "ws://" + addr, AdminUrl: "http://" + addr,
-			Zone: zone, Weight: 100, CommandSet: 1, VoterEligible: true},
+		Node: &clusterv1.Node{
+			Id:            node,
+			Incarnation:   incarnation,
+			PeerAddr:      addr,
+			PublicUrl:     "ws://" + addr,
+			AdminUrl:      "http://" + addr,
+			Zone:          zone,
+			Weight:        100,
+			CommandSet:    1,
+			VoterEligible: true,
+		},
 	}}})
 }
 
 func setWeight(node string, weight uint32) *clusterv1.Command {
-	return &clusterv1.Command{Body: &clusterv1.Command_SetWeight{SetWeight: &clusterv1.SetWeight{Id: node, Weight: weight}}}
+	return &clusterv1.Command{
+		Body: &clusterv1.Command_SetWeight{SetWeight: &clusterv1.SetWeight{Id: node, Weight: weight}},
+	}
 }
 
 // commandKeys makes the idempotency keys of do unique.

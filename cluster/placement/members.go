@@ -72,7 +72,8 @@ func (g *Group) IsReserve() bool {
 }
 
 func (g *Group) servers() (servers []Server) {
-	for _, s := range g.raft.GetConfiguration().Configuration().Servers { // the configuration is read from memory, so this never fails
+	// The configuration is read from memory, so this never fails.
+	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		server := Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter}
 		if addrs, err := g.resolveAddrs(server.ID); err == nil {
 			server.Addr = addrs[0]

@@ -73,10 +73,12 @@ func checkReport(t *testing.T, dir, cluster string) {
 	if err != nil {
 		t.Fatalf("inspect: %v", err)
 	}
-	if r.ClusterID != cluster || r.Term == 0 || r.VotedFor == "" || r.LastIndex < r.CommitIndex || r.LastTerm == 0 || r.CommitIndex == 0 {
+	if r.ClusterID != cluster || r.Term == 0 || r.VotedFor == "" || r.LastIndex < r.CommitIndex ||
+		r.LastTerm == 0 || r.CommitIndex == 0 {
 		t.Errorf("report %+v", r)
 	}
-	if len(r.Servers) != 3 || !r.Servers[0].Voter || r.Servers[0].Addr == "" || len(r.Snapshots) == 0 || r.State.Nodes != 3 || r.State.Version == 0 {
+	if len(r.Servers) != 3 || !r.Servers[0].Voter || r.Servers[0].Addr == "" || len(r.Snapshots) == 0 ||
+		r.State.Nodes != 3 || r.State.Version == 0 {
 		t.Errorf("report %+v", r)
 	}
 }
@@ -101,7 +103,8 @@ func TestUnknownCommand(t *testing.T) {
 	}
 
 	defer func() {
-		if fault, ok := recover().(string); !ok || !strings.Contains(fault, "index 7, term 3") || !strings.Contains(fault, "join again") {
+		fault, ok := recover().(string)
+		if !ok || !strings.Contains(fault, "index 7, term 3") || !strings.Contains(fault, "join again") {
 			t.Errorf("got %v, want a panic that says where and what to do", fault)
 		}
 	}()

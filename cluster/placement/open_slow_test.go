@@ -68,7 +68,8 @@ func TestStrangers(t *testing.T) {
 		testkit.Eventually(t, name+" is counted", func() bool { return g.Counters().StreamsRefused > before })
 	}
 	c.do(&clusterv1.Command{Body: &clusterv1.Command_Freeze{Freeze: &clusterv1.Freeze{On: true, Reason: "test"}}})
-	if stats := g.Stats(); stats["leading"] != "true" || stats["cluster_id"] != g.ClusterID() || stats["streams_refused"] != "4" {
+	stats := g.Stats()
+	if stats["leading"] != "true" || stats["cluster_id"] != g.ClusterID() || stats["streams_refused"] != "4" {
 		t.Errorf("stats: %v", stats)
 	}
 }

@@ -41,7 +41,8 @@ func TestConfig(t *testing.T) {
 	} {
 		bad := good
 		change(&bad)
-		if err := bad.Validate(); err == nil || !strings.Contains(err.Error(), field) || !strings.Contains(err.Error(), "must ") {
+		err := bad.Validate()
+		if err == nil || !strings.Contains(err.Error(), field) || !strings.Contains(err.Error(), "must ") {
 			t.Errorf("%s: got %v, want an error that names it and its range", field, err)
 		}
 	}
@@ -102,10 +103,12 @@ func TestWrongNode(t *testing.T) {
 	a := c.start("n1")
 	c.start("n2")
 	a.addHint("n3", c.net.addr("n2"))
-	if _, err := a.streams.requestStatus(testContext(t), "n3", time.Second); err == nil || !strings.Contains(err.Error(), "two nodes have the same address") {
+	_, err := a.streams.requestStatus(testContext(t), "n3", time.Second)
+	if err == nil || !strings.Contains(err.Error(), "two nodes have the same address") {
 		t.Fatalf("got %v", err)
 	}
-	if _, err := a.streams.requestStatus(testContext(t), "n4", time.Second); err == nil || !strings.Contains(err.Error(), "address of voter n4 is unknown") {
+	if _, err := a.streams.requestStatus(testContext(t), "n4", time.Second); err == nil ||
+		!strings.Contains(err.Error(), "address of voter n4 is unknown") {
 		t.Fatalf("got %v", err)
 	}
 }

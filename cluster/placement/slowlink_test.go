@@ -38,8 +38,10 @@ func TestProgressExtendsDeadline(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err := s.Write(make([]byte, size))
-			if stalled := time.Since(began) - time.Duration(c.seconds)*time.Second; !errors.Is(err, c.want) || stalled > maxCredit+time.Second {
-				t.Errorf("%s: got %v at %v after the last progress, want %v within %v", name, err, stalled, c.want, maxCredit)
+			stalled := time.Since(began) - time.Duration(c.seconds)*time.Second
+			if !errors.Is(err, c.want) || stalled > maxCredit+time.Second {
+				t.Errorf("%s: got %v at %v after the last progress, want %v within %v",
+					name, err, stalled, c.want, maxCredit)
 			}
 		})
 	}

@@ -60,7 +60,13 @@ func TestStoreLog(t *testing.T) {
 	mustStore(t, s, entries(1, 300))
 	wantEdges(t, s, 1, 300)
 
-	replaced := &raft.Log{Index: 300, Term: 99, Type: raft.LogConfiguration, Data: []byte("new"), Extensions: []byte("ext")}
+	replaced := &raft.Log{
+		Index:      300,
+		Term:       99,
+		Type:       raft.LogConfiguration,
+		Data:       []byte("new"),
+		Extensions: []byte("ext"),
+	}
 	if err := s.StoreLog(replaced); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +122,8 @@ func TestStoreStable(t *testing.T) {
 	if _, err := s.GetUint64([]byte("term")); err == nil || err.Error() != "not found" {
 		t.Fatalf("missing number: got %v, want not found", err)
 	}
-	if err := errors.Join(s.Set([]byte("vote"), []byte("n1")), s.SetUint64([]byte("term"), 1<<63), s.Close()); err != nil {
+	if err := errors.Join(s.Set([]byte("vote"), []byte("n1")), s.SetUint64([]byte("term"), 1<<63),
+		s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	s = openTestStore(t, path)
@@ -233,7 +240,8 @@ func FuzzEntry(f *testing.F) {
 		if err := decodeEntry(indexKey(index), encodeEntry(&entry), &got); err != nil {
 			t.Fatal(err)
 		}
-		if got.Index != index || got.Term != term || !bytes.Equal(got.Data, data) || !bytes.Equal(got.Extensions, extensions) {
+		if got.Index != index || got.Term != term || !bytes.Equal(got.Data, data) ||
+			!bytes.Equal(got.Extensions, extensions) {
 			t.Fatalf("got %+v, want %+v", got, entry)
 		}
 		_ = decodeEntry(data, extensions, &got) // must not panic

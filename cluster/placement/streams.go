@@ -60,7 +60,8 @@ type streams struct {
 	cancel   context.CancelFunc
 	loops    sync.WaitGroup
 
-	refused atomic.Uint64 // connections rejected because their header was invalid or too many others were still sending a header
+	// Connections rejected because their header was invalid or too many others were still sending a header.
+	refused atomic.Uint64
 
 	mu   sync.Mutex
 	open map[net.Conn]struct{} // guarded by mu; nil once closed
@@ -99,7 +100,8 @@ func (s *stream) Write(b []byte) (written int, err error) {
 			return written, err
 		}
 		if !s.deadline.IsZero() && time.Until(s.deadline) < maxCredit {
-			_ = s.SetDeadline(s.deadline.Add(time.Duration(n) * time.Second / bytesPerSecond)) // the next call reports a closed connection
+			// The next call reports a closed connection.
+			_ = s.SetDeadline(s.deadline.Add(time.Duration(n) * time.Second / bytesPerSecond))
 		}
 	}
 	return written, nil
@@ -210,7 +212,8 @@ func (s *streams) readGreeting(conn net.Conn) (kind byte, err error) {
 		return 0, err
 	}
 	if ours := s.cluster(); ours != "" && len(cluster) > 0 && ours != string(cluster) {
-		return 0, fmt.Errorf("%w: the peer belongs to cluster %q, but this node belongs to cluster %q", ErrOtherCluster, cluster, ours)
+		return 0, fmt.Errorf("%w: the peer belongs to cluster %q, but this node belongs to cluster %q",
+			ErrOtherCluster, cluster, ours)
 	}
 	return kind, conn.SetDeadline(time.Time{})
 }
@@ -260,7 +263,8 @@ func (s *streams) dialAddr(id, addr string, kind byte, timeout time.Duration) (n
 	}
 	cluster := s.cluster()
 	greeting := append([]byte(greetMagic), kind, byte(len(cluster)))
-	err = errors.Join(conn.SetDeadline(time.Now().Add(timeout)), writeAll(conn, append(greeting, cluster...)), conn.SetDeadline(time.Time{}))
+	err = errors.Join(conn.SetDeadline(time.Now().Add(timeout)), writeAll(conn, append(greeting, cluster...)),
+		conn.SetDeadline(time.Time{}))
 	if err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("placement: send greeting to voter %s at %s: %w", id, addr, err)

@@ -31,7 +31,8 @@ func withRoles(voters int, core *clusterv1.Core, cores string, members []member)
 	return cfg.followRoles(ring.NewView(s), members)
 }
 
-// settleVoters applies all changes and returns the voters. No change may leave fewer healthy voters than the first and the last state have.
+// settleVoters applies all changes and returns the voters. No change may leave fewer healthy voters than
+// the first and the last state have.
 func settleVoters(t *testing.T, cfg AutopilotConfig, members []member) (voters string) {
 	t.Helper()
 	var healthy []int
@@ -71,10 +72,14 @@ func TestVotersFollowCoreRole(t *testing.T) {
 		{"a core node may not vote", 3, &clusterv1.Core{Size: 3}, "abc", "not", "abd"},
 		{"five voters are configured", 5, &clusterv1.Core{Size: 3}, "abc", "", "abcde"},
 		{"one voter is configured", 1, &clusterv1.Core{Size: 3}, "cde", "", "c"},
-		{"an operator has swapped two nodes", 3, &clusterv1.Core{Size: 3, Voters: []string{"e"}, NonVoters: []string{"b"}}, "abc", "", "ace"},
+		{"an operator has swapped two nodes", 3,
+			&clusterv1.Core{Size: 3, Voters: []string{"e"}, NonVoters: []string{"b"}}, "abc", "", "ace"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			members := []member{seen("a", "L"), seen("b", "V"), seen("c", "V", strings.Fields(c.marks)...), seen("d", "S"), seen("e", "S")}
+			members := []member{
+				seen("a", "L"), seen("b", "V"), seen("c", "V", strings.Fields(c.marks)...),
+				seen("d", "S"), seen("e", "S"),
+			}
 			if got := settleVoters(t, withRoles(c.voters, c.core, c.cores, members), members); got != c.want {
 				t.Errorf("got the voters %s, want %s", got, c.want)
 			}
@@ -96,7 +101,8 @@ func TestVotersConverge(t *testing.T) {
 				cores += ids[i : i+1]
 			}
 		}
-		if got := settleVoters(t, withRoles(3, &clusterv1.Core{Size: uint32(size)}, cores, members), members); got != cores {
+		got := settleVoters(t, withRoles(3, &clusterv1.Core{Size: uint32(size)}, cores, members), members)
+		if got != cores {
 			t.Fatalf("seed %d: got the voters %s, want %s", seed, got, cores)
 		}
 	}

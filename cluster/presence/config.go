@@ -58,8 +58,14 @@ type Config struct {
 
 // DefaultConfig returns the default configuration. The caller must set NodeID.
 func DefaultConfig() Config {
-	return Config{Grace: DefaultGrace, Batch: DefaultBatch, Refresh: DefaultRefresh, Settle: DefaultSettle, RequestTimeout: DefaultAnswer,
-		RegionTimeout: DefaultRegionTimeout}
+	return Config{
+		Grace:          DefaultGrace,
+		Batch:          DefaultBatch,
+		Refresh:        DefaultRefresh,
+		Settle:         DefaultSettle,
+		RequestTimeout: DefaultAnswer,
+		RegionTimeout:  DefaultRegionTimeout,
+	}
 }
 
 // Validate returns an error for the first invalid field. The error includes the value and

@@ -326,7 +326,8 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 // deliver reports a change in a channel's members to the Sink.
 func (s *Service) deliver(c change) {
 	if !c.isEmpty() {
-		s.deps.Sink.PresenceChanged(c.tenant, c.channel, forClients(c.joined), forClients(c.left), forClients(c.updated))
+		s.deps.Sink.PresenceChanged(c.tenant, c.channel, forClients(c.joined), forClients(c.left),
+			forClients(c.updated))
 	}
 	if len(c.usersJoined)+len(c.usersLeft) > 0 {
 		s.deps.Sink.UsersChanged(c.tenant, c.channel, c.usersJoined, c.usersLeft)

@@ -37,9 +37,10 @@ type membersRequest struct {
 	afterUser    *string // the cursor of a call to UserIDs; otherwise nil
 	due          time.Time
 	patientUntil time.Time // until this time, the request waits for a mirror that is behind
-	entered      string    // the session that this node had most recently added to the channel when the request was made
-	done         func(members []*clientv1.Member, total, users int, err error)
-	sentAt       time.Time // when the request was last sent to the node that owns the list; zero if it has not been sent
+	// The session that this node had most recently added to the channel when the request was made.
+	entered string
+	done    func(members []*clientv1.Member, total, users int, err error)
+	sentAt  time.Time // when the request was last sent to the node that owns the list; zero if it has not been sent
 }
 
 // Members requests the list of sessions in a channel. It calls done once with the list, the
@@ -134,7 +135,14 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (answ
 	if q.sentAt.IsZero() || now.Sub(q.sentAt) >= retryInterval {
 		q.sentAt = now
 		cluster, _ := s.deps.Self()
-		s.sendToNode(owner, onGet, &clusterv1.RollGet{ClusterId: cluster, Node: s.config.NodeID, Id: id, Tenant: q.tenant, Channel: q.channel, AfterUser: q.afterUser})
+		s.sendToNode(owner, onGet, &clusterv1.RollGet{
+			ClusterId: cluster,
+			Node:      s.config.NodeID,
+			Id:        id,
+			Tenant:    q.tenant,
+			Channel:   q.channel,
+			AfterUser: q.afterUser,
+		})
 	}
 	return answer, false
 }
@@ -163,7 +171,13 @@ func (s *Service) handleGet(m *clusterv1.RollGet) {
 	answer, ok := s.registry.answerRequest(k, m.AfterUser)
 	r := &clusterv1.Roll{Answer: m.GetId()}
 	if ok {
-		r.Channels = []*clusterv1.RollChannel{{Tenant: k.tenant, Channel: k.channel, Joined: answer.list, Total: uint32(answer.total), Users: uint32(answer.users)}}
+		r.Channels = []*clusterv1.RollChannel{{
+			Tenant:  k.tenant,
+			Channel: k.channel,
+			Joined:  answer.list,
+			Total:   uint32(answer.total),
+			Users:   uint32(answer.users),
+		}}
 	} else {
 		r.Refused = "the member list is not available on this node yet"
 	}

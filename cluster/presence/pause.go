@@ -136,12 +136,21 @@ func (s *Service) Export() *pausev1.Presence {
 			m.Members = append(m.Members, id.toRollMember(session))
 		}
 		for session, a := range r.absent {
-			m.Absentees = append(m.Absentees, &pausev1.Absentee{Member: a.toRollMember(session), ExpiresMs: a.expires.UnixMilli()})
+			m.Absentees = append(m.Absentees, &pausev1.Absentee{
+				Member:    a.toRollMember(session),
+				ExpiresMs: a.expires.UnixMilli(),
+			})
 		}
 		m.ByUser = r.byUser != nil
 		if m.ByUser {
 			for _, u := range r.byUser.members {
-				m.Users = append(m.Users, &clusterv1.RollMember{Session: u.GetSession(), User: u.GetUser(), Claims: u.GetClaims(), Data: u.GetData(), Unsigned: u.GetUnsigned()})
+				m.Users = append(m.Users, &clusterv1.RollMember{
+					Session:  u.GetSession(),
+					User:     u.GetUser(),
+					Claims:   u.GetClaims(),
+					Data:     u.GetData(),
+					Unsigned: u.GetUnsigned(),
+				})
 			}
 		}
 		state.Mirrors = append(state.Mirrors, m)
@@ -180,7 +189,8 @@ func (s *Service) inherit(state *pausev1.Presence) {
 		if m.GetByUser() {
 			r.byUser = &userList{index: map[string]int{}}
 			for _, u := range m.GetUsers() {
-				if _, present := r.members[u.GetSession()]; present { // the origin of other sessions' data cannot be learned
+				if _, present := r.members[u.GetSession()]; present {
+					// The origin of other sessions' data cannot be learned.
 					r.byUser.add(u)
 				}
 			}

@@ -58,7 +58,8 @@ func TestHandover(t *testing.T) {
 					w.enter(id, entry{k, "goes-" + id})
 				}
 			}
-			w.nodes["n1"].service.Enter("t", "room0", "stays-n1", "u-stays-n1", nil, []byte(`"away"`), w.held[entry{channels[0], "stays-n1"}]["n1"])
+			w.nodes["n1"].service.Enter("t", "room0", "stays-n1", "u-stays-n1", nil, []byte(`"away"`),
+				w.held[entry{channels[0], "stays-n1"}]["n1"])
 			pass(time.Second)
 			updates := len(w.nodes["n2"].updates)
 			w.handOver("n1", func() {

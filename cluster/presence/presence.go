@@ -20,7 +20,10 @@ import (
 // block. Listeners are called sequentially and must not block either.
 type Gossip interface {
 	Tell(subject string, data []byte) error
-	Listen(subject, queue string, fn func(subject string, data []byte, reply func(data []byte))) (stop func(), err error)
+	Listen(
+		subject, queue string,
+		fn func(subject string, data []byte, reply func(data []byte)),
+	) (stop func(), err error)
 	Connected() bool
 }
 
@@ -143,16 +146,33 @@ func Open(c Config, d Deps) (*Service, error) {
 	}
 	view := d.View()
 	ch := newOwnership(c.NodeID, view)
-	s := &Service{config: c, deps: d, log: d.Logger, in: make(chan inbound, maxInbound), kick: make(chan struct{}, 1), suspend: make(chan bool), done: make(chan struct{}),
-		registry: newRegistry(c, ch, d.Now()), view: view, connected: true, requests: map[uint64]*membersRequest{}, mirror: newMirror(c, ch),
-		openedAt: d.Now(), fromRegions: make(chan regionMessage), regions: map[string]*region{}, newWatch: make(chan struct{}, 1)}
+	s := &Service{
+		config:      c,
+		deps:        d,
+		log:         d.Logger,
+		in:          make(chan inbound, maxInbound),
+		kick:        make(chan struct{}, 1),
+		suspend:     make(chan bool),
+		done:        make(chan struct{}),
+		registry:    newRegistry(c, ch, d.Now()),
+		view:        view,
+		connected:   true,
+		requests:    map[uint64]*membersRequest{},
+		mirror:      newMirror(c, ch),
+		openedAt:    d.Now(),
+		fromRegions: make(chan regionMessage),
+		regions:     map[string]*region{},
+		newWatch:    make(chan struct{}, 1),
+	}
 	s.local = newLocal(c, ch, s.mirror.checksumOf)
 	s.limits.Store(&limits{c.Grace, c.MaxSessionsPerUser, c.MaxSessionsPerUser > 0})
 	if d.Inherited != nil {
 		s.inherit(d.Inherited)
 	}
 	for subject, suffix := range subjects {
-		stop, err := d.Gossip.Listen("node."+c.NodeID+suffix, "", func(_ string, data []byte, _ func([]byte)) { s.enqueue(inbound{subject, data}) })
+		stop, err := d.Gossip.Listen("node."+c.NodeID+suffix, "", func(_ string, data []byte, _ func([]byte)) {
+			s.enqueue(inbound{subject, data})
+		})
 		if err != nil {
 			s.unlisten()
 			return nil, fmt.Errorf("presence: %w", err)

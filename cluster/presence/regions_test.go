@@ -77,7 +77,10 @@ func (p *regionPair) newRegion(name string, grace time.Duration) *world {
 			if _, found := links[c.NodeID]; !found {
 				links[c.NodeID] = faultyLinks{p.network.Add(name, c.NodeID), p}
 			}
-			d.Links, c.Shared = links[c.NodeID], func(channel string) bool { return strings.HasPrefix(channel, "shared") || channel == "only-"+name }
+			d.Links = links[c.NodeID]
+			c.Shared = func(channel string) bool {
+				return strings.HasPrefix(channel, "shared") || channel == "only-"+name
+			}
 		}
 	}, "n1", "n2", "n3")
 }
@@ -147,7 +150,8 @@ func TestRegions_DataAndUsers(t *testing.T) {
 		var sum RegionStats
 		for _, n := range p.west.nodes {
 			st := n.service.RegionStats()[0]
-			sum.Members, sum.Rejected, sum.Repairs = sum.Members+st.Members, sum.Rejected+st.Rejected, sum.Repairs+st.Repairs
+			sum.Members, sum.Rejected, sum.Repairs =
+				sum.Members+st.Members, sum.Rejected+st.Rejected, sum.Repairs+st.Repairs
 		}
 		if want := (RegionStats{Members: 3*8 + 2, Rejected: 1}); sum != want {
 			t.Errorf("got %+v, want %+v", sum, want)
@@ -212,7 +216,10 @@ func TestRegions_LostAndRefusedMessages(t *testing.T) {
 		for i, fault := range []*atomic.Bool{&p.lossy, &p.busy} {
 			p.forbidLeaves("west")
 			fault.Store(true)
-			setState(p.west, "n1", []clusterv1.NodeState{clusterv1.NodeState_NODE_STATE_DRAINING, clusterv1.NodeState_NODE_STATE_ACTIVE}[i], 1)
+			setState(p.west, "n1", []clusterv1.NodeState{
+				clusterv1.NodeState_NODE_STATE_DRAINING,
+				clusterv1.NodeState_NODE_STATE_ACTIVE,
+			}[i], 1)
 			for _, k := range p.channels {
 				p.east.enter("n1", entry{k, fmt.Sprint("new", i)})
 				p.east.leave(fmt.Sprint("n", i+2), entry{k, fmt.Sprint("east-n", i+2)}, true, false)
@@ -281,18 +288,41 @@ func TestRegions_NodeFails(t *testing.T) {
 func TestRegions_InvalidMessages(t *testing.T) {
 	withRegions(t, DefaultGrace, func(p *regionPair) {
 		north, k := p.network.Add("north", "n1"), p.channels[0]
-		node := &clusterv1.Node{Id: "n1", Weight: ring.MaxWeight, HealthPermille: 1000, State: clusterv1.NodeState_NODE_STATE_ACTIVE}
+		node := &clusterv1.Node{
+			Id:             "n1",
+			Weight:         ring.MaxWeight,
+			HealthPermille: 1000,
+			State:          clusterv1.NodeState_NODE_STATE_ACTIVE,
+		}
 		for _, m := range []*clusterv1.RegionPresence{
 			{Ring: &clusterv1.State{}},
-			{Ring: &clusterv1.State{Nodes: []*clusterv1.Node{node}, Config: &clusterv1.RingConfig{PointsPerWeight_100: 1_000_000}}},
-			{Claims: &clusterv1.Claims{Node: "n1", Transferred: []*clusterv1.Claim{{Tenant: "t", Channel: k.channel, Session: "s0", GraceMs: 5000}}, Claims: []*clusterv1.Claim{
-				{Tenant: "t", User: "ann", Session: "s1"},
-				{Tenant: "t", Channel: k.channel, Session: "s2", Data: []byte(`{"not json`)},
-				{Tenant: "t", Channel: k.channel, Session: "s3", Claims: []byte(`[]`)},
-				{Tenant: "t", Channel: k.channel, Session: "east-n1", State: clusterv1.ClaimState_CLAIM_STATE_LEFT}}}},
+			{
+				Ring: &clusterv1.State{
+					Nodes:  []*clusterv1.Node{node},
+					Config: &clusterv1.RingConfig{PointsPerWeight_100: 1_000_000},
+				},
+			},
+			{
+				Claims: &clusterv1.Claims{
+					Node:        "n1",
+					Transferred: []*clusterv1.Claim{{Tenant: "t", Channel: k.channel, Session: "s0", GraceMs: 5000}},
+					Claims: []*clusterv1.Claim{
+						{Tenant: "t", User: "ann", Session: "s1"},
+						{Tenant: "t", Channel: k.channel, Session: "s2", Data: []byte(`{"not json`)},
+						{Tenant: "t", Channel: k.channel, Session: "s3", Claims: []byte(`[]`)},
+						{
+							Tenant:  "t",
+							Channel: k.channel,
+							Session: "east-n1",
+							State:   clusterv1.ClaimState_CLAIM_STATE_LEFT,
+						},
+					},
+				},
+			},
 		} {
 			data, _ := proto.Marshal(m)
-			if err := north.Tell(regions.Address{Region: "east", Node: regions.EveryNode}, regionSubject, data); err != nil {
+			err := north.Tell(regions.Address{Region: "east", Node: regions.EveryNode}, regionSubject, data)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

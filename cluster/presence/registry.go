@@ -112,15 +112,33 @@ type source struct {
 }
 
 func newRegistry(c Config, ch *ownership, now time.Time) *registry {
-	return &registry{config: c, owners: ch, views: []*ownership{nil, ch}, sharedViews: []*ownership{nil, ch}, index: ch.index(), changedAt: now, rolls: map[key]*roll{}, nodes: map[string]*source{},
-		dirty: map[key]*roll{}, overLimit: map[key]*roll{}, recent: map[key]*roll{}, transfers: map[string]transfer{}, departed: map[entry]time.Time{}}
+	return &registry{
+		config:      c,
+		owners:      ch,
+		views:       []*ownership{nil, ch},
+		sharedViews: []*ownership{nil, ch},
+		index:       ch.index(),
+		changedAt:   now,
+		rolls:       map[key]*roll{},
+		nodes:       map[string]*source{},
+		dirty:       map[key]*roll{},
+		overLimit:   map[key]*roll{},
+		recent:      map[key]*roll{},
+		transfers:   map[string]transfer{},
+		departed:    map[entry]time.Time{},
+	}
 }
 
 // ensureRoll returns the session list for a key. It creates the list if necessary.
 func (r *registry) ensureRoll(k key) *roll {
 	ro := r.rolls[k]
 	if ro == nil {
-		ro = &roll{members: map[string]*member{}, was: map[string]priorState{}, watchers: map[string]*watcher{}, ready: r.hasOwnedSinceSettled(k)}
+		ro = &roll{
+			members:  map[string]*member{},
+			was:      map[string]priorState{},
+			watchers: map[string]*watcher{},
+			ready:    r.hasOwnedSinceSettled(k),
+		}
 		r.rolls[k] = ro
 	}
 	return ro
@@ -190,7 +208,12 @@ func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) 
 }
 
 func newSource(incarnation uint64) *source {
-	return &source{incarnation: incarnation, held: map[entry]int64{}, dataDigests: map[entry]uint64{}, watched: map[key]struct{}{}}
+	return &source{
+		incarnation: incarnation,
+		held:        map[entry]int64{},
+		dataDigests: map[entry]uint64{},
+		watched:     map[key]struct{}{},
+	}
 }
 
 // setDataDigest updates the node's checksum for a membership's new data. A digest of 0

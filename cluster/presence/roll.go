@@ -92,7 +92,14 @@ func (ro *roll) changesSinceFlush() (joined []*clusterv1.RollMember, left []stri
 
 // updateWatchers sends either the latest changes or the full member list to each watching
 // node.
-func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joined []*clusterv1.RollMember, left []string) {
+func (r *registry) updateWatchers(
+	now time.Time,
+	p *outbox,
+	k key,
+	ro *roll,
+	joined []*clusterv1.RollMember,
+	left []string,
+) {
 	for _, node := range slices.Sorted(maps.Keys(ro.watchers)) {
 		w := ro.watchers[node]
 		switch {
@@ -157,7 +164,14 @@ func (ro *roll) sortedMembers() []*clusterv1.RollMember {
 
 // addUpdate adds an update for one channel to the messages for node. It splits the update
 // across several messages if necessary.
-func (p *outbox) addUpdate(node string, k key, ro *roll, begin, fresh bool, joined []*clusterv1.RollMember, left []string) {
+func (p *outbox) addUpdate(
+	node string,
+	k key,
+	ro *roll,
+	begin, fresh bool,
+	joined []*clusterv1.RollMember,
+	left []string,
+) {
 	part, size := new(clusterv1.RollChannel), 0
 	add := func(more bool) {
 		part.Tenant, part.Channel, part.More, part.Fresh = k.tenant, k.channel, more, fresh

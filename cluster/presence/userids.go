@@ -18,7 +18,11 @@ const (
 	userOverheadBytes = 8
 )
 
-var errTooManyUsers = fmt.Errorf("presence: %w", status.Error{Code: status.BadRequest, Message: fmt.Sprintf("the channel has more than %d users, so they cannot be listed", maxUserIDs)})
+var errTooManyUsers = fmt.Errorf("presence: %w",
+	status.Error{
+		Code:    status.BadRequest,
+		Message: fmt.Sprintf("the channel has more than %d users, so they cannot be listed", maxUserIDs),
+	})
 
 // UserIDs returns the sorted IDs of all users in a channel, without the limit that Members and
 // Users have. It omits anonymous sessions. It blocks, so it must not be called by the Sink.

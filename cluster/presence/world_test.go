@@ -64,7 +64,15 @@ func newWorld(t *testing.T, nodes ...string) *world { return newWorldOf(t, nil, 
 // newWorldOf creates a world with the given nodes. The change function, if not nil, adjusts
 // the settings before the nodes start.
 func newWorldOf(t *testing.T, change func(*world), nodes ...string) *world {
-	w := &world{t: t, rand: testkit.Random(t), grace: DefaultGrace, nodes: map[string]*testNode{}, cut: map[string]bool{}, held: map[entry]map[string]uint64{}, steady: map[entry]bool{}}
+	w := &world{
+		t:      t,
+		rand:   testkit.Random(t),
+		grace:  DefaultGrace,
+		nodes:  map[string]*testNode{},
+		cut:    map[string]bool{},
+		held:   map[entry]map[string]uint64{},
+		steady: map[entry]bool{},
+	}
 	w.broken = map[[2]string]bool{}
 	if change != nil {
 		change(w)
@@ -72,7 +80,13 @@ func newWorldOf(t *testing.T, change func(*world), nodes ...string) *world {
 	w.luck = rand.New(rand.NewPCG(w.rand.Uint64(), 2))
 	state := &clusterv1.State{ClusterId: "c1"}
 	for _, id := range nodes {
-		state.Nodes = append(state.Nodes, &clusterv1.Node{Id: id, Incarnation: 1, Weight: 100, HealthPermille: 1000, State: clusterv1.NodeState_NODE_STATE_ACTIVE})
+		state.Nodes = append(state.Nodes, &clusterv1.Node{
+			Id:             id,
+			Incarnation:    1,
+			Weight:         100,
+			HealthPermille: 1000,
+			State:          clusterv1.NodeState_NODE_STATE_ACTIVE,
+		})
 	}
 	w.view = ring.NewView(state)
 	for _, id := range nodes {
@@ -88,7 +102,13 @@ func (w *world) change(f func(node *clusterv1.Node)) {
 	w.index++
 	state := &clusterv1.State{ClusterId: "c1", ModifyIndex: w.index}
 	for _, n := range w.view.State.GetNodes() {
-		c := &clusterv1.Node{Id: n.Id, Incarnation: n.Incarnation, Weight: n.Weight, HealthPermille: n.HealthPermille, State: n.State}
+		c := &clusterv1.Node{
+			Id:             n.Id,
+			Incarnation:    n.Incarnation,
+			Weight:         n.Weight,
+			HealthPermille: n.HealthPermille,
+			State:          n.State,
+		}
 		f(c)
 		state.Nodes = append(state.Nodes, c)
 	}
@@ -96,14 +116,25 @@ func (w *world) change(f func(node *clusterv1.Node)) {
 }
 
 func (w *world) start(id string, incarnation uint64) {
-	n := &testNode{world: w, id: id, incarnation: incarnation, listeners: map[string]func(string, []byte, func([]byte)){}, told: map[key]map[string]bool{}}
+	n := &testNode{
+		world:       w,
+		id:          id,
+		incarnation: incarnation,
+		listeners:   map[string]func(string, []byte, func([]byte)){},
+		told:        map[key]map[string]bool{},
+	}
 	w.mu.Lock()
 	w.nodes[id] = n
 	w.mu.Unlock()
 	c := DefaultConfig()
 	c.NodeID, c.Grace, c.MaxSessionsPerUser = id, w.grace, w.limit
-	d := Deps{Gossip: n, Sink: n, Now: time.Now, View: func() *ring.View { w.mu.Lock(); defer w.mu.Unlock(); return w.view },
-		Self: func() (string, uint64) { return "c1", incarnation }}
+	d := Deps{
+		Gossip: n,
+		Sink:   n,
+		Now:    time.Now,
+		View:   func() *ring.View { w.mu.Lock(); defer w.mu.Unlock(); return w.view },
+		Self:   func() (string, uint64) { return "c1", incarnation },
+	}
 	if w.configure != nil {
 		w.configure(&c, &d)
 	}
@@ -157,7 +188,8 @@ func (n *testNode) Tell(subject string, data []byte) error {
 	w.mu.Lock()
 	to := strings.Split(subject, ".")[1]
 	other := w.nodes[to]
-	lost := w.nodes[n.id] != n || other == nil || w.cut[n.id] || w.cut[to] || w.broken[[2]string{n.id, to}] || w.luck.Float64() < w.loss
+	lost := w.nodes[n.id] != n || other == nil || w.cut[n.id] || w.cut[to] || w.broken[[2]string{n.id, to}] ||
+		w.luck.Float64() < w.loss
 	var fn func(string, []byte, func([]byte))
 	if !lost {
 		fn = other.listeners[subject]
@@ -321,7 +353,8 @@ func (w *world) check(channels []key) {
 					got[m.Session] = true
 				}
 				if err != nil || total != len(want) || users != total || !maps.Equal(got, want) {
-					w.t.Errorf("%v %s answers for %s: %v, %d, %s", stamp(), id, k.channel, err, total, difference(got, want))
+					w.t.Errorf("%v %s answers for %s: %v, %d, %s",
+						stamp(), id, k.channel, err, total, difference(got, want))
 				}
 				close(answered)
 			})

@@ -68,7 +68,8 @@ func JoinsAsClient(s *clusterv1.State, id string) bool {
 // exceptions to the rule that the core nodes are the voters.
 func (ch *change) setCore(requested *clusterv1.Core) outcome {
 	if have := ch.state.GetCommandSet(); have < CoreSet {
-		return unsupportedOutcome("core nodes require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", CoreSet, have)
+		return unsupportedOutcome("core nodes require command set %d, but the cluster uses %d; "+
+			"upgrade every node, then raise the command set", CoreSet, have)
 	}
 	core := &clusterv1.Core{
 		Size:      requested.GetSize(),
@@ -80,7 +81,8 @@ func (ch *change) setCore(requested *clusterv1.Core) outcome {
 		return o
 	}
 	if core.Size != DefaultCoreSize && core.Size != LargeCoreSize {
-		return invalidOutcome("the number of core nodes must be %d or %d, not %d", DefaultCoreSize, LargeCoreSize, core.Size)
+		return invalidOutcome("the number of core nodes must be %d or %d, not %d",
+			DefaultCoreSize, LargeCoreSize, core.Size)
 	}
 	if len(core.Preferred) > int(core.Size) {
 		return invalidOutcome("%d nodes are named, but the number of core nodes is %d", len(core.Preferred), core.Size)
@@ -105,7 +107,8 @@ func sortedSet(ids []string) []string { return slices.Compact(slices.Sorted(slic
 func (ch *change) checkVoterChoice(core *clusterv1.Core) outcome {
 	for _, id := range slices.Concat(core.GetVoters(), core.GetNonVoters()) {
 		if have := ch.state.GetCommandSet(); have < VoterChoiceSet {
-			return unsupportedOutcome("a choice of voters requires command set %d, but the cluster uses %d", VoterChoiceSet, have)
+			return unsupportedOutcome("a choice of voters requires command set %d, but the cluster uses %d",
+				VoterChoiceSet, have)
 		}
 		if ch.node(id) == nil {
 			return nodeNotFound(id)
@@ -149,7 +152,8 @@ func (ch *change) setNATSClient(b *clusterv1.SetNatsClient) outcome {
 // releaseCore prepares the removal of a node. Other nodes can only join the JetStream cluster of a core
 // node, so the last one must stay while it has clients.
 func (ch *change) releaseCore(n *clusterv1.Node) outcome {
-	if IsCore(n) && len(CoreNodes(ch.state)) == 1 && slices.ContainsFunc(ch.state.GetNodes(), (*clusterv1.Node).GetNatsClient) {
+	if IsCore(n) && len(CoreNodes(ch.state)) == 1 &&
+		slices.ContainsFunc(ch.state.GetNodes(), (*clusterv1.Node).GetNatsClient) {
 		return conflictOutcome("node %s is the last core node; wait until another node has taken that role", n.GetId())
 	}
 	if core := proto.CloneOf(ch.state.GetCore()); core != nil {

@@ -17,7 +17,13 @@ const maxFingerprintBytes = 32
 // putTenant registers a tenant or replaces its document.
 func (ch *change) putTenant(p *clusterv1.PutTenant) outcome {
 	old := FindTenant(ch.state.GetTenants(), p.GetName())
-	r := &clusterv1.TenantRecord{Name: p.GetName(), Document: bytes.Clone(p.GetDocument()), CreatedMs: old.GetCreatedMs(), Salt: old.GetSalt(), Successor: old.GetSuccessor()}
+	r := &clusterv1.TenantRecord{
+		Name:      p.GetName(),
+		Document:  bytes.Clone(p.GetDocument()),
+		CreatedMs: old.GetCreatedMs(),
+		Salt:      old.GetSalt(),
+		Successor: old.GetSuccessor(),
+	}
 	switch {
 	case p.GetCreate() && IsRegistered(old):
 		return conflictOutcome("tenant %s already exists; run hawser tenant set to change it", p.GetName())
@@ -40,13 +46,15 @@ func (ch *change) revoke(fingerprints []string) outcome {
 		return done
 	}
 	if have := ch.state.GetCommandSet(); have < RevocationSet {
-		return unsupportedOutcome("revoked credentials require command set %d, but the cluster uses %d", RevocationSet, have)
+		return unsupportedOutcome("revoked credentials require command set %d, but the cluster uses %d",
+			RevocationSet, have)
 	}
 	known := make(map[string]bool, len(ch.state.GetRevoked()))
 	var all []string
 	for _, fingerprint := range slices.Concat(ch.state.GetRevoked(), fingerprints) {
 		if len(fingerprint) > maxFingerprintBytes {
-			return conflictOutcome("a fingerprint has %d bytes, but the maximum is %d", len(fingerprint), maxFingerprintBytes)
+			return conflictOutcome("a fingerprint has %d bytes, but the maximum is %d",
+				len(fingerprint), maxFingerprintBytes)
 		}
 		if !known[fingerprint] {
 			known[fingerprint], all = true, append(all, fingerprint)
@@ -85,7 +93,9 @@ func (ch *change) importTenants(saved []*clusterv1.TenantRecord) outcome {
 		switch {
 		case old != nil && r.GetRemoved():
 		case IsRegistered(old) && old.GetCreatedMs() != r.GetCreatedMs():
-			return conflictOutcome("tenant %s was registered separately from the tenant of that name in the backup; remove it first", old.GetName())
+			return conflictOutcome(
+				"tenant %s was registered separately from the tenant of that name in the backup; remove it first",
+				old.GetName())
 		case !IsRegistered(old) || !bytes.Equal(old.GetDocument(), r.GetDocument()):
 			changed = append(changed, proto.CloneOf(r))
 		}
@@ -99,7 +109,9 @@ func (ch *change) importTenants(saved []*clusterv1.TenantRecord) outcome {
 // storeTenants adds or replaces records, which must be sorted by name. It takes ownership of them.
 func (ch *change) storeTenants(records ...*clusterv1.TenantRecord) outcome {
 	if have := ch.state.GetCommandSet(); have < TenantSet {
-		return unsupportedOutcome("tenants require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", TenantSet, have)
+		return unsupportedOutcome(
+			"tenants require command set %d, but the cluster uses %d; upgrade every node, then raise the command set",
+			TenantSet, have)
 	}
 	if o := checkTenants(records); !o.ok() {
 		return o
@@ -114,7 +126,8 @@ func (ch *change) storeTenants(records ...*clusterv1.TenantRecord) outcome {
 // checkTenantPrecondition compares if_modify_index with the record of a tenant.
 func checkTenantPrecondition(s *clusterv1.State, name string, want uint64) outcome {
 	if got := FindTenant(s.GetTenants(), name).GetModifyIndex(); got != want {
-		return conflictOutcome("tenant %s has changed: modify_index is %d, expected %d; read the tenant and retry", quote(name), got, want)
+		return conflictOutcome("tenant %s has changed: modify_index is %d, expected %d; read the tenant and retry",
+			quote(name), got, want)
 	}
 	return done
 }

@@ -28,7 +28,10 @@ func TestBootstrap(t *testing.T) {
 	w := &world{t: t, now: 5}
 	w.refused(conflicting, &clusterv1.SetWeight{Id: "n1", Weight: 1})
 	w.refused(invalidCode, &clusterv1.Bootstrap{})
-	w.refused(invalidCode, &clusterv1.Bootstrap{ClusterId: "c1", Config: &clusterv1.RingConfig{BoundedLoadPercent: 100}})
+	w.refused(invalidCode, &clusterv1.Bootstrap{
+		ClusterId: "c1",
+		Config:    &clusterv1.RingConfig{BoundedLoadPercent: 100},
+	})
 	w.do(&clusterv1.Bootstrap{ClusterId: "c1"})
 	if got := w.state.GetConfig().GetPointsPerWeight_100(); got != DefaultPointsPerWeight100 {
 		t.Errorf("got %d points per weight 100, want the default", got)
@@ -36,7 +39,8 @@ func TestBootstrap(t *testing.T) {
 	if !proto.Equal(w.state.GetHealth(), DefaultHealthPolicy()) {
 		t.Errorf("got health policy %v, want the default", w.state.GetHealth())
 	}
-	if w.state.GetVersion() != 0 || w.state.GetModifyIndex() != w.index || w.state.GetRingHash() != NewView(w.state).Ring.Hash() {
+	if w.state.GetVersion() != 0 || w.state.GetModifyIndex() != w.index ||
+		w.state.GetRingHash() != NewView(w.state).Ring.Hash() {
 		t.Errorf("got %v, want version 0 at index %d with the hash of an empty ring", w.state, w.index)
 	}
 	w.refused(same, &clusterv1.Bootstrap{ClusterId: "c1"})
@@ -46,7 +50,8 @@ func TestBootstrap(t *testing.T) {
 func TestRegister(t *testing.T) {
 	w := newWorld(t, "n1")
 	n := w.node("n1")
-	if n.GetState() != active || n.GetHealthPermille() != 1000 || n.GetJoinedMs() != w.now || n.GetModifyIndex() != w.index {
+	if n.GetState() != active || n.GetHealthPermille() != 1000 || n.GetJoinedMs() != w.now ||
+		n.GetModifyIndex() != w.index {
 		t.Errorf("got %v, want it active and healthy, joined at %d", n, w.now)
 	}
 	for what, change := range map[string]func(n *clusterv1.Node){
@@ -118,7 +123,8 @@ func TestRegisterAgain(t *testing.T) {
 			}
 			got := w.node("n1")
 			if got.GetState() != c.after || got.GetWeight() != 100 {
-				t.Errorf("got %v of weight %d, want %v, and the operators' weight kept", got.GetState(), got.GetWeight(), c.after)
+				t.Errorf("got %v of weight %d, want %v, and the operators' weight kept",
+					got.GetState(), got.GetWeight(), c.after)
 			}
 			if c.want == ok && got.GetProgram() != "1.1.0" {
 				t.Errorf("got program %s, want what the node says now", got.GetProgram())
@@ -146,11 +152,21 @@ func TestSetNodeState(t *testing.T) {
 		from, to clusterv1.NodeState
 		want     clusterv1.Code
 	}{
-		{active, down, ok}, {active, left, ok}, {active, active, same}, {active, draining, invalidCode}, {active, joining, invalidCode},
-		{draining, down, ok}, {draining, left, ok}, {draining, active, conflicting},
-		{down, active, ok}, {down, left, ok}, {down, down, same},
-		{left, active, conflicting}, {left, down, conflicting},
-		{active, clusterv1.NodeState_NODE_STATE_UNSPECIFIED, invalidCode}, {active, 77, invalidCode},
+		{active, down, ok},
+		{active, left, ok},
+		{active, active, same},
+		{active, draining, invalidCode},
+		{active, joining, invalidCode},
+		{draining, down, ok},
+		{draining, left, ok},
+		{draining, active, conflicting},
+		{down, active, ok},
+		{down, left, ok},
+		{down, down, same},
+		{left, active, conflicting},
+		{left, down, conflicting},
+		{active, clusterv1.NodeState_NODE_STATE_UNSPECIFIED, invalidCode},
+		{active, 77, invalidCode},
 	} {
 		w := newWorld(t, "n1", "n2")
 		w.put("n1", c.from)
@@ -236,7 +252,9 @@ func TestSetHealth(t *testing.T) {
 	gone := &clusterv1.NodeHealth{Id: "gone", Incarnation: 1, HealthPermille: 0}
 	w.refused(same, &clusterv1.SetHealth{})
 	w.refused(same, &clusterv1.SetHealth{Nodes: []*clusterv1.NodeHealth{health(500, 7), gone}})
-	w.refused(invalidCode, &clusterv1.SetHealth{Nodes: []*clusterv1.NodeHealth{health(500, 1), {Id: "n2", Incarnation: 1, HealthPermille: 999}}})
+	w.refused(invalidCode, &clusterv1.SetHealth{
+		Nodes: []*clusterv1.NodeHealth{health(500, 1), {Id: "n2", Incarnation: 1, HealthPermille: 999}},
+	})
 	w.do(&clusterv1.SetHealth{Nodes: []*clusterv1.NodeHealth{gone, health(500, 1)}})
 	if got := w.view().Ring.Points("n1"); got != 80 {
 		t.Errorf("got %d points at half health, want 80", got)
@@ -305,7 +323,11 @@ func TestRemove(t *testing.T) {
 func TestDrain(t *testing.T) {
 	w := newWorld(t, "n1", "n2")
 	drain := func(id string, rate uint32, deadline int64) *clusterv1.StartDrain {
-		return &clusterv1.StartDrain{Id: "n1", Drain: &clusterv1.Drain{Id: id, Rate: rate, DeadlineMs: deadline}, Reason: "new kernel"}
+		return &clusterv1.StartDrain{
+			Id:     "n1",
+			Drain:  &clusterv1.Drain{Id: id, Rate: rate, DeadlineMs: deadline},
+			Reason: "new kernel",
+		}
 	}
 	w.refused(missing, &clusterv1.StartDrain{Id: "n9", Drain: &clusterv1.Drain{Id: "d1"}})
 	w.refused(invalidCode, &clusterv1.StartDrain{Id: "n1"})
@@ -381,7 +403,8 @@ func TestConfig(t *testing.T) {
 		"deadband_permille": {DeadbandPermille: 121},
 		"freeze_permille":   {FreezePermille: 1001},
 	} {
-		if r := w.refused(invalidCode, &clusterv1.SetHealthPolicy{Health: p}); !strings.HasPrefix(r.GetMessage(), what) {
+		r := w.refused(invalidCode, &clusterv1.SetHealthPolicy{Health: p})
+		if !strings.HasPrefix(r.GetMessage(), what) {
 			t.Errorf("got %q, want %s named", r.GetMessage(), what)
 		}
 	}
@@ -390,7 +413,13 @@ func TestConfig(t *testing.T) {
 func TestJoinTokens(t *testing.T) {
 	w := newWorld(t, "n1")
 	token := func(id string, uses uint32, voter bool) *clusterv1.JoinToken {
-		return &clusterv1.JoinToken{Id: id, Hash: make([]byte, 32), ExpiresMs: w.now + 1000, UsesLeft: uses, Voter: voter}
+		return &clusterv1.JoinToken{
+			Id:        id,
+			Hash:      make([]byte, 32),
+			ExpiresMs: w.now + 1000,
+			UsesLeft:  uses,
+			Voter:     voter,
+		}
 	}
 	put := func(t *clusterv1.JoinToken) *clusterv1.PutJoinToken { return &clusterv1.PutJoinToken{Token: t} }
 	join := func(id, token string) *clusterv1.RegisterNode {
@@ -447,12 +476,15 @@ func TestRebalance(t *testing.T) {
 	w.refused(invalidCode, plan("r1", arrow("n1", "n2", 0, 0)))
 	w.refused(invalidCode, plan("r1", arrow("n1", "n2", 1, 0), arrow("n1", "n2", 2, 0)))
 	w.refused(missing, plan("r1", arrow("n1", "n9", 1, 0)))
-	w.refused(invalidCode, &clusterv1.StartRebalance{Rebalance: &clusterv1.Rebalance{Id: "r1", Transfers: []*clusterv1.Transfer{arrow("n1", "n2", 1, 0)}}})
+	w.refused(invalidCode, &clusterv1.StartRebalance{
+		Rebalance: &clusterv1.Rebalance{Id: "r1", Transfers: []*clusterv1.Transfer{arrow("n1", "n2", 1, 0)}},
+	})
 	w.refused(missing, &clusterv1.SetRebalance{Id: "r1", State: paused})
 	w.refused(missing, report())
 
 	w.do(plan("r1", arrow("n2", "n3", 5, 5), arrow("n1", "n3", 10, 0)))
-	if got := w.state.GetRebalance(); got.GetState() != running || got.GetTransfers()[0].GetFrom() != "n1" || got.GetTransfers()[1].GetMoved() != 0 {
+	got := w.state.GetRebalance()
+	if got.GetState() != running || got.GetTransfers()[0].GetFrom() != "n1" || got.GetTransfers()[1].GetMoved() != 0 {
 		t.Fatalf("got %v, want it running, sorted, with nothing moved", got)
 	}
 	w.refused(conflicting, plan("r2", arrow("n1", "n3", 1, 0)))
@@ -466,7 +498,8 @@ func TestRebalance(t *testing.T) {
 	w.refused(missing, report(arrow("n3", "n1", 1, 1)))
 	w.do(report(arrow("n2", "n3", 5, 9)))
 	w.do(report(arrow("n1", "n3", 4, 4))) // the node has no more sessions to move
-	if got := w.state.GetRebalance(); got.GetState() != finished || got.GetTransfers()[0].GetSessions() != 4 || got.GetTransfers()[1].GetMoved() != 5 {
+	if got := w.state.GetRebalance(); got.GetState() != finished || got.GetTransfers()[0].GetSessions() != 4 ||
+		got.GetTransfers()[1].GetMoved() != 5 {
 		t.Fatalf("got %v, want it done", got)
 	}
 	w.refused(same, report(arrow("n1", "n3", 10, 10)))
@@ -491,15 +524,23 @@ func TestRebalanceOutlivesNodes(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			w := newWorld(t, "n1", "n2", "n3")
-			w.do(&clusterv1.StartRebalance{Rebalance: &clusterv1.Rebalance{Id: "r1", Rate: 1, Transfers: []*clusterv1.Transfer{
-				{From: "n1", To: "n2", Sessions: 10}, {From: "n2", To: "n1", Sessions: 10}, {From: "n2", To: "n3", Sessions: 10},
-			}}})
+			w.do(&clusterv1.StartRebalance{
+				Rebalance: &clusterv1.Rebalance{Id: "r1", Rate: 1, Transfers: []*clusterv1.Transfer{
+					{From: "n1", To: "n2", Sessions: 10},
+					{From: "n2", To: "n1", Sessions: 10},
+					{From: "n2", To: "n3", Sessions: 10},
+				}},
+			})
 			w.do(leave)
 			r := w.state.GetRebalance()
-			if r.GetState() != running || r.GetTransfers()[0].GetSessions() != 0 || r.GetTransfers()[1].GetSessions() != 0 {
+			if r.GetState() != running || r.GetTransfers()[0].GetSessions() != 0 ||
+				r.GetTransfers()[1].GetSessions() != 0 {
 				t.Fatalf("got %v, want the two transfers of n1 over", r)
 			}
-			w.do(&clusterv1.ReportRebalance{Id: "r1", Transfers: []*clusterv1.Transfer{{From: "n2", To: "n3", Sessions: 10, Moved: 10}}})
+			w.do(&clusterv1.ReportRebalance{
+				Id:        "r1",
+				Transfers: []*clusterv1.Transfer{{From: "n2", To: "n3", Sessions: 10, Moved: 10}},
+			})
 			if got := w.state.GetRebalance().GetState(); got != finished {
 				t.Errorf("got %v, want it done", got)
 			}
@@ -543,14 +584,21 @@ func TestHalt(t *testing.T) {
 		w *world
 		c *clusterv1.Command
 	}{
-		"unknown body":  {newWorld(t, "n1"), &clusterv1.Command{CommandSet: 1}},
-		"newer command": {upgraded(), &clusterv1.Command{CommandSet: CommandSet + 1, Body: command(&clusterv1.SetWeight{Id: "n1", Weight: 1}).Body}},
-		"newer set":     {raised, command(&clusterv1.SetCommandSet{CommandSet: CommandSet + 1})},
+		"unknown body": {newWorld(t, "n1"), &clusterv1.Command{CommandSet: 1}},
+		"newer command": {
+			upgraded(),
+			&clusterv1.Command{
+				CommandSet: CommandSet + 1,
+				Body:       command(&clusterv1.SetWeight{Id: "n1", Weight: 1}).Body,
+			},
+		},
+		"newer set": {raised, command(&clusterv1.SetCommandSet{CommandSet: CommandSet + 1})},
 	} {
 		t.Run(what, func(t *testing.T) {
 			defer func() {
 				var halt *HaltError
-				if err, _ := recover().(error); !errors.As(err, &halt) || halt.Index != 99 || !strings.Contains(err.Error(), "newer hawser") {
+				err, _ := recover().(error)
+				if !errors.As(err, &halt) || halt.Index != 99 || !strings.Contains(err.Error(), "newer hawser") {
 					t.Errorf("got %v, want a HaltError at 99", err)
 				}
 			}()
@@ -649,7 +697,8 @@ func TestVersion(t *testing.T) {
 		{&clusterv1.RegisterNode{Node: node("n4"), Joining: true}, false},
 		{&clusterv1.SetNodeState{Id: "n4", Incarnation: 1, State: active}, true},
 		{&clusterv1.SetPin{Pin: &clusterv1.Pin{Key: "a/b", Node: "n1"}}, true},
-		{&clusterv1.PutJoinToken{Token: &clusterv1.JoinToken{Id: "t", Hash: make([]byte, 32), ExpiresMs: 1 << 50}}, false},
+		{&clusterv1.PutJoinToken{Token: &clusterv1.JoinToken{Id: "t", Hash: make([]byte, 32), ExpiresMs: 1 << 50}},
+			false},
 	} {
 		before, hash := w.state.GetVersion(), w.state.GetRingHash()
 		r := w.do(c.body)

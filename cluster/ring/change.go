@@ -23,7 +23,14 @@ type change struct {
 }
 
 func newChange(s *clusterv1.State, index, term uint64, c *clusterv1.Command) *change {
-	return &change{index: index, term: term, now: c.GetTimeMs(), automatic: c.GetAutomatic(), before: s, state: shallowCopy(s)}
+	return &change{
+		index:     index,
+		term:      term,
+		now:       c.GetTimeMs(),
+		automatic: c.GetAutomatic(),
+		before:    s,
+		state:     shallowCopy(s),
+	}
 }
 
 // shallowCopy returns a shallow copy of s. A test counts the fields of State to detect any
@@ -31,12 +38,29 @@ func newChange(s *clusterv1.State, index, term uint64, c *clusterv1.Command) *ch
 // this node may forward the state to other nodes.
 func shallowCopy(s *clusterv1.State) *clusterv1.State {
 	shared := &clusterv1.State{
-		ClusterId: s.GetClusterId(), Version: s.GetVersion(), ModifyIndex: s.GetModifyIndex(), Term: s.GetTerm(),
-		CommandSet: s.GetCommandSet(), Config: s.GetConfig(), Health: s.GetHealth(), Nodes: s.GetNodes(), Pins: s.GetPins(),
-		Frozen: s.GetFrozen(), FrozenReason: s.GetFrozenReason(), Rebalance: s.GetRebalance(), RingHash: s.GetRingHash(),
-		JoinTokens: s.GetJoinTokens(), Answered: s.GetAnswered(), TicketKeys: s.GetTicketKeys(),
-		Tenants: s.GetTenants(), TenantsHash: s.GetTenantsHash(), Regions: s.GetRegions(),
-		Settings: s.GetSettings(), SettingsHash: s.GetSettingsHash(), Core: s.GetCore(), Revoked: s.GetRevoked(),
+		ClusterId:    s.GetClusterId(),
+		Version:      s.GetVersion(),
+		ModifyIndex:  s.GetModifyIndex(),
+		Term:         s.GetTerm(),
+		CommandSet:   s.GetCommandSet(),
+		Config:       s.GetConfig(),
+		Health:       s.GetHealth(),
+		Nodes:        s.GetNodes(),
+		Pins:         s.GetPins(),
+		Frozen:       s.GetFrozen(),
+		FrozenReason: s.GetFrozenReason(),
+		Rebalance:    s.GetRebalance(),
+		RingHash:     s.GetRingHash(),
+		JoinTokens:   s.GetJoinTokens(),
+		Answered:     s.GetAnswered(),
+		TicketKeys:   s.GetTicketKeys(),
+		Tenants:      s.GetTenants(),
+		TenantsHash:  s.GetTenantsHash(),
+		Regions:      s.GetRegions(),
+		Settings:     s.GetSettings(),
+		SettingsHash: s.GetSettingsHash(),
+		Core:         s.GetCore(),
+		Revoked:      s.GetRevoked(),
 	}
 	if unknown := s.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		shared.ProtoReflect().SetUnknown(unknown)
@@ -45,7 +69,8 @@ func shallowCopy(s *clusterv1.State) *clusterv1.State {
 }
 
 // Public returns a shallow copy of s that omits the join tokens, the cached results, the revoked credentials and the
-// records of tenants and settings, because they are large or secret. The copy is used for ring updates and by the admin API.
+// records of tenants and settings, because they are large or secret. The copy is used for ring updates and
+// by the admin API.
 func Public(s *clusterv1.State) *clusterv1.State {
 	p := shallowCopy(s)
 	p.JoinTokens, p.Answered, p.Tenants, p.Settings, p.Revoked = nil, nil, nil, nil, nil
@@ -109,7 +134,10 @@ func (ch *change) node(id string) *clusterv1.Node { return nodeOf(ch.state, id) 
 // max_points.
 func (ch *change) checkPointLimit() outcome {
 	if after, most := potentialPoints(ch.state), maxPoints(ch.state); after > most {
-		return invalidOutcome("the ring would have %d points, which exceeds max_points (%d); lower the node weights, or raise max_points (each point uses 24 bytes on every node). Lowering points_per_weight_100 also works, but it remaps sessions on all nodes", after, most)
+		return invalidOutcome("the ring would have %d points, which exceeds max_points (%d); lower the node weights, "+
+			"or raise max_points (each point uses 24 bytes on every node). "+
+			"Lowering points_per_weight_100 also works, but it remaps sessions on all nodes",
+			after, most)
 	}
 	return done
 }

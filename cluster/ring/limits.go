@@ -42,7 +42,8 @@ const (
 	MaxRegionsBytes = 256 << 10 // size of the links to other regions and the invitations
 
 	MaxPointsPerWeight100 = 10_000
-	MaxPointsLimit        = 4_000_000 // upper limit of RingConfig.max_points; a ring of this size uses 96 MB on every node
+	// Upper limit of RingConfig.max_points; a ring of this size uses 96 MB on every node.
+	MaxPointsLimit        = 4_000_000
 	MinBoundedLoadPercent = 101
 	MaxBoundedLoadPercent = 1000
 	MaxRate               = 1_000_000 // highest rate of a drain or rebalance, in sessions per second

@@ -25,12 +25,18 @@ func FindTenant(records []*clusterv1.TenantRecord, name string) *clusterv1.Tenan
 }
 
 func findTenant(records []*clusterv1.TenantRecord, name string) (int, bool) {
-	return slices.BinarySearchFunc(records, name, func(r *clusterv1.TenantRecord, name string) int { return cmp.Compare(r.GetName(), name) })
+	return slices.BinarySearchFunc(records, name, func(r *clusterv1.TenantRecord, name string) int {
+		return cmp.Compare(r.GetName(), name)
+	})
 }
 
 // MergeTenants adds or replaces records in a list that has the given hash. It returns a new
 // list and its hash. Both arguments must be sorted by name.
-func MergeTenants(list []*clusterv1.TenantRecord, hash uint64, changed []*clusterv1.TenantRecord) ([]*clusterv1.TenantRecord, uint64) {
+func MergeTenants(
+	list []*clusterv1.TenantRecord,
+	hash uint64,
+	changed []*clusterv1.TenantRecord,
+) ([]*clusterv1.TenantRecord, uint64) {
 	merged := make([]*clusterv1.TenantRecord, 0, len(list)+len(changed))
 	for _, r := range changed {
 		i, found := findTenant(list, r.GetName())
@@ -68,12 +74,15 @@ func checkTenants(records []*clusterv1.TenantRecord) outcome {
 		}
 		switch n := len(r.GetDocument()); {
 		case n > MaxTenantBytes:
-			return invalidOutcome("the settings of tenant %s are too large: %d bytes (maximum %d)", r.GetName(), n, MaxTenantBytes)
-		case r.GetRemoved() != (n == 0), r.GetCreatedMs() <= 0, !r.GetRemoved() && len(r.GetSalt()) != TenantSaltBytes, len(r.GetSalt()) > TenantSaltBytes:
+			return invalidOutcome("the settings of tenant %s are too large: %d bytes (maximum %d)",
+				r.GetName(), n, MaxTenantBytes)
+		case r.GetRemoved() != (n == 0), r.GetCreatedMs() <= 0, !r.GetRemoved() && len(r.GetSalt()) != TenantSaltBytes,
+			len(r.GetSalt()) > TenantSaltBytes:
 			return invalidOutcome("the record of tenant %s is malformed", r.GetName())
 		}
 	}
-	if !isStrictlyAscending(records, func(a, b *clusterv1.TenantRecord) int { return cmp.Compare(a.GetName(), b.GetName()) }) {
+	if !isStrictlyAscending(records,
+		func(a, b *clusterv1.TenantRecord) int { return cmp.Compare(a.GetName(), b.GetName()) }) {
 		return invalidOutcome("the tenants are not sorted by name, or a name appears twice")
 	}
 	return done
@@ -81,14 +90,16 @@ func checkTenants(records []*clusterv1.TenantRecord) outcome {
 
 func checkTenantTotals(records []*clusterv1.TenantRecord) outcome {
 	if len(records) > MaxTenants {
-		return invalidOutcome("too many tenants: the maximum is %d, including removed tenants; run hawser tenant purge to free the name of a removed tenant", MaxTenants)
+		return invalidOutcome("too many tenants: the maximum is %d, including removed tenants; "+
+			"run hawser tenant purge to free the name of a removed tenant", MaxTenants)
 	}
 	total := 0
 	for _, r := range records {
 		total += len(r.GetDocument())
 	}
 	if total > MaxAllTenantsBytes {
-		return invalidOutcome("the settings of all tenants are too large: %d bytes (maximum %d)", total, MaxAllTenantsBytes)
+		return invalidOutcome("the settings of all tenants are too large: %d bytes (maximum %d)",
+			total, MaxAllTenantsBytes)
 	}
 	return done
 }

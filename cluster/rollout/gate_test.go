@@ -54,8 +54,15 @@ func newGate(p pods, lag *error) *Gate {
 	for p[self] != "self" {
 		self++
 	}
-	return NewGate(Deps{Self: fmt.Sprint("pod-", self), Revision: "new", Ready: func() error { return nil }, Current: func() error { return *lag },
-		Peers: func() []Peer { return p.peers(self) }, Web: &http.Client{Transport: p}, Log: conditions.NewLog(slog.New(slog.DiscardHandler))})
+	return NewGate(Deps{
+		Self:     fmt.Sprint("pod-", self),
+		Revision: "new",
+		Ready:    func() error { return nil },
+		Current:  func() error { return *lag },
+		Peers:    func() []Peer { return p.peers(self) },
+		Web:      &http.Client{Transport: p},
+		Log:      conditions.NewLog(slog.New(slog.DiscardHandler)),
+	})
 }
 
 func wantErr(t *testing.T, p pods, got error, want string) {
@@ -140,7 +147,8 @@ func TestCheckFirstStop(t *testing.T) {
 		{pods{"silent", "silent", "silent"}, ""},
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
-			wantErr(t, test.pods, CheckFirstStop(t.Context(), &http.Client{Transport: test.pods}, test.pods.peers(-1)), test.want)
+			wantErr(t, test.pods,
+				CheckFirstStop(t.Context(), &http.Client{Transport: test.pods}, test.pods.peers(-1)), test.want)
 		})
 	}
 }
@@ -161,7 +169,9 @@ func (c changingPods) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestCheckFirstStopIgnoresShortOutage(t *testing.T) {
 	for _, outage := range []pods{{"silent", "old unready", "old unready"}, {"silent", "old", "silent"}} {
 		testkit.Bubble(t, func(t *testing.T) {
-			web := &http.Client{Transport: changingPods{outage, pods{"silent", "old", "old"}, time.Now().Add(15 * time.Second)}}
+			web := &http.Client{
+				Transport: changingPods{outage, pods{"silent", "old", "old"}, time.Now().Add(15 * time.Second)},
+			}
 			interrupted, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			wantErr(t, outage, CheckFirstStop(interrupted, web, outage.peers(-1)), "deadline exceeded")

@@ -155,5 +155,7 @@ func (h History) recordsOf(versions []Version) []*clusterv1.TenantRecord {
 			used[name] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(h.records), func(r *clusterv1.TenantRecord) bool { return !used[r.GetName()] && !used[fileOf(r)] })
+	return slices.DeleteFunc(slices.Clone(h.records), func(r *clusterv1.TenantRecord) bool {
+		return !used[r.GetName()] && !used[fileOf(r)]
+	})
 }

@@ -39,7 +39,8 @@ func (s Settings) Unredact(stored Settings, salt []byte) (Settings, error) {
 		}
 		secret, ok := secrets[value]
 		if !ok {
-			err = fmt.Errorf("the placeholder %.24q does not stand for a current secret of this tenant; read the settings again, or give the secret itself", value.Reveal())
+			err = fmt.Errorf("the placeholder %.24q does not stand for a current secret of this tenant; "+
+				"read the settings again, or give the secret itself", value.Reveal())
 		}
 		return secret
 	})

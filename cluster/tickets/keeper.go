@@ -21,7 +21,9 @@ const checkInterval = 5 * time.Second
 
 // ErrRotationInProgress is returned if a rotation is requested before the previous rotation
 // has finished.
-var ErrRotationInProgress = errors.New("a key rotation is already in progress; the new key will be in use within about a minute")
+var ErrRotationInProgress = errors.New(
+	"a key rotation is already in progress; the new key will be in use within about a minute",
+)
 
 // Deps holds the dependencies of a Keeper. All fields are required. Only Propose may block.
 type Deps struct {
@@ -63,8 +65,14 @@ type Keeper struct {
 // New returns a Keeper, which is inactive until Run is called.
 func New(d Deps) (*Keeper, error) {
 	k := &Keeper{deps: d, wake: make(chan struct{}, 1),
-		unwrapFailure: d.Log.New(conditions.Kind{Began: "cannot resume TLS sessions from other nodes; set the same auth.resume_secret on all nodes", Grace: conditions.DefaultGrace}),
-		upgradeNeeded: d.Log.New(conditions.Kind{Began: "TLS session tickets are not shared yet; a node must be upgraded first", Grace: conditions.DefaultGrace}),
+		unwrapFailure: d.Log.New(conditions.Kind{
+			Began: "cannot resume TLS sessions from other nodes; set the same auth.resume_secret on all nodes",
+			Grace: conditions.DefaultGrace,
+		}),
+		upgradeNeeded: d.Log.New(conditions.Kind{
+			Began: "TLS session tickets are not shared yet; a node must be upgraded first",
+			Grace: conditions.DefaultGrace,
+		}),
 	}
 	return k, k.SetSecret(d.Secret)
 }
@@ -154,7 +162,8 @@ func (k *Keeper) proposeDue(ctx context.Context, now time.Time) {
 		return
 	}
 	if k.propose(ctx, setKeysCommand(keys)) {
-		k.deps.Log.Info("TLS session ticket keys changed", "generation", keys.GetGeneration(), "sealing", keys.GetKeys()[0].GetId(), "keys", len(keys.GetKeys()))
+		k.deps.Log.Info("TLS session ticket keys changed",
+			"generation", keys.GetGeneration(), "sealing", keys.GetKeys()[0].GetId(), "keys", len(keys.GetKeys()))
 	}
 }
 
@@ -168,8 +177,14 @@ func (k *Keeper) raiseCommandSet(ctx context.Context, state *clusterv1.State) {
 		}
 	}
 	k.upgradeNeeded.Report(nil)
-	if k.propose(ctx, &clusterv1.Command{CommandSet: 1, Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TicketSet}}}) {
-		k.deps.Log.Info("shared TLS session tickets enabled; nodes can no longer be downgraded to a release without this feature", "command_set", ring.TicketSet)
+	if k.propose(ctx, &clusterv1.Command{
+		CommandSet: 1,
+		Body: &clusterv1.Command_SetCommandSet{
+			SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TicketSet},
+		},
+	}) {
+		k.deps.Log.Info("shared TLS session tickets enabled; nodes can no longer be downgraded to a release without this feature",
+			"command_set", ring.TicketSet)
 	}
 }
 
@@ -179,7 +194,8 @@ func (k *Keeper) propose(ctx context.Context, c *clusterv1.Command) bool {
 	c.Automatic, c.Actor = true, "tickets"
 	result, err := k.deps.Propose(ctx, c)
 	if err != nil || !ring.IsDone(result) {
-		k.deps.Log.Log(slog.LevelDebug, "cannot change the TLS session ticket keys", "err", err, "message", result.GetMessage())
+		k.deps.Log.Log(slog.LevelDebug, "cannot change the TLS session ticket keys",
+			"err", err, "message", result.GetMessage())
 		return false
 	}
 	return true
@@ -221,5 +237,8 @@ func (k *Keeper) RevokeCommand(state *clusterv1.State) *clusterv1.Command {
 
 // setKeysCommand returns the command that stores the given keys in the cluster state.
 func setKeysCommand(keys *clusterv1.TicketKeys) *clusterv1.Command {
-	return &clusterv1.Command{CommandSet: ring.TicketSet, Body: &clusterv1.Command_SetTicketKeys{SetTicketKeys: &clusterv1.SetTicketKeys{TicketKeys: keys}}}
+	return &clusterv1.Command{
+		CommandSet: ring.TicketSet,
+		Body:       &clusterv1.Command_SetTicketKeys{SetTicketKeys: &clusterv1.SetTicketKeys{TicketKeys: keys}},
+	}
 }

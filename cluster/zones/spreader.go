@@ -49,8 +49,9 @@ type Spreader struct {
 	Replicas Replicas
 	Leads    func() bool
 	View     func() *ring.View
-	NATS     func() *api.NATS // returns the cached state of the NATS cluster, which may be outdated, or nil if the state is unknown
-	OnChange func()           // called when the cached NATS state is known to be outdated
+	// Returns the cached state of the NATS cluster, which may be outdated, or nil if the state is unknown.
+	NATS     func() *api.NATS
+	OnChange func() // called when the cached NATS state is known to be outdated
 	Log      *slog.Logger
 
 	moved, failed atomic.Uint64
@@ -103,11 +104,13 @@ func (s *Spreader) Run(ctx context.Context) {
 
 func (s *Spreader) step(ctx context.Context, now time.Time) {
 	if !s.Leads() {
-		s.current, s.nodes = nil, nil // NATS finishes moving any replica that is in transit, and the next leader waits for that move
+		// NATS finishes moving any replica that is in transit, and the next leader waits for that move.
+		s.current, s.nodes = nil, nil
 		return
 	}
 	view := s.View()
-	if s.current == nil && !slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetZone() != "" }) {
+	if s.current == nil &&
+		!slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetZone() != "" }) {
 		return
 	}
 	nats := s.NATS()
@@ -188,7 +191,8 @@ func (s *Spreader) startMove(ctx context.Context, zoneOf map[string]string, nats
 	// NATS may have started moving the replica even if the request timed out, so track the
 	// move in that case too.
 	s.current = &activeMove{m, now}
-	s.Log.Info("moving a stream replica to another zone", "stream", m.stream, "from", m.from, "from_zone", zoneOf[m.from], "to", m.to, "to_zone", zoneOf[m.to])
+	s.Log.Info("moving a stream replica to another zone",
+		"stream", m.stream, "from", m.from, "from_zone", zoneOf[m.from], "to", m.to, "to_zone", zoneOf[m.to])
 }
 
 func cachedLayouts(nats *api.NATS) (all []layout) {
@@ -228,13 +232,19 @@ func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time
 	case settled && slices.Contains(p.Servers, m.to) && !slices.Contains(p.Servers, m.from):
 		s.moved.Add(1)
 		delete(s.backoffs, target{m.stream, m.to})
-		s.Log.Info("stream replica moved", "stream", m.stream, "from", m.from, "to", m.to, "took", now.Sub(m.began).Round(time.Second).String())
-	case settled && now.Sub(m.began) >= stableFor: // wait for stableFor, because the request may not have reached the stream's leader yet
+		s.Log.Info("stream replica moved",
+			"stream", m.stream, "from", m.from, "to", m.to, "took", now.Sub(m.began).Round(time.Second).String())
+	case settled && now.Sub(m.began) >= stableFor:
+		// Wait for stableFor, because the request may not have reached the stream's leader yet.
 		s.recordFailure(m.move, errors.New("NATS did not finish moving the replica"), now)
-	case nats != nil && slices.ContainsFunc(nats.Servers, func(server api.NATSServer) bool { return server.Node == m.to && !server.Up }):
-		s.recordFailure(m.move, errors.Join(errors.New("the target node is down"), s.Replicas.CancelMove(ctx, m.stream)), now)
+	case nats != nil &&
+		slices.ContainsFunc(nats.Servers,
+			func(server api.NATSServer) bool { return server.Node == m.to && !server.Up }):
+		s.recordFailure(m.move,
+			errors.Join(errors.New("the target node is down"), s.Replicas.CancelMove(ctx, m.stream)), now)
 	case now.Sub(m.began) >= moveTimeout:
-		s.recordFailure(m.move, errors.Join(fmt.Errorf("the replica was not moved within %v", moveTimeout), s.Replicas.CancelMove(ctx, m.stream)), now)
+		s.recordFailure(m.move, errors.Join(fmt.Errorf("the replica was not moved within %v", moveTimeout),
+			s.Replicas.CancelMove(ctx, m.stream)), now)
 	default:
 		return
 	}
@@ -250,5 +260,6 @@ func (s *Spreader) recordFailure(m move, err error, now time.Time) {
 	}
 	s.backoffs[t] = retryState{delay: delay, until: now.Add(delay), rejected: errors.Is(err, embedded.ErrMoveRejected)}
 	s.failed.Add(1)
-	s.Log.Warn("cannot move a stream replica to another zone", "stream", m.stream, "from", m.from, "to", m.to, "retry_in", delay.String(), "err", err)
+	s.Log.Warn("cannot move a stream replica to another zone",
+		"stream", m.stream, "from", m.from, "to", m.to, "retry_in", delay.String(), "err", err)
 }

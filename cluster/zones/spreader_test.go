@@ -42,8 +42,14 @@ func newWorld(t *testing.T, zones string, streams ...string) *world {
 
 // elect simulates a change of leader by creating a new Spreader.
 func (w *world) elect() {
-	w.Spreader = &Spreader{Replicas: w, Leads: func() bool { return true }, View: func() *ring.View { return w.view },
-		NATS: func() *api.NATS { return natsOf(w.view, w.down, w.streams...) }, OnChange: func() {}, Log: slog.New(slog.DiscardHandler)}
+	w.Spreader = &Spreader{
+		Replicas: w,
+		Leads:    func() bool { return true },
+		View:     func() *ring.View { return w.view },
+		NATS:     func() *api.NATS { return natsOf(w.view, w.down, w.streams...) },
+		OnChange: func() {},
+		Log:      slog.New(slog.DiscardHandler),
+	}
 }
 
 func (w *world) run(d time.Duration) {
@@ -60,7 +66,12 @@ func (w *world) replicas(stream string) []string { return w.streams[stream[1]-'1
 
 func (w *world) Placement(_ context.Context, stream string) (embedded.Placement, error) {
 	replicas := slices.Clone(w.replicas(stream))
-	return embedded.Placement{Leader: replicas[0], Servers: replicas, Complete: true, Changing: w.moving != nil && w.moving.stream == stream}, nil
+	return embedded.Placement{
+		Leader:   replicas[0],
+		Servers:  replicas,
+		Complete: true,
+		Changing: w.moving != nil && w.moving.stream == stream,
+	}, nil
 }
 
 func (w *world) MoveReplica(_ context.Context, stream, from, to string) error {
@@ -114,7 +125,8 @@ func TestSpreadConverges(t *testing.T) {
 			}
 			for node, zone := range zoneOf {
 				if !slices.Contains(after, node) && inZone[zone]+2 <= most {
-					t.Fatalf("zones %s, replicas %s: ended on %v, although %s is in an emptier zone", zones, replicas, after, node)
+					t.Fatalf("zones %s, replicas %s: ended on %v, although %s is in an emptier zone",
+						zones, replicas, after, node)
 				}
 			}
 		}

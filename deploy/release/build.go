@@ -76,7 +76,8 @@ func moduleRoot(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Path}} {{.Dir}}").Output()
 	root, ours := strings.CutPrefix(strings.TrimSpace(string(out)), "hawser ")
 	if err != nil || !ours {
-		return "", fmt.Errorf("this command must be run in the hawser repository (go list -m printed %q)", bytes.TrimSpace(out))
+		return "", fmt.Errorf("this command must be run in the hawser repository (go list -m printed %q)",
+			bytes.TrimSpace(out))
 	}
 	return root, nil
 }
@@ -91,7 +92,8 @@ func compile(ctx context.Context, root string, p platform, path string) error {
 	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s", "-pgo="+cpuProfile,
 		"-o", path, "./edge/cmd/hawser")
 	c.Dir = root
-	c.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.system, "GOARCH="+p.arch, "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=")
+	c.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.system, "GOARCH="+p.arch, "GOAMD64=v1",
+		"GOARM64=v8.0", "GOEXPERIMENT=")
 	c.Stderr = os.Stderr
 	if err := c.Run(); err != nil {
 		return fmt.Errorf("%v for %s: %w", c.Args, p, err)
@@ -140,7 +142,9 @@ var tagged = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+$`)
 // checkVersion returns an error if the commit has the tag of another release.
 func (b *build) checkVersion() error {
 	if tag := b.info.Main.Version; tagged.MatchString(tag) && tag != "v"+b.version {
-		return fmt.Errorf("the release tag is %s, but edge/client/js/package.json specifies version %s; the versions must match", tag, b.version)
+		return fmt.Errorf(
+			"the release tag is %s, but edge/client/js/package.json specifies version %s; the versions must match",
+			tag, b.version)
 	}
 	return nil
 }
@@ -149,7 +153,9 @@ func (b *build) checkVersion() error {
 // those used in deploy/cloud-init/user-data.yml.
 func (b *build) files() ([]file, error) {
 	all := append([]file{{name: "hawser", mode: 0o755, body: b.binary}}, b.licences...)
-	for _, name := range []string{"README.md", "CHANGELOG.md", "proto/PROTOCOL.md", "edge/client/js/README.md", "edge/client/python/README.md"} {
+	for _, name := range []string{
+		"README.md", "CHANGELOG.md", "proto/PROTOCOL.md", "edge/client/js/README.md", "edge/client/python/README.md",
+	} {
 		f, err := b.file(name)
 		if err != nil {
 			return nil, err
@@ -157,7 +163,8 @@ func (b *build) files() ([]file, error) {
 		all = append(all, f)
 	}
 	err := fs.WalkDir(os.DirFS(b.root), "deploy", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.Type().IsRegular() || strings.HasSuffix(name, ".go") || strings.HasPrefix(entry.Name(), ".") {
+		if err != nil || !entry.Type().IsRegular() || strings.HasSuffix(name, ".go") ||
+			strings.HasPrefix(entry.Name(), ".") {
 			return err
 		}
 		f, err := b.file(name)

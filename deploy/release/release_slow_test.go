@@ -16,7 +16,8 @@ func TestFlags(t *testing.T) {
 		"-binary main.go -platforms linux/amd64": "main.go: ",
 		"-platforms linux/amd64,linux/amd64 extra": "accepts only flags",
 	} {
-		if err := run(t.Context(), strings.Fields(line), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+		err := run(t.Context(), strings.Fields(line), io.Discard)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error that says %q", line, err, want)
 		}
 	}

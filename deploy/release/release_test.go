@@ -36,7 +36,13 @@ func readTar(t *testing.T, r io.Reader) (headers map[string]*tar.Header, files m
 
 func testImage(t *testing.T, arch string) *image {
 	t.Helper()
-	i, err := newImage(&build{platform: platform{"linux", arch}, binary: []byte(arch), version: "0.4.0", time: time.Unix(1e9, 0).UTC(), root: "../.."})
+	i, err := newImage(&build{
+		platform: platform{"linux", arch},
+		binary:   []byte(arch),
+		version:  "0.4.0",
+		time:     time.Unix(1e9, 0).UTC(),
+		root:     "../..",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +93,8 @@ func TestLayout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprintf("sha256:%x", sha256.Sum256(plain)); got != config.RootFS.DiffIDs[0] || config.Architecture != d.Platform.Architecture {
+		got := fmt.Sprintf("sha256:%x", sha256.Sum256(plain))
+		if got != config.RootFS.DiffIDs[0] || config.Architecture != d.Platform.Architecture {
 			t.Errorf("the configuration says %+v for %s, and the layer is %s", config.RootFS, config.Architecture, got)
 		}
 	}
@@ -115,7 +122,11 @@ func TestImageFiles(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]struct{ mode, owner int }{
-		"data/": {0o700, imageUser}, "tmp/": {0o1777, 0}, "usr/local/bin/": {0o755, 0}, "usr/local/bin/hawser": {0o755, 0}, "etc/hawser/hawser.yml": {0o644, 0},
+		"data/":                 {0o700, imageUser},
+		"tmp/":                  {0o1777, 0},
+		"usr/local/bin/":        {0o755, 0},
+		"usr/local/bin/hawser":  {0o755, 0},
+		"etc/hawser/hawser.yml": {0o644, 0},
 	} {
 		if h := headers[name]; h == nil || int(h.Mode) != want.mode || h.Uid != want.owner {
 			t.Errorf("%s: got %+v, want mode %o and user %d", name, h, want.mode, want.owner)

@@ -26,7 +26,11 @@ func TestVersionsAgree(t *testing.T) {
 }
 
 func TestTagMustMatch(t *testing.T) {
-	for tag, isValid := range map[string]bool{"v0.4.0": true, "v0.3.1-0.20261229000000-0123456789ab": true, "v0.5.0": false} {
+	for tag, isValid := range map[string]bool{
+		"v0.4.0":                               true,
+		"v0.3.1-0.20261229000000-0123456789ab": true,
+		"v0.5.0":                               false,
+	} {
 		b := &build{version: "0.4.0", info: &debug.BuildInfo{Main: debug.Module{Version: tag}}}
 		if err := b.checkVersion(); (err == nil) != isValid {
 			t.Errorf("%s: got %v", tag, err)

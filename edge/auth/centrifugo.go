@@ -68,7 +68,8 @@ func (c Config) checkCentrifugoKey() error {
 	own := keys[0].material.(interface{ Equal(crypto.PublicKey) bool })
 	for i, p := range c.PublicKeys {
 		if other, err := parsePublicPEM(p.PEM); err == nil && own.Equal(other.material) {
-			return fmt.Errorf("centrifugo.token_public_key_file must contain a different key than auth.public_keys[%d]; otherwise a token for any tenant would be accepted in centrifugo.tenant", i)
+			return fmt.Errorf("centrifugo.token_public_key_file must contain a different key than "+
+				"auth.public_keys[%d]; otherwise a token for any tenant would be accepted in centrifugo.tenant", i)
 		}
 	}
 	return nil
@@ -114,7 +115,14 @@ func (v *Verifier) VerifyCentrifugo(tenant, text string, done func(ports.Identit
 		v.finishVerification(done, ports.Identity{}, err)
 		return
 	}
-	id := ports.Identity{User: c.user, Issued: c.issueTime(), Expires: r.sessionExpiry(claims{expires: c.validTo}), Subscribe: c.subscribe, Publish: c.publish, Channels: c.channels}
+	id := ports.Identity{
+		User:      c.user,
+		Issued:    c.issueTime(),
+		Expires:   r.sessionExpiry(claims{expires: c.validTo}),
+		Subscribe: c.subscribe,
+		Publish:   c.publish,
+		Channels:  c.channels,
+	}
 	v.attachClaims(r, t, &id, nil)
 	if info := v.compactInfo(c.info, true); info != nil {
 		id.Claims = info
@@ -124,7 +132,10 @@ func (v *Verifier) VerifyCentrifugo(tenant, text string, done func(ports.Identit
 
 // VerifyCentrifugoSubscription is like VerifySubscription, but also accepts subscription tokens
 // that were signed with Config.Centrifugo.
-func (v *Verifier) VerifyCentrifugoSubscription(tenant, user, channel, text string, done func(CentrifugoSubscription, error)) {
+func (v *Verifier) VerifyCentrifugoSubscription(
+	tenant, user, channel, text string,
+	done func(CentrifugoSubscription, error),
+) {
 	v = v.forTenant(tenant)
 	r := v.rules.Load()
 	t, err := parseToken(text, r.MaxTokenBytes)
@@ -170,7 +181,9 @@ func (r *rules) isSignedForCentrifugo(t token) bool {
 // passed on to the other keys. It reads claims that are not verified, but only to reject.
 func (r *rules) checkOtherKeys(t token, connection bool) error {
 	if len(r.centrifugo) > 0 && !slices.Contains(r.algorithms, t.header.alg) {
-		return permanentError(ReasonBadSignature, "token signature is invalid; sign the token with the server's centrifugo.token_secret or with the key for centrifugo.token_public_key_file")
+		return permanentError(ReasonBadSignature,
+			"token signature is invalid; sign the token with the server's centrifugo.token_secret or with the key "+
+				"for centrifugo.token_public_key_file")
 	}
 	if o, _ := parseObject(t.payload); connection && o["channel"] != nil {
 		return errSubscriptionToken()
@@ -179,7 +192,8 @@ func (r *rules) checkOtherKeys(t token, connection bool) error {
 }
 
 func errSubscriptionToken() error {
-	return permanentError(ReasonWrongScope, `token has a "channel" claim, so it is a subscription token; send it in a subscribe command`)
+	return permanentError(ReasonWrongScope,
+		`token has a "channel" claim, so it is a subscription token; send it in a subscribe command`)
 }
 
 // checkCentrifugoToken checks the claims of a token whose signature is valid.
@@ -239,7 +253,8 @@ func (o object) readCentrifugoClaims(permissions string) (c centrifugoClaims, er
 		return c, err
 	}
 	if c.channel != "" {
-		return c, fmt.Errorf(`%s.channel is not supported with this key; use the "channel" claim`, names.Clip(permissions))
+		return c, fmt.Errorf(`%s.channel is not supported with this key; use the "channel" claim`,
+			names.Clip(permissions))
 	}
 	if c.channel, err = o.stringField("channel"); err != nil {
 		return c, err

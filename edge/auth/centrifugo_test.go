@@ -53,15 +53,27 @@ func TestCentrifugoClaims(t *testing.T) {
 		reason Reason
 	}{
 		{claims: jwt.MapClaims{}},
-		{claims: jwt.MapClaims{"sub": 17, "exp": now + 60, "aud": "centrifugo"}, want: ports.Identity{User: "17", Expires: deadline(60)}},
+		{
+			claims: jwt.MapClaims{"sub": 17, "exp": now + 60, "aud": "centrifugo"},
+			want:   ports.Identity{User: "17", Expires: deadline(60)},
+		},
 		{claims: jwt.MapClaims{"exp": now + 60, "expire_at": now + 600}, want: ports.Identity{Expires: deadline(600)}},
 		{claims: jwt.MapClaims{"exp": now + 60, "expire_at": 0}},
-		{claims: jwt.MapClaims{"info": map[string]int{"a": 1}, "meta": 2}, want: ports.Identity{Claims: []byte(`{"a":1}`), Private: []byte(`{"meta":2}`)}},
+		{
+			claims: jwt.MapClaims{"info": map[string]int{"a": 1}, "meta": 2},
+			want:   ports.Identity{Claims: []byte(`{"a":1}`), Private: []byte(`{"meta":2}`)},
+		},
 		{claims: jwt.MapClaims{"b64info": []byte(`{ "a": 1 }`)}, want: ports.Identity{Claims: []byte(`{"a":1}`)}},
 		{claims: jwt.MapClaims{"info": "not an object"}},
 		{claims: jwt.MapClaims{"info": map[string]string{"a": strings.Repeat("x", MaxPublicBytes)}}},
-		{claims: jwt.MapClaims{"channels": []string{"b", "a"}, "subs": map[string]any{"a": nil, "c": nil}}, want: ports.Identity{Channels: []string{"a", "b", "c"}}},
-		{claims: jwt.MapClaims{"hw": map[string]any{"pub": []string{"a.*"}}}, want: ports.Identity{Publish: []string{"a.*"}}},
+		{
+			claims: jwt.MapClaims{"channels": []string{"b", "a"}, "subs": map[string]any{"a": nil, "c": nil}},
+			want:   ports.Identity{Channels: []string{"a", "b", "c"}},
+		},
+		{
+			claims: jwt.MapClaims{"hw": map[string]any{"pub": []string{"a.*"}}},
+			want:   ports.Identity{Publish: []string{"a.*"}},
+		},
 		{claims: jwt.MapClaims{"iat": (now - 5) * 1000}, want: ports.Identity{Issued: time.Unix(now-5, 0)}},
 		{claims: jwt.MapClaims{"iat": strconv.FormatInt(now+5, 10)}, want: ports.Identity{Issued: time.Unix(now+5, 0)}},
 		{claims: jwt.MapClaims{"iat": now + 3600}},
@@ -123,7 +135,8 @@ func TestCentrifugoKeys(t *testing.T) {
 		})
 	}
 	for _, key := range [][]byte{public, {}} {
-		if _, err := verifyCentrifugo(v, signCentrifugo(t, jwt.SigningMethodHS256, key, claims)); ReasonOf(err) != ReasonBadSignature {
+		_, err := verifyCentrifugo(v, signCentrifugo(t, jwt.SigningMethodHS256, key, claims))
+		if ReasonOf(err) != ReasonBadSignature {
 			t.Errorf("the HMAC key %q: got %v, want a bad signature", key, err)
 		}
 	}
@@ -150,7 +163,8 @@ func TestCentrifugoKeyMustDiffer(t *testing.T) {
 		t.Errorf("different keys: %v", err)
 	}
 	config.Centrifugo.PublicKey = config.PublicKeys[0].PEM + "\n"
-	if err := config.Validate(); err == nil || !strings.Contains(err.Error(), "different key than auth.public_keys[0]") {
+	err := config.Validate()
+	if err == nil || !strings.Contains(err.Error(), "different key than auth.public_keys[0]") {
 		t.Errorf("the same key: got %v, want an error", err)
 	}
 }

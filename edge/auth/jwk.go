@@ -74,7 +74,8 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 		return nil, nil, fmt.Errorf("the key set contains %d keys; the limit is %d", len(set.Keys), maxSetKeys)
 	}
 	if set.Keys == nil && set.JWKSURI != "" {
-		return nil, nil, fmt.Errorf("the URL returned a discovery document instead of a key set; use the URL in the document's \"jwks_uri\" field, %q", set.JWKSURI)
+		return nil, nil, fmt.Errorf("the URL returned a discovery document instead of a key set; "+
+			"use the URL in the document's \"jwks_uri\" field, %q", set.JWKSURI)
 	}
 	ring := keyring{}
 	var skipped []error
@@ -87,7 +88,8 @@ func parseKeySet(body []byte) (keyring, []error, error) {
 		skipped = ring.addCertificates(body)
 	}
 	if len(ring) == 0 {
-		return nil, skipped, errors.Join(append([]error{errors.New("the key set does not contain a usable key")}, skipped...)...)
+		return nil, skipped, errors.Join(append([]error{errors.New("the key set does not contain a usable key")},
+			skipped...)...)
 	}
 	return ring, skipped, nil
 }
@@ -161,7 +163,8 @@ func (j jwk) publicKey() (crypto.PublicKey, error) {
 	case "OKP":
 		return j.ed25519()
 	default:
-		return nil, fmt.Errorf("unsupported key type %q in the \"kty\" field; it must be RSA, EC or OKP", names.Clip(j.Type))
+		return nil, fmt.Errorf("unsupported key type %q in the \"kty\" field; it must be RSA, EC or OKP",
+			names.Clip(j.Type))
 	}
 }
 
@@ -184,7 +187,8 @@ var curves = map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": ellipt
 func (j jwk) ecdsaPublicKey() (*ecdsa.PublicKey, error) {
 	curve, known := curves[j.Curve]
 	if !known {
-		return nil, fmt.Errorf("unsupported curve %q in the \"crv\" field; it must be P-256, P-384 or P-521", names.Clip(j.Curve))
+		return nil, fmt.Errorf("unsupported curve %q in the \"crv\" field; it must be P-256, P-384 or P-521",
+			names.Clip(j.Curve))
 	}
 	size := coordinateBytes(curve)
 	x, errX := decodeNumber(j.X)

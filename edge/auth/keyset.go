@@ -52,9 +52,10 @@ type KeySetStats struct {
 // during a fetch, and because their rate limiter reads the system clock.
 type remoteKeys struct {
 	// Immutable after newRemoteKeys.
-	url       string
-	client    *http.Client
-	ownClient bool // true if newRemoteKeys created the HTTP client and must therefore clean up its idle connections on close
+	url    string
+	client *http.Client
+	// True if newRemoteKeys created the HTTP client and must therefore clean up its idle connections on close.
+	ownClient bool
 	clock     ports.Clock
 	log       *slog.Logger
 	wake      chan struct{} // awaitKey sends on this channel to request a fetch; capacity 1, never closed
@@ -135,7 +136,8 @@ func newHTTPClient() *http.Client {
 			Proxy:                  http.ProxyFromEnvironment,
 			ForceAttemptHTTP2:      true,
 			MaxResponseHeaderBytes: maxHeaderBytes,
-			IdleConnTimeout:        time.Minute, // shorter than the default JWKSRefresh, so the socket is closed between fetches
+			// Shorter than the default JWKSRefresh, so the socket is closed between fetches.
+			IdleConnTimeout: time.Minute,
 		},
 		CheckRedirect: checkRedirect,
 	}
@@ -175,7 +177,8 @@ func (r *remoteKeys) expireIfUnused() bool {
 	if r.onDemand == nil || r.due || now.Sub(r.checkedAt) < r.timing.Load().refresh {
 		return false
 	}
-	if r.checkedAt = now; r.used.Swap(false) {
+	r.checkedAt = now
+	if r.used.Swap(false) {
 		return false
 	}
 	r.current.Store(nil)
@@ -258,7 +261,8 @@ func (r *remoteKeys) enqueue(request keyRequest, then func(settled bool, err err
 	case missing && !open:
 		return false, unknownKey(request.keyID)
 	case len(r.waiting) >= maxWaiting:
-		return false, temporaryError(ReasonOverflow, "too many tokens are waiting for the signing keys to be fetched; try again")
+		return false, temporaryError(ReasonOverflow,
+			"too many tokens are waiting for the signing keys to be fetched; try again")
 	case r.due || r.running:
 		// A fetch is already pending, so this verification waits for the same fetch.
 	case !open:
@@ -278,7 +282,8 @@ func tooSoon(loaded bool, wait time.Duration) *Error {
 	if !loaded {
 		reason = ReasonKeysUnavailable
 	}
-	return temporaryError(reason, "the token's signing key is not known yet; try again in %s", formatDuration(wait+time.Second))
+	return temporaryError(reason, "the token's signing key is not known yet; try again in %s",
+		formatDuration(wait+time.Second))
 }
 
 // keysUnavailableError returns the error that a client receives after a failed fetch. The underlying
@@ -421,7 +426,8 @@ func (r *remoteKeys) logFetch(ring keyring, err error) {
 		return
 	}
 	if err != nil {
-		r.log.Warn("cannot fetch the key set; continuing to use the previous keys", "url", withoutQuery(r.url), "keys", r.ring().size(), "err", err)
+		r.log.Warn("cannot fetch the key set; continuing to use the previous keys",
+			"url", withoutQuery(r.url), "keys", r.ring().size(), "err", err)
 		return
 	}
 	if !reflect.DeepEqual(r.ring(), ring) {

@@ -362,7 +362,11 @@ type roundTrip func(*http.Request) (*http.Response, error)
 func (f roundTrip) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
 
 func response(status int, body []byte) *http.Response {
-	return &http.Response{StatusCode: status, Status: http.StatusText(status), Body: io.NopCloser(bytes.NewReader(body))}
+	return &http.Response{
+		StatusCode: status,
+		Status:     http.StatusText(status),
+		Body:       io.NopCloser(bytes.NewReader(body)),
+	}
 }
 
 // TestSchedule verifies that fetches occur every JWKSRefresh. After a failure, the retry
@@ -422,7 +426,10 @@ func TestSlowEndpoint(t *testing.T) {
 				cfg := DefaultConfig()
 				cfg.JWKSURL = "https://id.example/keys"
 				var log lockedBuffer
-				v, err := New(cfg, Options{HTTPClient: &http.Client{Transport: answer}, Log: slog.New(slog.NewTextHandler(&log, nil))})
+				v, err := New(cfg, Options{
+					HTTPClient: &http.Client{Transport: answer},
+					Log:        slog.New(slog.NewTextHandler(&log, nil)),
+				})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -455,7 +462,9 @@ func TestLogHasNoSecrets(t *testing.T) {
 	cfg.JWKSURL += "?key=hush"
 	server.Close()
 	var log lockedBuffer
-	v := openVerifier(t, cfg, Options{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	v := openVerifier(t, cfg, Options{
+		Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+	})
 	v.Close()
 	if text := log.String(); strings.Contains(text, "hush") || !strings.Contains(text, "/keys") {
 		t.Errorf("log: got %q, want the URL without its query", text)

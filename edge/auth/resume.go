@@ -48,7 +48,8 @@ const (
 	// an HMAC-SHA256, which is the minimum that RFC 2104 §5 recommends. An online attacker
 	// cannot guess 128 bits.
 	resumeTagBytes = 16
-	maxResumeBody  = 1 + 2*binary.MaxVarintLen64 + 4*2 + MaxSessionBytes + names.MaxTenantBytes + names.MaxUserBytes + MaxNodeBytes + 1 + maxRegionBytes
+	maxResumeBody  = 1 + 2*binary.MaxVarintLen64 + 4*2 + MaxSessionBytes + names.MaxTenantBytes + names.MaxUserBytes +
+		MaxNodeBytes + 1 + maxRegionBytes
 	// MaxResumeTokenBytes is the maximum length of a resume token. Longer input is rejected
 	// without being decoded.
 	MaxResumeTokenBytes = (maxResumeBody+resumeTagBytes)*4/3 + 1
@@ -75,10 +76,12 @@ type ResumeConfig struct {
 // Validate returns an error for the first invalid field. The error never includes a secret.
 func (c ResumeConfig) Validate() error {
 	if c.Secret != "" && len(c.Secret) < minSecretBytes {
-		return fmt.Errorf("auth.resume_secret is %d bytes long; it must be at least %d bytes", len(c.Secret), minSecretBytes)
+		return fmt.Errorf("auth.resume_secret is %d bytes long; it must be at least %d bytes",
+			len(c.Secret), minSecretBytes)
 	}
 	if len(c.Region) > maxRegionBytes {
-		return fmt.Errorf("auth: ResumeConfig.Region is %d bytes long; it must be at most %d bytes", len(c.Region), maxRegionBytes)
+		return fmt.Errorf("auth: ResumeConfig.Region is %d bytes long; it must be at most %d bytes",
+			len(c.Region), maxRegionBytes)
 	}
 	return nil
 }
@@ -210,7 +213,9 @@ func (r *Resumer) Open(text string) (ResumeClaims, error) {
 	}
 	c, region, err := parseResume(body)
 	if r.findSigner(r.bindToTenant(body, c.Tenant), sum) == nil {
-		return ResumeClaims{}, permanentError(ReasonBadSignature, "resume token was issued by another cluster or for an earlier tenant, or the resume secret has changed")
+		return ResumeClaims{},
+			permanentError(ReasonBadSignature,
+				"resume token was issued by another cluster or for an earlier tenant, or the resume secret has changed")
 	}
 	if err != nil {
 		return ResumeClaims{}, permanentError(ReasonMalformed, "invalid resume token: %v", err)
@@ -240,7 +245,8 @@ func PeekResumeIssuer(text string) (region, node string) {
 // splitResume decodes a token into a non-empty body and an authentication tag.
 func splitResume(text string) (body, sum []byte, err error) {
 	if len(text) > MaxResumeTokenBytes {
-		return nil, nil, permanentError(ReasonTooLong, "resume token is %d bytes long; the limit is %d", len(text), MaxResumeTokenBytes)
+		return nil, nil, permanentError(ReasonTooLong, "resume token is %d bytes long; the limit is %d",
+			len(text), MaxResumeTokenBytes)
 	}
 	raw, err := base64url.DecodeString(text)
 	if err != nil || strings.ContainsAny(text, "\r\n") || len(raw) <= resumeTagBytes {
@@ -288,7 +294,8 @@ func (s *signer) appendTag(b, body []byte) []byte {
 func parseResume(body []byte) (_ ResumeClaims, region string, _ error) {
 	version := body[0]
 	if version < resumeWithoutNode || version > resumeWithRegion {
-		return ResumeClaims{}, "", fmt.Errorf("unsupported version %d; expected %d to %d", version, resumeWithoutNode, resumeWithRegion)
+		return ResumeClaims{}, "", fmt.Errorf("unsupported version %d; expected %d to %d",
+			version, resumeWithoutNode, resumeWithRegion)
 	}
 	d := resumeDecoder{rest: body[1:]}
 	c := ResumeClaims{Generation: d.uvarint()}

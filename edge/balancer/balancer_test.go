@@ -72,7 +72,8 @@ var states = []struct {
 		map[string]string{headerState: "unhealthy", headerReason: errNATS.Error()}},
 	{"draining and unhealthy", Status{Unready: errNATS, Drains: true}, "down\n", 503, 503, nil},
 	{"weight 0", Status{Percent: 0}, "up 0%\n", 200, 200, nil},
-	{"saturated", Status{Saturated: true, Percent: 100}, "up 0%\n", 503, 200, map[string]string{headerState: "saturated"}},
+	{"saturated", Status{Saturated: true, Percent: 100}, "up 0%\n", 503, 200,
+		map[string]string{headerState: "saturated"}},
 	{"after an older release", Status{Undrain: true, Percent: 100}, "ready up 100%\n", 200, 200, nil},
 }
 
@@ -109,10 +110,16 @@ func TestHTTP(t *testing.T) {
 	for version, c := range map[int]*http.Client{1: client(t, false), 2: client(t, true)} {
 		for _, tt := range states {
 			status.Store(&tt.status)
-			for method, want := range map[string]int{"GET": tt.get, "HEAD": tt.get, "HEALTH": tt.health, "POST": http.StatusMethodNotAllowed} {
+			for method, want := range map[string]int{
+				"GET":    tt.get,
+				"HEAD":   tt.get,
+				"HEALTH": tt.health,
+				"POST":   http.StatusMethodNotAllowed,
+			} {
 				got := ask(t, c, method, address)
 				if got.StatusCode != want || got.ProtoMajor != version {
-					t.Errorf("%s, %s: got %s %d, want HTTP/%d %d", tt.name, method, got.Proto, got.StatusCode, version, want)
+					t.Errorf("%s, %s: got %s %d, want HTTP/%d %d",
+						tt.name, method, got.Proto, got.StatusCode, version, want)
 				}
 				if method == "POST" {
 					continue
@@ -140,7 +147,8 @@ func TestParts(t *testing.T) {
 	} {
 		for _, method := range []string{"GET", "HEALTH"} {
 			got := askPart(t, c, method, address, name)
-			if got.StatusCode != want.code || got.Header.Get(headerState) != want.state || got.Header.Get(headerReason) != want.reason {
+			if got.StatusCode != want.code || got.Header.Get(headerState) != want.state ||
+				got.Header.Get(headerReason) != want.reason {
 				t.Errorf("%s /%s: got %s, %v, want %v", method, name, got.Status, got.Header, want)
 			}
 		}

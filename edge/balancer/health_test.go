@@ -37,7 +37,8 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%q, %v: got %v, %v, want %d", tt.service, tt.status, got, err, tt.want)
 		}
 	}
-	if _, err := c.CallUnary(t.Context(), connect.NewRequest(wrapperspb.String("shard/1"))); connect.CodeOf(err) != connect.CodeNotFound {
+	_, err := c.CallUnary(t.Context(), connect.NewRequest(wrapperspb.String("shard/1")))
+	if connect.CodeOf(err) != connect.CodeNotFound {
 		t.Errorf("no such part: got %v", err)
 	}
 }

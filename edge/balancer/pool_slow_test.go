@@ -29,7 +29,8 @@ func TestChecksAreNotStarved(t *testing.T) {
 	if err := requestResource(streams[0], "listener.v3.Listener"); err != nil {
 		t.Errorf("the oldest xDS client was disconnected: %v", err)
 	}
-	if conns, streams := drops[LimitConnections].Load(), drops[LimitXDS].Load(); conns < xds.MaxClients || streams != 1 {
+	if conns, streams :=
+		drops[LimitConnections].Load(), drops[LimitXDS].Load(); conns < xds.MaxClients || streams != 1 {
 		t.Errorf("counted %d connections and %d streams, want at least %d and 1", conns, streams, xds.MaxClients)
 	}
 }

@@ -26,7 +26,8 @@ type xdsStream = connect.BidiStreamForClient[xdsv1.DiscoveryRequest, xdsv1.Disco
 func openCounting(t *testing.T) (address string, drops map[Limit]*atomic.Int32) {
 	t.Helper()
 	drops = map[Limit]*atomic.Int32{LimitConnections: {}, LimitXDS: {}}
-	s := New(Node{Status: func() Status { return Status{} }, Dropped: func(l Limit, _ error) { drops[l].Add(1) }}, slog.New(slog.DiscardHandler))
+	s := New(Node{Status: func() Status { return Status{} }, Dropped: func(l Limit, _ error) { drops[l].Add(1) }},
+		slog.New(slog.DiscardHandler))
 	s.http.ReadHeaderTimeout = time.Hour
 	s.SetRing(xds.Ring{})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -56,13 +57,15 @@ func dialAndSend(t *testing.T, address, text string) net.Conn {
 }
 
 func openXDS(t *testing.T, c *http.Client, address string) *xdsStream {
-	stream := connect.NewClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse](c, "http://"+address+xds.Path, connect.WithGRPC()).CallBidiStream(t.Context())
+	stream := connect.NewClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse](c, "http://"+address+xds.Path,
+		connect.WithGRPC()).CallBidiStream(t.Context())
 	t.Cleanup(func() { _, _ = stream.CloseRequest(), stream.CloseResponse() })
 	return stream
 }
 
 func requestResource(stream *xdsStream, kind string) error {
-	_ = stream.Send(&xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config." + kind}) // Receive returns any error
+	// Receive returns any error.
+	_ = stream.Send(&xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config." + kind})
 	_, err := stream.Receive()
 	return err
 }
@@ -91,7 +94,10 @@ func TestProxyHeader(t *testing.T) {
 		"version 2, local":   signature + "\x20\x00\x00\x00",
 		"version 2, TLV":     signature + "\x21\x11\x00\x54" + strings.Repeat("\x01", 84),
 	} {
-		for request, want := range map[string]string{"GET / HTTP/1.0\r\n\r\n": "HTTP/1.0 200 OK\r\n", "state\n": "up 100%\n"} {
+		for request, want := range map[string]string{
+			"GET / HTTP/1.0\r\n\r\n": "HTTP/1.0 200 OK\r\n",
+			"state\n":                "up 100%\n",
+		} {
 			if got, err := bufio.NewReader(dialAndSend(t, address, header+request)).ReadString('\n'); got != want {
 				t.Errorf("%s, %q: got %q, %v, want %q", name, request, got, err, want)
 			}

@@ -57,7 +57,9 @@ func movesUnderLoad(t *testing.T, p Protocol, seed uint64, cuts bool) {
 	})
 	connect(t, c)
 	for i := range channels {
-		subscribe(t, c, fmt.Sprintf("c%d", i), func(_ context.Context, p Publication) { got[i] = append(got[i], string(p.Data)) })
+		subscribe(t, c, fmt.Sprintf("c%d", i), func(_ context.Context, p Publication) {
+			got[i] = append(got[i], string(p.Data))
+		})
 	}
 	var calls sync.WaitGroup
 	for n := range rounds {
@@ -90,7 +92,8 @@ func movesUnderLoad(t *testing.T, p Protocol, seed uint64, cuts bool) {
 		}
 	}
 	stats := c.Stats()
-	t.Logf("%d moves, %d attempts, %d duplicates dropped, %d commands repeated", stats.Moves, stats.Attempts, stats.Duplicates, f.superseded)
+	t.Logf("%d moves, %d attempts, %d duplicates dropped, %d commands repeated",
+		stats.Moves, stats.Attempts, stats.Duplicates, f.superseded)
 	text := seen.text()
 	sawUnexpectedEvent := !cuts && text != "connected"
 	if strings.Contains(text, "gap") || sawUnexpectedEvent {

@@ -148,7 +148,9 @@ func (f *fleet) command(c *fleetConn, m *clientv1.ClientMessage) {
 	}
 	if answer.Body == nil {
 		f.superseded++
-		answer.Body = &clientv1.ServerMessage_Error{Error: &clientv1.Error{Code: 409, Message: "superseded", Temporary: true}}
+		answer.Body = &clientv1.ServerMessage_Error{
+			Error: &clientv1.Error{Code: 409, Message: "superseded", Temporary: true},
+		}
 	}
 	c.send(answer)
 }

@@ -22,7 +22,10 @@ func (c *Client) handleMove(s *socket, m *clientv1.Move) {
 		c.cfg.Logger.Info("client ignored a request to move to another node because the URL is invalid", "err", err)
 		return
 	}
-	c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{URL: m.Url, Node: m.Node, Within: durationFromMillis(uint64(m.WithinMs))}})
+	c.post(machine.MoveRequested{
+		Attempt: s.attempt,
+		To:      machine.Destination{URL: m.Url, Node: m.Node, Within: durationFromMillis(uint64(m.WithinMs))},
+	})
 }
 
 // planMove returns the URLs to try when moving to another node. It must be called on the
@@ -73,7 +76,12 @@ func (c *Client) continueMove(s *socket) {
 
 // runMove opens and serves a connection that replaces the current connection. The move
 // fails if the new connection ends before the client has switched to it.
-func (c *Client) runMove(ctx context.Context, d machine.StartMove, r *round, retired <-chan time.Duration) *DisconnectError {
+func (c *Client) runMove(
+	ctx context.Context,
+	d machine.StartMove,
+	r *round,
+	retired <-chan time.Duration,
+) *DisconnectError {
 	if err := c.renewToken(ctx, ""); err != nil {
 		return tokenFailure(err)
 	}
@@ -200,7 +208,8 @@ func (c *Client) caughtUp(s *socket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sub := range c.subs {
-		if p := s.phases[sub]; (p == idle || p.isPending()) && !sub.past.isLongOn(s) { // do not delay commands while a subscription loads several pages of history
+		if p := s.phases[sub]; (p == idle || p.isPending()) && !sub.past.isLongOn(s) {
+			// Do not delay commands while a subscription loads several pages of history.
 			return false
 		}
 	}

@@ -23,7 +23,9 @@ var filterCases = []struct {
 	{nil, func(int) bool { return true }},
 	{Filter{"even": {In: []string{"true"}}}, func(seq int) bool { return seq%2 == 0 }},
 	{Filter{"digit": {InNumbers: []string{"7"}}}, func(seq int) bool { return seq%10 == 7 }},
-	{Filter{"digit": {AtLeast: "5", NotNumbers: []string{"6"}}, "even": {Not: []string{"false"}}}, func(seq int) bool { return seq%10 == 8 }},
+	{Filter{"digit": {AtLeast: "5", NotNumbers: []string{"6"}}, "even": {Not: []string{"false"}}}, func(seq int) bool {
+		return seq%10 == 8
+	}},
 }
 
 // TestSubscriptionOptions combines History, Since, Latest and Filter with concurrent publications,
@@ -114,12 +116,15 @@ func isExplained(cfg SubscriptionConfig, result HistoryResult, got, past, live [
 		count = len(past)
 	}
 	first := past[max(0, len(past)-count):]
-	if cfg.History > 0 && result != (HistoryResult{Requested: count, Delivered: len(first), Exhausted: len(first) < count}) {
+	if cfg.History > 0 &&
+		result != (HistoryResult{Requested: count, Delivered: len(first), Exhausted: len(first) < count}) {
 		return false
 	}
 	want := slices.Concat(first, live)
 	if cfg.Latest && len(live) > 0 { // after an interruption, only the newest publication is delivered
-		want = slices.DeleteFunc(want, func(seq int) bool { return seq >= live[0] && seq < live[len(live)-1] && !slices.Contains(got, seq) })
+		want = slices.DeleteFunc(want, func(seq int) bool {
+			return seq >= live[0] && seq < live[len(live)-1] && !slices.Contains(got, seq)
+		})
 	}
 	return slices.Equal(got, want)
 }

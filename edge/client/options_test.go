@@ -62,7 +62,11 @@ func (ch *taggedChannel) handle(c *fleetConn, m *clientv1.ClientMessage) bool {
 			begins = int(replay[0].Seq) - 1
 		}
 		answer.Body = &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{
-			Channel: "news", Recoverable: true, Position: positionAt(begins), Recovered: q.Since != nil || q.Recover != ""}}
+			Channel:     "news",
+			Recoverable: true,
+			Position:    positionAt(begins),
+			Recovered:   q.Since != nil || q.Recover != "",
+		}}
 	}
 	answer.Id = m.Id
 	c.send(answer)
@@ -111,17 +115,22 @@ func TestHistoryAboveOnePage(t *testing.T) {
 		c := start(t, newFake(t), func(cfg *Config) { cfg.Protocol, cfg.Dial = p, ch.dial })
 		connect(t, c)
 		next := uint64(101)
-		sub, err := c.SubscribeWith(t.Context(), SubscriptionConfig{Channel: "news", History: 2500, Handler: func(_ context.Context, p Publication) {
-			if p.Seq == next {
-				next++
-			}
-		}})
+		sub, err := c.SubscribeWith(t.Context(), SubscriptionConfig{
+			Channel: "news",
+			History: 2500,
+			Handler: func(_ context.Context, p Publication) {
+				if p.Seq == next {
+					next++
+				}
+			},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ch.publishNext()
 		pass(time.Second)
-		if got, want := sub.History(), (HistoryResult{Requested: 2500, Delivered: 2500, Exhausted: false}); got != want || next != 2602 {
+		got, want := sub.History(), (HistoryResult{Requested: 2500, Delivered: 2500, Exhausted: false})
+		if got != want || next != 2602 {
 			t.Errorf("got %+v and publications up to %d, want %+v and 2601", got, next-1, want)
 		}
 	})
@@ -170,7 +179,11 @@ func TestTemporarySubscriptionEnds(t *testing.T) {
 		}
 		c := start(t, f, func(cfg *Config) { cfg.Protocol = p })
 		connect(t, c)
-		_, err := c.SubscribeWith(t.Context(), SubscriptionConfig{Channel: "news", History: 5, Handler: new(recorder).handler()})
+		_, err := c.SubscribeWith(t.Context(), SubscriptionConfig{
+			Channel: "news",
+			History: 5,
+			Handler: new(recorder).handler(),
+		})
 		wantCode(t, "subscribe", err, 404)
 		pass(time.Second)
 		if commands := f.commands(); commands[len(commands)-1] != "unsubscribe news" {

@@ -26,7 +26,8 @@ func TestManyChannelsWithinTheRate(t *testing.T) {
 		var subscribing sync.WaitGroup
 		for i := range channels {
 			subscribing.Go(func() {
-				if _, err := c.Subscribe(t.Context(), fmt.Sprint("c", i), func(context.Context, Publication) {}); err != nil {
+				_, err := c.Subscribe(t.Context(), fmt.Sprint("c", i), func(context.Context, Publication) {})
+				if err != nil {
 					t.Errorf("subscribe %d: %v", i, err)
 				}
 			})
@@ -63,7 +64,8 @@ func TestSubscribeWaitsItsTurn(t *testing.T) {
 		var subscribing sync.WaitGroup
 		for i := range 2000 { // 20 s at this rate
 			subscribing.Go(func() {
-				if _, err := c.Subscribe(t.Context(), fmt.Sprint("c", i), func(context.Context, Publication) {}); err != nil {
+				_, err := c.Subscribe(t.Context(), fmt.Sprint("c", i), func(context.Context, Publication) {})
+				if err != nil {
 					t.Errorf("subscribe %d: %v", i, err)
 				}
 			})

@@ -16,7 +16,12 @@ import (
 // together.
 func TestPaceStaysWithinTheBucket(t *testing.T) {
 	begin := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	for _, l := range []limits{{perSecond: 100, burst: 200}, {perSecond: 100, burst: 1}, {perSecond: 7, burst: 13}, {perSecond: 5000, burst: 10}} {
+	for _, l := range []limits{
+		{perSecond: 100, burst: 200},
+		{perSecond: 100, burst: 1},
+		{perSecond: 7, burst: 13},
+		{perSecond: 5000, burst: 10},
+	} {
 		p, server, now, sent := newPace(l), &fakeConn{}, begin, 0
 		for now.Sub(begin) < 20*time.Second {
 			n := p.commandBudget(now)
@@ -42,13 +47,24 @@ func TestPaceStaysWithinTheBucket(t *testing.T) {
 // reports.
 func TestOddLimits(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	for _, m := range []*clientv1.Limits{{}, {CommandsPerSecond: 1}, {CommandBurst: 1}, {CommandsPerSecond: 1, CommandBurst: math.MaxUint32},
-		{MessageBytes: math.MaxUint64, Channels: math.MaxUint32, CommandsPerSecond: math.MaxUint32, CommandBurst: math.MaxUint32}} {
+	for _, m := range []*clientv1.Limits{
+		{},
+		{CommandsPerSecond: 1},
+		{CommandBurst: 1},
+		{CommandsPerSecond: 1, CommandBurst: math.MaxUint32},
+		{
+			MessageBytes:      math.MaxUint64,
+			Channels:          math.MaxUint32,
+			CommandsPerSecond: math.MaxUint32,
+			CommandBurst:      math.MaxUint32,
+		},
+	} {
 		l, told := new(Client).limitsOf(&clientv1.Connected{Limits: m})
 		p := newPace(l)
 		p.takeToken(now)
 		p.emptyBucket(now)
-		if !told || l.messageBytes < 0 || p.maxInFlight() < 1 || p.nextBatchDelay(now) < 0 || p.commandBudget(now.Add(time.Hour)) < 1 {
+		if !told || l.messageBytes < 0 || p.maxInFlight() < 1 || p.nextBatchDelay(now) < 0 ||
+			p.commandBudget(now.Add(time.Hour)) < 1 {
 			t.Errorf("%v: got %+v and %+v", m, l, p)
 		}
 	}

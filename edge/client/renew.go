@@ -55,7 +55,8 @@ func (c *Client) RefreshToken(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err = c.renewals.exclusively(ctx, func() error { return c.replaceToken(ctx, s, TokenRefresh) }); !isSafeToResend(err) {
+		err = c.renewals.exclusively(ctx, func() error { return c.replaceToken(ctx, s, TokenRefresh) })
+		if !isSafeToResend(err) {
 			return err
 		}
 		c.abandonSocket(s)

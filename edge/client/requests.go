@@ -39,7 +39,11 @@ type request struct {
 // The "pause" result is the delay before the remaining changes can be sent, or 0 if all
 // changes were sent. The "resting" result reports whether any subscription is waiting to be
 // retried. An error indicates that the socket or ctx has ended.
-func (c *Client) syncSubscriptions(ctx context.Context, s *socket, wake bool) (pause time.Duration, resting bool, err error) {
+func (c *Client) syncSubscriptions(
+	ctx context.Context,
+	s *socket,
+	wake bool,
+) (pause time.Duration, resting bool, err error) {
 	due, pause, resting := c.nextRequests(s, wake, time.Now())
 	for _, r := range due {
 		if r.start != nil {
@@ -103,17 +107,21 @@ func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscriptio
 			delete(s.presencePhases, sub)
 		}
 		if sent := sub.sentMember; sent != nil && sent.socket == s && sent.phase == rests {
-			if resting = resting || !wake; wake {
+			resting = resting || !wake
+			if wake {
 				sent.phase = idle
 			}
 		}
 		resting = resting || s.phases[sub] == rests || s.presencePhases[sub] == rests
-		if s.phases[sub] == idle || s.phases[sub] == live && (sub.needsMemberCommand(s) || sub.wantsPresence() && s.presencePhases[sub] == idle) {
+		if s.phases[sub] == idle ||
+			s.phases[sub] == live &&
+				(sub.needsMemberCommand(s) || sub.wantsPresence() && s.presencePhases[sub] == idle) {
 			subs = append(subs, sub)
 		}
 	}
 	slices.SortFunc(subs, func(a, b *Subscription) int {
-		return cmp.Or(cmp.Compare(s.phases[a], s.phases[b]), compareBools(a.granted, b.granted), cmp.Compare(a.channel, b.channel))
+		return cmp.Or(cmp.Compare(s.phases[a], s.phases[b]), compareBools(a.granted, b.granted),
+			cmp.Compare(a.channel, b.channel))
 	})
 	return subs, resting
 }
@@ -168,8 +176,15 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 	if sub.skip {
 		since = nil
 	}
-	subscribe := &clientv1.Subscribe{Channel: sub.channel, Since: since.proto(), Presence: sub.wantsPresence(), Filter: sub.filter, Grant: sub.grant,
-		Token: sub.permit.token, Data: []byte(sub.memberData)}
+	subscribe := &clientv1.Subscribe{
+		Channel:  sub.channel,
+		Since:    since.proto(),
+		Presence: sub.wantsPresence(),
+		Filter:   sub.filter,
+		Grant:    sub.grant,
+		Token:    sub.permit.token,
+		Data:     []byte(sub.memberData),
+	}
 	sub.sentMember = &sentMember{socket: s, data: sub.memberData}
 	var feed *replica.Feed
 	if sub.state != nil {
@@ -186,7 +201,9 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 
 // unsubscribeRequest returns the unsubscribe command for sub. The caller must hold c.mu.
 func (c *Client) unsubscribeRequest(s *socket, sub *Subscription) request {
-	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: sub.channel}}}
+	m := &clientv1.ClientMessage{
+		Body: &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: sub.channel}},
+	}
 	return c.trackRequest(s, ownChannel, m, func(*clientv1.ServerMessage, error) { close(sub.left) })
 }
 

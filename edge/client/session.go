@@ -31,7 +31,8 @@ func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan 
 	r, placed := c.planAttempt(ctx, d)
 	s, answer, err := c.open(ctx, r, d.Attempt, nil)
 	c.mu.Lock()
-	if c.placeFailed = placed && err != nil; err == nil {
+	c.placeFailed = placed && err != nil
+	if err == nil {
 		c.groups.route().recordConnection(r, s.place, answer.Node)
 		c.groups.reset(c.groups.current)
 	}
@@ -50,7 +51,12 @@ func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan 
 
 // serve maintains the subscriptions and refreshes the token until the socket closes, ctx
 // ends or another connection takes over.
-func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retired <-chan time.Duration) *DisconnectError {
+func (c *Client) serve(
+	ctx context.Context,
+	s *socket,
+	life time.Duration,
+	retired <-chan time.Duration,
+) *DisconnectError {
 	rate, rest, refresh := stoppedTimer(), stoppedTimer(), stoppedTimer()
 	defer rate.Stop()
 	defer rest.Stop()
@@ -94,7 +100,8 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			})
 			continue
 		case life := <-s.lifetimes:
-			if refresh.Stop(); life > 0 {
+			refresh.Stop()
+			if life > 0 {
 				refresh.Reset(c.refreshAfter(life))
 			}
 			continue
@@ -110,7 +117,10 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			later = httpstream.NextLook(later)
 			look.Reset(later)
 			if passed { // a move keeps the stream in use if the WebSocket fails
-				c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{Upgrade: true, Within: failbackWithin}})
+				c.post(machine.MoveRequested{
+					Attempt: s.attempt,
+					To:      machine.Destination{Upgrade: true, Within: failbackWithin},
+				})
 			}
 			continue
 		case <-rest.C:
@@ -153,9 +163,12 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 		}
 		c.queue.push(func() func() { return c.handleSkip(s, body.Subscribed) }, s.quit)
 	case *clientv1.ServerMessage_Join:
-		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Join.GetChannel(), body.Join.GetMember(), true) }, s.quit)
+		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Join.GetChannel(), body.Join.GetMember(), true) },
+			s.quit)
 	case *clientv1.ServerMessage_Leave:
-		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Leave.GetChannel(), body.Leave.GetMember(), false) }, s.quit)
+		c.queue.push(func() func() {
+			return c.handleJoinLeave(s, body.Leave.GetChannel(), body.Leave.GetMember(), false)
+		}, s.quit)
 	case *clientv1.ServerMessage_Member:
 		c.queue.push(func() func() { return c.handleMemberChanged(s, body.Member) }, s.quit)
 	case *clientv1.ServerMessage_Unsubscribed:
@@ -168,7 +181,8 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 			c.continueMove(s)
 		}
 	case *clientv1.ServerMessage_Error:
-		c.cfg.Logger.Info("client received an error that does not correspond to any command", "code", body.Error.Code, "err", body.Error.Message)
+		c.cfg.Logger.Info("client received an error that does not correspond to any command",
+			"code", body.Error.Code, "err", body.Error.Message)
 	}
 	// The protocol requires clients to ignore unknown message types, which newer servers
 	// may send.

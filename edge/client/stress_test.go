@@ -72,7 +72,9 @@ func BenchmarkReceive(b *testing.B) {
 				b.Fatal(err)
 			}
 			left := make(chan struct{}, b.N)
-			if _, err := c.Subscribe(b.Context(), "news", func(context.Context, Publication) { left <- struct{}{} }); err != nil {
+			if _, err := c.Subscribe(b.Context(), "news", func(context.Context, Publication) {
+				left <- struct{}{}
+			}); err != nil {
 				b.Fatal(err)
 			}
 			data := []byte(`{"text":"` + strings.Repeat("x", 100) + `"}`)

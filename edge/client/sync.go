@@ -89,7 +89,14 @@ func (c *Client) endAll(err error) {
 
 // handleSubscribed handles the response to a subscribe command. It runs on readLoop. The
 // feed is nil unless the subscription is for a state channel.
-func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position, feed *replica.Feed, m *clientv1.Subscribed, err error) {
+func (c *Client) handleSubscribed(
+	s *socket,
+	sub *Subscription,
+	since *Position,
+	feed *replica.Feed,
+	m *clientv1.Subscribed,
+	err error,
+) {
 	var refused *Error
 	switch {
 	case err == nil:
@@ -98,7 +105,8 @@ func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position,
 			return
 		}
 		if sub.latest && !m.GetRecoverable() {
-			c.cfg.Logger.Warn("client ignored SubscriptionConfig.Latest because the channel has no history", "channel", sub.channel)
+			c.cfg.Logger.Warn("client ignored SubscriptionConfig.Latest because the channel has no history",
+				"channel", sub.channel)
 		}
 		c.queue.push(func() func() { return c.activateSubscription(s, sub, since, feed, m) }, s.quit)
 	case errors.As(err, &refused):
@@ -110,7 +118,13 @@ func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position,
 
 // activateSubscription activates a subscription on s. It returns a callback for the
 // application, or nil.
-func (c *Client) activateSubscription(s *socket, sub *Subscription, since *Position, feed *replica.Feed, m *clientv1.Subscribed) func() {
+func (c *Client) activateSubscription(
+	s *socket,
+	sub *Subscription,
+	since *Position,
+	feed *replica.Feed,
+	m *clientv1.Subscribed,
+) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.phases[sub] != asked || sub.past != nil && sub.past.socket != s {
@@ -179,7 +193,8 @@ func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 		return nil
 	}
 	return func() {
-		if sub.handler = c.cfg.Accept(c.life, sub); sub.handler == nil {
+		sub.handler = c.cfg.Accept(c.life, sub)
+		if sub.handler == nil {
 			c.endSubscription(sub, nil)
 		}
 	}

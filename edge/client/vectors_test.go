@@ -72,7 +72,12 @@ func newStage(t *testing.T, p Protocol, urls []string) *stage {
 	}
 	st := &stage{t: t, codec: p.codec(), dials: make(chan *dialing, 8), conns: make(map[string]*actor),
 		subs: make(map[string]*Subscription), holds: make(map[string]chan bool)}
-	c, err := New(Config{URL: urls[0], MoreURLs: urls[1:], Protocol: p, Dial: st.dial, Rand: rand.New(rand.NewPCG(seed, seed)),
+	c, err := New(Config{
+		URL:      urls[0],
+		MoreURLs: urls[1:],
+		Protocol: p,
+		Dial:     st.dial,
+		Rand:     rand.New(rand.NewPCG(seed, seed)),
 		OnState: func(_ context.Context, change StateChange) {
 			if change.To != Connecting {
 				st.told(object{"event": change.To.String()})
@@ -626,7 +631,8 @@ func (a *actor) say(s object) error {
 	case s["cut"] == true:
 		return a.ws.NetConn().Close()
 	case s["close"] != nil:
-		_ = a.ws.WriteClose(uint16(s["close"].(float64)), nil) // also used to reply to a close, although gws has already done so
+		// Also used to reply to a close, although gws has already done so.
+		_ = a.ws.WriteClose(uint16(s["close"].(float64)), nil)
 		return nil
 	}
 	messages, many := s["messages"].([]any)

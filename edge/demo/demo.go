@@ -16,7 +16,8 @@ import (
 // policy is the Content-Security-Policy. It allows only the page's own files and WebSocket
 // connections. Those connections may go to any host, because a session can move to any
 // node, including a node that joins while the page is open.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self' ws: wss:; " +
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+	"connect-src 'self' ws: wss:; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 //go:embed assets

@@ -34,7 +34,8 @@ func compare(t *testing.T, l Limits, stream []byte, rng *rand.Rand) {
 	before := bytes.Clone(stream)
 	want := reference(l, stream)
 	if got := judge(l, stream, rng); got != want {
-		t.Fatalf("limits %+v, stream % x:\ngot  %+v (%v)\nwant %+v (%v)", l, stream, got, &violations[got.rule], want, &violations[want.rule])
+		t.Fatalf("limits %+v, stream % x:\ngot  %+v (%v)\nwant %+v (%v)",
+			l, stream, got, &violations[got.rule], want, &violations[want.rule])
 	}
 	if !bytes.Equal(stream, before) {
 		t.Fatalf("the Guard changed the stream % x", before)
@@ -170,7 +171,10 @@ func randomText(rng *rand.Rand) []byte {
 // FuzzText compares the incremental UTF-8 validator with the standard library. It splits
 // the text in two at every position.
 func FuzzText(f *testing.F) {
-	for _, s := range []string{"", "plain ascii, long enough for a word", "κόσμε", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xe2\x82", "\xc0\xaf", "\xf0\x80\x80\x80", "\xf8"} {
+	for _, s := range []string{
+		"", "plain ascii, long enough for a word", "κόσμε", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xe2\x82", "\xc0\xaf",
+		"\xf0\x80\x80\x80", "\xf8",
+	} {
 		f.Add([]byte(s), uint32(0x3d21fa37))
 	}
 	f.Fuzz(func(t *testing.T, text []byte, k uint32) {

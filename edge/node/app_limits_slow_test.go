@@ -18,7 +18,8 @@ func TestLargeCallsFitSmallQueues(t *testing.T) {
 		c.NATS.PublishQueue, c.NATS.PublishQueueBytes, c.NATS.MaxRequests = 32, 64<<10, 32
 	})
 	testkit.Eventually(t, "the stream accepts publications", func() bool {
-		return strings.HasPrefix(postToAPI(t, n, config.DevAppKey, "publish", `{"tenant":"demo","channel":"first"}`), `{"position":`)
+		return strings.HasPrefix(postToAPI(t, n, config.DevAppKey, "publish", `{"tenant":"demo","channel":"first"}`),
+			`{"position":`)
 	})
 	var channels, commands []string
 	for i := range 100 {
@@ -26,9 +27,14 @@ func TestLargeCallsFitSmallQueues(t *testing.T) {
 		commands = append(commands, fmt.Sprintf(`{"send":{"tenant":"demo","user":%d}}`, i))
 	}
 	broadcast := func(size int) string {
-		return `{"tenant":"demo","channels":[` + strings.Join(channels, ",") + `],"data":"` + strings.Repeat("x", size) + `"}`
+		return `{"tenant":"demo","channels":[` + strings.Join(channels, ",") + `],"data":"` +
+			strings.Repeat("x", size) + `"}`
 	}
-	for _, call := range [][2]string{{"broadcast", broadcast(1)}, {"broadcast", broadcast(10_000)}, {"batch", `{"commands":[` + strings.Join(commands, ",") + `]}`}} {
+	for _, call := range [][2]string{
+		{"broadcast", broadcast(1)},
+		{"broadcast", broadcast(10_000)},
+		{"batch", `{"commands":[` + strings.Join(commands, ",") + `]}`},
+	} {
 		if got := postToAPI(t, n, config.DevAppKey, call[0], call[1]); !strings.HasSuffix(got, `"failed":0}`) {
 			t.Errorf("%s of %d bytes: got …%s", call[0], len(call[1]), got[max(len(got)-300, 0):])
 		}

@@ -14,7 +14,8 @@ import (
 
 func postToAPI(t *testing.T, n *Node, key, method, body string) string {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+n.Addrs().App+"/v1/"+method, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+n.Addrs().App+"/v1/"+method,
+		strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,12 +35,14 @@ func postToAPI(t *testing.T, n *Node, key, method, body string) string {
 
 func TestWrongAPIKeyIsATrouble(t *testing.T) {
 	n := startDev(t, nil)
-	find[*appserver.Server](n).RecordFailure(time.Now().Add(-5*time.Second), appapi.FailureUnauthenticated, io.EOF) // backdated to avoid a 5-second wait
+	// Backdated to avoid a 5-second wait.
+	find[*appserver.Server](n).RecordFailure(time.Now().Add(-5*time.Second), appapi.FailureUnauthenticated, io.EOF)
 	for range 2 {
 		postToAPI(t, n, "hwk_secret", "publish", `{}`)
 	}
 	got := fmt.Sprint(n.components.Heartbeat().Troubles)
-	if !strings.Contains(got, "api-calls-fail") || !strings.Contains(got, "publish from 127.0.0.1") || strings.Contains(got, "hwk_secret") {
+	if !strings.Contains(got, "api-calls-fail") || !strings.Contains(got, "publish from 127.0.0.1") ||
+		strings.Contains(got, "hwk_secret") {
 		t.Errorf("got the troubles %s, want one that names the caller and not the key", got)
 	}
 }

@@ -23,13 +23,19 @@ import (
 // This includes a restarted node and a node that joins later.
 func TestBlockHolds(t *testing.T) {
 	cfg := config.Dev()
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
 	cfg.Applications.Listen, cfg.Auth.HMACSecret = "", devSecret
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"
 	keepsOut := func(n *Node) bool {
-		c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"), Token: func(context.Context, client.TokenReason) (string, error) {
-			return auth.Mint(auth.MintOptions{Secret: devSecret, Tenant: "demo", User: "ann"})
-		}})
+		c, err := client.New(client.Config{
+			URL: n.Addrs().WebSocket("demo"),
+			Token: func(context.Context, client.TokenReason) (string, error) {
+				return auth.Mint(auth.MintOptions{Secret: devSecret, Tenant: "demo", User: "ann"})
+			},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,7 +51,8 @@ func TestBlockHolds(t *testing.T) {
 	if keepsOut(first) {
 		t.Fatal("ann may not connect at first")
 	}
-	if _, err := (find[*directory.Directory](first).Cluster()).Block(t.Context(), "demo", "ann", time.Now().Add(time.Hour)); err != nil || !keepsOut(first) {
+	_, err := (find[*directory.Directory](first).Cluster()).Block(t.Context(), "demo", "ann", time.Now().Add(time.Hour))
+	if err != nil || !keepsOut(first) {
 		t.Errorf("after the block ann may connect, or %v", err)
 	}
 	stop()
@@ -55,7 +62,10 @@ func TestBlockHolds(t *testing.T) {
 	if !keepsOut(first) {
 		t.Error("after a restart ann may connect")
 	}
-	cfg.Node.ID, cfg.Node.DataDir, cfg.Cluster.Join, cfg.Cluster.Voter = "second", t.TempDir(), []string{"http://" + first.Addrs().Admin}, false
+	cfg.Node.ID = "second"
+	cfg.Node.DataDir = t.TempDir()
+	cfg.Cluster.Join = []string{"http://" + first.Addrs().Admin}
+	cfg.Cluster.Voter = false
 	cfg.NATS.URL = first.Addrs().NATS
 	second, leave := start(t, cfg)
 	defer leave()
@@ -66,7 +76,8 @@ func TestBlockHolds(t *testing.T) {
 	if !keepsOut(second) {
 		t.Error("ann may connect to the second node")
 	}
-	if blocked, err := (find[*directory.Directory](second).Cluster()).Unblock(t.Context(), "demo", "ann"); !blocked || err != nil || keepsOut(first) || keepsOut(second) {
+	if blocked, err := (find[*directory.Directory](second).Cluster()).Unblock(t.Context(), "demo", "ann"); !blocked ||
+		err != nil || keepsOut(first) || keepsOut(second) {
 		t.Errorf("after unblock: got %v, %v, want ann to be let in", blocked, err)
 	}
 }
@@ -76,8 +87,13 @@ func TestBlockHolds(t *testing.T) {
 // other subscriptions are restored.
 func TestEndedWhileAway(t *testing.T) {
 	cfg := config.Dev()
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.Applications.Listen, cfg.Auth.HMACSecret, cfg.Auth.ResumeSecret = "", devSecret, "a secret that outlives this one node"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
+	cfg.Applications.Listen = ""
+	cfg.Auth.HMACSecret = devSecret
+	cfg.Auth.ResumeSecret = "a secret that outlives this one node"
 	cfg.Node.ID, cfg.Node.DataDir = "one", t.TempDir()
 	cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Refuse, Publish: config.Refuse}}
 	n, stop := start(t, cfg)
@@ -111,7 +127,11 @@ func TestEndedWhileAway(t *testing.T) {
 	if err := c.Connect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended", "kept"}}); done.Sessions != 1 || err != nil {
+	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{
+		Tenant:    "demo",
+		User:      "ann",
+		Subscribe: []string{"ended", "kept"},
+	}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe: got %+v, %v", done, err)
 	}
 	subscriptions := map[string]*client.Subscription{}
@@ -127,7 +147,11 @@ func TestEndedWhileAway(t *testing.T) {
 		testkit.Eventually(t, "the client is away", func() bool { return !n.system().HasSession("demo", session) })
 	}
 	leave()
-	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Unsubscribe: []string{"ended"}}); done.Sessions != 0 || err != nil {
+	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{
+		Tenant:      "demo",
+		User:        "ann",
+		Unsubscribe: []string{"ended"},
+	}); done.Sessions != 0 || err != nil {
 		t.Errorf("unsubscribe: got %+v, %v", done, err)
 	}
 	stop()
@@ -140,7 +164,10 @@ func TestEndedWhileAway(t *testing.T) {
 		t.Errorf("got %v, want code 403", err)
 	}
 	testkit.Eventually(t, "the other subscription is there again", func() bool {
-		page, err := find[*directory.Directory](n).Cluster().Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
+		page, err := find[*directory.Directory](n).Cluster().Channels(t.Context(), &clusterv1.ChannelsAsk{
+			Tenant: "demo",
+			Limit:  10,
+		})
 		return err == nil && len(page.GetChannels()) == 1 && page.GetChannels()[0].GetChannel() == "kept"
 	})
 	if now := c.Session(); !now.Resumed || now.ID != session {
@@ -148,14 +175,21 @@ func TestEndedWhileAway(t *testing.T) {
 	}
 
 	// The backend can create the subscription again, and the new subscription persists.
-	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
+	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{
+		Tenant:    "demo",
+		User:      "ann",
+		Subscribe: []string{"ended"},
+	}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe again: got %+v, %v", done, err)
 	}
 	<-given
 	leave()
 	at.Store(n.Addrs().Edge)
 	testkit.Eventually(t, "both are there", func() bool {
-		page, err := find[*directory.Directory](n).Cluster().Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
+		page, err := find[*directory.Directory](n).Cluster().Channels(t.Context(), &clusterv1.ChannelsAsk{
+			Tenant: "demo",
+			Limit:  10,
+		})
 		return err == nil && len(page.GetChannels()) == 2
 	})
 }

@@ -75,7 +75,12 @@ type later struct {
 
 // openComponents opens the node's components in order, and adds each one to n.components. If it
 // fails, the list holds those that must be closed.
-func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, web *http.Client, later *later) (*assembly, error) {
+func (n *Node) openComponents(
+	ctx context.Context,
+	listeners machine.Listeners,
+	web *http.Client,
+	later *later,
+) (*assembly, error) {
 	env, list, inherited := n.env, &n.components, n.handover.Cluster()
 	var (
 		leader     membership.Leader
@@ -216,7 +221,11 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	list.Add("presence", members)
 	later.presence.Store(members.Service())
 
-	filters, err := backends.OpenFilters(env, backends.FiltersDeps{Verifier: verifier, Claims: claims, IsHandover: inherited != nil})
+	filters, err := backends.OpenFilters(env, backends.FiltersDeps{
+		Verifier:   verifier,
+		Claims:     claims,
+		IsHandover: inherited != nil,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +255,12 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	sharedBroker := meter.ShareBroker(watchedBroker)
 	tracedBroker := telemetry.Exporter().Broker(sharedBroker)
 
-	hooks, err := backends.OpenHooks(env, backends.HooksDeps{Fabric: nats, Verifier: verifier, Credentials: credentials, Claims: claims})
+	hooks, err := backends.OpenHooks(env, backends.HooksDeps{
+		Fabric:      nats,
+		Verifier:    verifier,
+		Credentials: credentials,
+		Claims:      claims,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -255,7 +269,11 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	rawPaths := backends.NewRawPaths(env, credentials)
 	list.AddClosing(component.BeforeActors, "raw", rawPaths)
 
-	routes, err := backends.OpenRoutes(env, backends.RoutesDeps{Shares: sharedBroker, Fabric: nats, Credentials: credentials})
+	routes, err := backends.OpenRoutes(env, backends.RoutesDeps{
+		Shares:      sharedBroker,
+		Fabric:      nats,
+		Credentials: credentials,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -313,7 +331,12 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	})
 	list.Add("directory", lookup)
 	later.directory.Store(lookup)
-	regions.OpenUsers(federation.Local{Cluster: lookup.Cluster(), Registry: lookup.Registry(), Access: lookup.Access(), Placer: placement.Placer()})
+	regions.OpenUsers(federation.Local{
+		Cluster:  lookup.Cluster(),
+		Registry: lookup.Registry(),
+		Access:   lookup.Access(),
+		Placer:   placement.Placer(),
+	})
 	lookup.Access().Load()
 	allSessions := regions.WrapCluster(lookup.Cluster())
 
@@ -531,7 +554,13 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	list.Add("control", control)
 	later.control.Store(control)
 
-	replicas := messaging.NewReplicas(env, messaging.ReplicasDeps{Fabric: nats, Member: member, Leader: &leader, Journal: journal, Marks: events.Marks()})
+	replicas := messaging.NewReplicas(env, messaging.ReplicasDeps{
+		Fabric:  nats,
+		Member:  member,
+		Leader:  &leader,
+		Journal: journal,
+		Marks:   events.Marks(),
+	})
 	list.Add("replicas", replicas)
 	later.replicas.Store(replicas)
 
@@ -553,7 +582,13 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	}
 	list.Add("backups", archives)
 
-	drainer := drain.New(env, drain.Deps{Member: member, Placer: placement.Placer(), System: system, Edge: edge, IsSupervised: n.options.supervised})
+	drainer := drain.New(env, drain.Deps{
+		Member:       member,
+		Placer:       placement.Placer(),
+		System:       system,
+		Edge:         edge,
+		IsSupervised: n.options.supervised,
+	})
 	list.Add("drain", drainer)
 	upgrader := upgrade.NewUpgrader(env, n.handover, upgrade.Deps{
 		Listeners:  listeners,
@@ -617,7 +652,8 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Engine:           edge.Engine(),
 	})
 
-	// The node stops serving in the reverse order: first the outbox and the API, and last the channels that it is the home of.
+	// The node stops serving in the reverse order: first the outbox and the API, and last the channels that
+	// it is the home of.
 	starts := []component.Start{
 		regions.StartHomes,
 		regions.ResumeBroadcast,
@@ -632,5 +668,12 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		app.Start,
 		outbox.Start,
 	}
-	return &assembly{addrs: addrs, starts: starts, readiness: ready, drainer: drainer, upgrader: upgrader, removed: cluster.Removed()}, nil
+	return &assembly{
+		addrs:     addrs,
+		starts:    starts,
+		readiness: ready,
+		drainer:   drainer,
+		upgrader:  upgrader,
+		removed:   cluster.Removed(),
+	}, nil
 }

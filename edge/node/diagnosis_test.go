@@ -18,6 +18,7 @@ func TestFullNodeIsATrouble(t *testing.T) {
 	}
 	defer conn.Close()
 	testkit.Eventually(t, "the node reports its limit without a rejection", func() bool {
-		return strings.Contains(fmt.Sprint(n.components.Heartbeat().Troubles), "it has reached edge.max_connections (1)")
+		return strings.Contains(fmt.Sprint(n.components.Heartbeat().Troubles),
+			"it has reached edge.max_connections (1)")
 	})
 }

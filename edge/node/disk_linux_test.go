@@ -35,7 +35,13 @@ func TestFullDisk(t *testing.T) {
 	})
 	n := startNode(t, func(c *config.Config) {
 		c.Node.DataDir = dir
-		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: config.History}}
+		c.Channels = []config.ChannelRule{{
+			Pattern:   ">",
+			Subscribe: "allow",
+			Publish:   "allow",
+			PublishTo: "channel",
+			Class:     config.History,
+		}}
 	})
 	await(t, func() bool { return n.FullyReady() == nil })
 	c := connect(t, client.Config{URL: n.Addrs().WebSocket("demo")})
@@ -61,7 +67,8 @@ func TestFullDisk(t *testing.T) {
 	})
 	await(t, func() bool { return c.Degraded().On })
 	var refused *client.Error
-	if err := publish(); !errors.As(err, &refused) || !refused.Temporary || !strings.Contains(refused.Message, "disk is full") {
+	if err := publish(); !errors.As(err, &refused) || !refused.Temporary ||
+		!strings.Contains(refused.Message, "disk is full") {
 		t.Errorf("got %v, want that the disk is full", err)
 	}
 	// The node may have measured the free space before the last blocks were written, or it

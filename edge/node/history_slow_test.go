@@ -22,7 +22,13 @@ import (
 // overflows. The reader must receive each message once, in order, with no gap reported.
 func TestHistoryFromStreamToClient(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
-		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: "allow", Publish: "allow", PublishTo: "channel", Class: config.History}}
+		c.Channels = []config.ChannelRule{{
+			Pattern:   ">",
+			Subscribe: "allow",
+			Publish:   "allow",
+			PublishTo: "channel",
+			Class:     config.History,
+		}}
 		c.Edge.HotBytes, c.Edge.HotTotalBytes = 2*config.KiB, 2*config.KiB
 		c.Edge.RateMessages = 0
 		c.Journal.Mode = config.JournalOff // the reader must reconnect within 15 publications
@@ -30,12 +36,15 @@ func TestHistoryFromStreamToClient(t *testing.T) {
 	ctx := t.Context()
 	var mu sync.Mutex
 	var got, gaps []string
-	reader := connect(t, client.Config{URL: n.Addrs().WebSocket("demo"), OnGap: func(_ context.Context, g client.Gap) error {
-		mu.Lock()
-		defer mu.Unlock()
-		gaps = append(gaps, fmt.Sprintf("%+v", g))
-		return nil
-	}})
+	reader := connect(t, client.Config{
+		URL: n.Addrs().WebSocket("demo"),
+		OnGap: func(_ context.Context, g client.Gap) error {
+			mu.Lock()
+			defer mu.Unlock()
+			gaps = append(gaps, fmt.Sprintf("%+v", g))
+			return nil
+		},
+	})
 	if _, err := reader.Subscribe(ctx, "news", func(_ context.Context, p client.Publication) {
 		mu.Lock()
 		defer mu.Unlock()

@@ -47,7 +47,12 @@ func TestLoginByCookie(t *testing.T) {
 	n := startDev(t, func(cfg *config.Config) {
 		cfg.Auth = config.Default().Auth // no token keys are configured
 		cfg.Hooks.URL, cfg.Hooks.Connect, cfg.Hooks.Headers = application.URL+"/hawser", true, []string{"cookie"}
-		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.ByApp, Publish: config.ByApp, PublishTo: config.ToChannel}}
+		cfg.Channels = []config.ChannelRule{{
+			Pattern:   ">",
+			Subscribe: config.ByApp,
+			Publish:   config.ByApp,
+			PublishTo: config.ToChannel,
+		}}
 	})
 	dial := func(cookies ...string) (*client.Client, error) {
 		c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"), Header: http.Header{"Cookie": cookies}})
@@ -62,7 +67,9 @@ func TestLoginByCookie(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := make(chan string, 1)
-	if _, err := c.Subscribe(t.Context(), "chat", func(_ context.Context, p client.Publication) { got <- string(p.Data) }); err != nil {
+	if _, err := c.Subscribe(t.Context(), "chat", func(_ context.Context, p client.Publication) {
+		got <- string(p.Data)
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Publish(t.Context(), "chat", []byte("hello")); err != nil {
@@ -72,7 +79,8 @@ func TestLoginByCookie(t *testing.T) {
 		t.Errorf("got %q", text)
 	}
 	var refused *client.Error
-	if _, err := c.Subscribe(t.Context(), "secret", func(context.Context, client.Publication) {}); !errors.As(err, &refused) || refused.Code != 403 {
+	if _, err := c.Subscribe(t.Context(), "secret",
+		func(context.Context, client.Publication) {}); !errors.As(err, &refused) || refused.Code != 403 {
 		t.Errorf("subscribe to a secret: got %v, want code 403", err)
 	}
 	if _, err := dial(); err == nil || !strings.Contains(err.Error(), "the application refused the request") {
@@ -83,7 +91,9 @@ func TestLoginByCookie(t *testing.T) {
 		t.Fatal(err)
 	}
 	session := brief.Session().ID
-	testkit.Eventually(t, "a client whose grants have changed resumes its session", func() bool { return brief.Session().Resumed })
+	testkit.Eventually(t, "a client whose grants have changed resumes its session", func() bool {
+		return brief.Session().Resumed
+	})
 	if now := brief.Session(); now.ID != session || now.User != "bob" {
 		t.Errorf("after the login had run out: got %+v, want session %s of bob", now, session)
 	}

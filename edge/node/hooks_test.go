@@ -83,10 +83,19 @@ func TestHookClaimsFollowTheLists(t *testing.T) {
 	n := startDev(t, func(cfg *config.Config) {
 		cfg.Auth.PublicClaims, cfg.Auth.AppClaims = []string{"name"}, []string{"role"}
 		cfg.Hooks.URL, cfg.Hooks.Connect = application.URL, true
-		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Allow, Publish: config.ByApp, PublishTo: config.ToChannel, Sender: true}}
+		cfg.Channels = []config.ChannelRule{{
+			Pattern:   ">",
+			Subscribe: config.Allow,
+			Publish:   config.ByApp,
+			PublishTo: config.ToChannel,
+			Sender:    true,
+		}}
 	})
 	c, publicClaims := connectAnonymously(t, n), make(chan string, 1)
-	if _, err := c.Subscribe(t.Context(), "chat", func(_ context.Context, p client.Publication) { publicClaims <- string(p.Sender.Claims) }); err != nil {
+	_, err := c.Subscribe(t.Context(), "chat", func(_ context.Context, p client.Publication) {
+		publicClaims <- string(p.Sender.Claims)
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	wantClaims := func(public, private string) {
@@ -99,7 +108,11 @@ func TestHookClaimsFollowTheLists(t *testing.T) {
 		}
 	}
 	wantClaims(`{"name":"Ann"}`, `{"role":"admin"}`)
-	n.system().Change(t.Context(), actors.Change{Tenant: "demo", User: "17", Renew: &actors.Renewal{Claims: []byte(`{"name":"Anne","role":"guest"}`)}})
+	n.system().Change(t.Context(), actors.Change{
+		Tenant: "demo",
+		User:   "17",
+		Renew:  &actors.Renewal{Claims: []byte(`{"name":"Anne","role":"guest"}`)},
+	})
 	wantClaims(`{"name":"Anne"}`, `{"role":"guest"}`)
 }
 
@@ -121,10 +134,13 @@ func TestNATSHookWithoutResponders(t *testing.T) {
 		cfg.Hooks.URL, cfg.Hooks.Outage = "nats://shop.hooks", config.AllowOutage
 		cfg.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.ByApp}}
 	})
-	if _, err := connectAnonymously(t, n).Subscribe(t.Context(), "doc", func(context.Context, client.Publication) {}); err != nil {
+	_, err := connectAnonymously(t, n).Subscribe(t.Context(), "doc", func(context.Context, client.Publication) {})
+	if err != nil {
 		t.Errorf("got %v, want the outage to approve the subscription", err)
 	}
-	if got, want := fmt.Sprint(n.components.Heartbeat().Troubles), "hook requests are failing: subscribe hook: no service is available for shop.hooks.subscribe"; !strings.Contains(got, want) {
+	got := fmt.Sprint(n.components.Heartbeat().Troubles)
+	want := "hook requests are failing: subscribe hook: no service is available for shop.hooks.subscribe"
+	if !strings.Contains(got, want) {
 		t.Errorf("got the troubles %s, want %q", got, want)
 	}
 }
@@ -134,14 +150,17 @@ func TestApprovedPublicationNeedsADestination(t *testing.T) {
 	defer application.Close()
 	n := startDev(t, func(cfg *config.Config) {
 		cfg.Hooks.URL = application.URL
-		cfg.Channels = []config.ChannelRule{{Pattern: "orders", Subscribe: config.Allow, Publish: config.ByApp, PublishTo: config.ToHook},
-			{Pattern: "room", Subscribe: config.Allow, Publish: config.ByApp}}
+		cfg.Channels = []config.ChannelRule{
+			{Pattern: "orders", Subscribe: config.Allow, Publish: config.ByApp, PublishTo: config.ToHook},
+			{Pattern: "room", Subscribe: config.Allow, Publish: config.ByApp},
+		}
 	})
 	c := connectAnonymously(t, n)
 	if err := c.Publish(t.Context(), "orders", []byte("tea")); err != nil {
 		t.Errorf("to the hook: %v", err)
 	}
-	if err := c.Publish(t.Context(), "room", []byte("hello")); err == nil || !strings.Contains(err.Error(), "no backend is subscribed") {
+	err := c.Publish(t.Context(), "room", []byte("hello"))
+	if err == nil || !strings.Contains(err.Error(), "no backend is subscribed") {
 		t.Errorf("to NATS without a subscriber: got %v", err)
 	}
 }
@@ -149,7 +168,9 @@ func TestApprovedPublicationNeedsADestination(t *testing.T) {
 // TestRPCDestinations checks that a route takes precedence over the rpc hook, and that a
 // method with neither is sent to NATS.
 func TestRPCDestinations(t *testing.T) {
-	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"data":"hook"}`) }))
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"data":"hook"}`)
+	}))
 	defer backend.Close()
 	n := startDev(t, func(cfg *config.Config) {
 		cfg.Hooks.URL, cfg.Hooks.RPC = backend.URL, []string{"cart.*"}

@@ -35,7 +35,8 @@ func TestNoTimeoutsWhileAdopting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := conn.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4})); err != nil {
+	if _, err := conn.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`),
+		[4]byte{1, 2, 3, 4})); err != nil {
 		t.Fatal(err)
 	}
 	const pingFrame = 0x89  // the first byte of a ping
@@ -44,7 +45,8 @@ func TestNoTimeoutsWhileAdopting(t *testing.T) {
 		t.Fatal(err)
 	}
 	socket.SetDeadline(time.Now().Add(3 * (ping + pong)))
-	if got, _ := io.ReadAll(conn); len(got) != int(head[2])<<8|int(head[3]) || !bytes.Contains(got, []byte(`"connected"`)) {
+	got, _ := io.ReadAll(conn)
+	if len(got) != int(head[2])<<8|int(head[3]) || !bytes.Contains(got, []byte(`"connected"`)) {
 		t.Fatalf("during the restore: got %q, want only the response to connect", got)
 	}
 	release()

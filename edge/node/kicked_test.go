@@ -57,7 +57,10 @@ func connected(t *testing.T, n *Node, resumeToken string) (answer struct {
 // or on a node that joins the cluster later.
 func TestKickHolds(t *testing.T) {
 	cfg := config.Dev()
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"
 	cfg.Node.DrainTimeout = time.Second // the clients in this test ignore move requests
 	first, stop := start(t, cfg)
@@ -76,11 +79,16 @@ func TestKickHolds(t *testing.T) {
 		t.Errorf("after a restart: got %+v, want the session that nobody kicked", again)
 	}
 
-	cfg.Node.ID, cfg.Node.DataDir, cfg.Cluster.Join, cfg.Cluster.Voter = "second", t.TempDir(), []string{"http://" + first.Addrs().Admin}, false
+	cfg.Node.ID = "second"
+	cfg.Node.DataDir = t.TempDir()
+	cfg.Cluster.Join = []string{"http://" + first.Addrs().Admin}
+	cfg.Cluster.Voter = false
 	cfg.NATS.URL = first.Addrs().NATS
 	second, leave := start(t, cfg)
 	defer leave()
-	testkit.Eventually(t, "the second node has the kick", func() bool { return find[*directory.Directory](second).Access().Stats().Kicks == 1 })
+	testkit.Eventually(t, "the second node has the kick", func() bool {
+		return find[*directory.Directory](second).Access().Stats().Kicks == 1
+	})
 	if again := connected(t, second, kicked.ResumeToken); again.Resumed {
 		t.Errorf("on the second node: got %+v, want a new session", again)
 	}

@@ -45,7 +45,11 @@ func (r liveRig) apply(change func(*config.Config)) {
 
 // dial connects a client, which is anonymous if user is empty.
 func (r liveRig) dial(path, user string) (*client.Client, error) {
-	cfg := client.Config{URL: r.node.Addrs().WebSocket("demo") + path, MaxRejections: 1, Header: http.Header{"Cookie": {"cookie"}}}
+	cfg := client.Config{
+		URL:           r.node.Addrs().WebSocket("demo") + path,
+		MaxRejections: 1,
+		Header:        http.Header{"Cookie": {"cookie"}},
+	}
 	if user != "" {
 		cfg.Token = func(context.Context, client.TokenReason) (string, error) {
 			return auth.Mint(auth.MintOptions{Secret: devSecret, Tenant: "demo", User: user})
@@ -95,7 +99,13 @@ func TestLiveSettings(t *testing.T) {
 		c.Auth.ResumeWindow, c.Applications.Keys = 0, nil
 		c.Edge.HotBytes = 0
 		c.Channels = []config.ChannelRule{
-			{Pattern: "log", Subscribe: config.Allow, Publish: config.Allow, PublishTo: config.ToChannel, Class: config.History},
+			{
+				Pattern:   "log",
+				Subscribe: config.Allow,
+				Publish:   config.Allow,
+				PublishTo: config.ToChannel,
+				Class:     config.History,
+			},
 			{Pattern: ">", Subscribe: config.Allow},
 		}
 		r.base = *c
@@ -140,9 +150,12 @@ func (r liveRig) testResumption() {
 }
 
 func (r liveRig) testHooks() {
-	overHTTP := r.serve(func(w http.ResponseWriter, q *http.Request) { fmt.Fprintf(w, `{"user":%q}`, q.Header.Get("Cookie")) })
+	overHTTP := r.serve(func(w http.ResponseWriter, q *http.Request) {
+		fmt.Fprintf(w, `{"user":%q}`, q.Header.Get("Cookie"))
+	})
 	nc := natstest.Connect(r.T, r.node.Addrs().NATS)
-	if _, err := nc.Subscribe("shop.connect", func(m *nats.Msg) { _ = m.Respond([]byte(`{"user":"nats"}`)) }); err != nil || nc.Flush() != nil {
+	_, err := nc.Subscribe("shop.connect", func(m *nats.Msg) { _ = m.Respond([]byte(`{"user":"nats"}`)) })
+	if err != nil || nc.Flush() != nil {
 		r.Fatal("cannot subscribe:", err)
 	}
 	for _, tt := range []struct{ url, want string }{{overHTTP, "cookie"}, {"nats://shop", "nats"}, {"", ""}} {
@@ -177,7 +190,8 @@ func (r liveRig) testCallsInProgress() {
 	release()
 	calls.Wait()
 	if rpcErr != nil || anonymousErr != nil || tokenErr == nil {
-		r.Errorf("got RPC %v, anonymous login %v and login with the removed key %v, want only the last to fail", rpcErr, anonymousErr, tokenErr)
+		r.Errorf("got RPC %v, anonymous login %v and login with the removed key %v, want only the last to fail",
+			rpcErr, anonymousErr, tokenErr)
 	}
 }
 
@@ -236,7 +250,11 @@ func (r liveRig) testRecovery() {
 	resume := func(limit int) *client.Client {
 		r.apply(func(c *config.Config) { c.Edge.RecoveryMessages = limit })
 		c := r.connect("", "")
-		since := client.SubscriptionConfig{Channel: "log", Since: &positions[0], Handler: func(context.Context, client.Publication) {}}
+		since := client.SubscriptionConfig{
+			Channel: "log",
+			Since:   &positions[0],
+			Handler: func(context.Context, client.Publication) {},
+		}
 		if _, err := c.SubscribeWith(r.Context(), since); err != nil {
 			r.Fatal(err)
 		}
@@ -271,7 +289,10 @@ func (r liveRig) testAllOrNothing() {
 		}
 	})
 	hasKey := func() bool {
-		return !strings.Contains(postToAPI(r.T, r.node, config.DevAppKey, "publish", `{"tenant":"demo","channel":"news"}`), "API key")
+		return !strings.Contains(
+			postToAPI(r.T, r.node, config.DevAppKey, "publish", `{"tenant":"demo","channel":"news"}`),
+			"API key",
+		)
 	}
 	add := func(c *config.Config) {
 		c.Applications.Keys = config.Dev().Applications.Keys
@@ -280,7 +301,11 @@ func (r liveRig) testAllOrNothing() {
 	bad := r.base
 	add(&bad)
 	bad.Auth.AllowAnonymous = false
-	bad.Routes = []config.Route{{RPC: "shop.*", GRPC: "grpc" + strings.TrimPrefix(url, "http") + "/shop.Shop", DescriptorFile: r.TempDir() + "/missing"}}
+	bad.Routes = []config.Route{{
+		RPC:            "shop.*",
+		GRPC:           "grpc" + strings.TrimPrefix(url, "http") + "/shop.Shop",
+		DescriptorFile: r.TempDir() + "/missing",
+	}}
 	if err := r.node.Reload(bad); err == nil || !strings.Contains(err.Error(), "missing") || hasKey() {
 		r.Fatalf("got %v, want an error that names the file, and no change", err)
 	}

@@ -159,13 +159,18 @@ func regionMetrics() string {
 	metrics.Register(registry, func() homes.Stats { return homes.Stats{Homes: []homes.HomeStats{{Region: "west"}}} })
 	metrics.Register(registry, func() users.Stats { return users.Stats{} })
 	metrics.Register(registry, func() []identity.Stats { return []identity.Stats{{Region: "west"}} })
-	metrics.RegisterRegions(registry, func() []mesh.Stats { return []mesh.Stats{{Region: "west"}} }, func() uint64 { return 0 })
+	metrics.RegisterRegions(registry, func() []mesh.Stats { return []mesh.Stats{{Region: "west"}} },
+		func() uint64 { return 0 })
 	metrics.Register(registry, func() []broadcast.Stats { return []broadcast.Stats{{Region: "west"}} })
 	metrics.Register(registry, func() []presence.RegionStats { return []presence.RegionStats{{Region: "west"}} })
 	metrics.RegisterSettings(registry, func() metrics.Settings {
-		return metrics.Settings{Different: map[string][]string{"n2": {"channels"}}, PendingRestart: []string{"edge.listen"}}
+		return metrics.Settings{
+			Different:      map[string][]string{"n2": {"channels"}},
+			PendingRestart: []string{"edge.listen"},
+		}
 	})
-	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(response,
+		httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	return response.Body.String()
 }
 
@@ -214,7 +219,8 @@ func checkMetricForm(t *testing.T, m metric) {
 	if (m.kind == "counter") != strings.HasSuffix(m.name, "_total") {
 		t.Errorf("%s is a %s: want _total at counters and only there", m.name, m.kind)
 	}
-	if !strings.HasPrefix(m.name, "conn_") && !regexp.MustCompile(`^hawser_(actors|app|edge|auth|cluster|fabric|filter|hooks|journal|node|presence|region|route|telemetry|tenant|webhook)_[a-z_]+$`).MatchString(m.name) {
+	if !strings.HasPrefix(m.name, "conn_") &&
+		!regexp.MustCompile(`^hawser_(actors|app|edge|auth|cluster|fabric|filter|hooks|journal|node|presence|region|route|telemetry|tenant|webhook)_[a-z_]+$`).MatchString(m.name) {
 		t.Errorf("%s: want hawser_<room>_<noun>_<unit>", m.name)
 	}
 	if regexp.MustCompile(`_(ms|millis|milliseconds|minutes|kb|kib|mb)(_|$)`).MatchString(m.name) {
@@ -224,7 +230,11 @@ func checkMetricForm(t *testing.T, m metric) {
 		t.Errorf("%s: help %q: want a sentence", m.name, m.help)
 	}
 	for _, label := range strings.FieldsFunc(m.labels, func(r rune) bool { return r == ',' }) {
-		if !slices.Contains([]string{"reason", "cause", "code", "kind", "node", "version", "engine", "backend", "setting", "ended_by", "from", "to", "state", "source", "target", "release", "tenant", "network", "protocol", "outcome", "limit", "class", "filter", "hook", "sha256", "region", "signal"}, label) {
+		if !slices.Contains([]string{
+			"reason", "cause", "code", "kind", "node", "version", "engine", "backend", "setting", "ended_by", "from",
+			"to", "state", "source", "target", "release", "tenant", "network", "protocol", "outcome", "limit", "class",
+			"filter", "hook", "sha256", "region", "signal",
+		}, label) {
 			t.Errorf("%s has label %s: want only labels of bounded values", m.name, label)
 		}
 	}

@@ -33,10 +33,23 @@ func TestChannelAccessByName(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Auth.HMACSecret = config.Secret(devSecret)
 		c.Channels = []config.ChannelRule{
-			{Pattern: "user:{user}", Subscribe: config.ByUser, Publish: config.ByUser, PublishTo: config.ToChannel, Class: config.History, HistoryMessages: 5},
+			{
+				Pattern:         "user:{user}",
+				Subscribe:       config.ByUser,
+				Publish:         config.ByUser,
+				PublishTo:       config.ToChannel,
+				Class:           config.History,
+				HistoryMessages: 5,
+			},
 			{Pattern: "box.{user}.*", Subscribe: config.ByUser},
 			{Pattern: "private-*", Subscribe: config.ByToken},
-			{Pattern: ">", Subscribe: config.Allow, Publish: config.Allow, PublishTo: config.ToChannel, Class: config.History},
+			{
+				Pattern:   ">",
+				Subscribe: config.Allow,
+				Publish:   config.Allow,
+				PublishTo: config.ToChannel,
+				Class:     config.History,
+			},
 		}
 	})
 	ann := connectAs(t, n, "ann@example.org", "private-App.*")
@@ -60,7 +73,8 @@ func TestChannelAccessByName(t *testing.T) {
 		_, subscribed := c.client.Subscribe(t.Context(), c.channel, func(context.Context, client.Publication) {})
 		published := c.client.Publish(t.Context(), c.channel, []byte("1"))
 		if (subscribed == nil) != c.subscribe || (published == nil) != c.publish {
-			t.Errorf("case %d, %s: got %v and %v, want subscribe %v and publish %v", i, c.channel, subscribed, published, c.subscribe, c.publish)
+			t.Errorf("case %d, %s: got %v and %v, want subscribe %v and publish %v",
+				i, c.channel, subscribed, published, c.subscribe, c.publish)
 		}
 	}
 }
@@ -77,7 +91,8 @@ func TestAdminChannelNames(t *testing.T) {
 		if _, err := admin.Publish(t.Context(), "demo", channel, json.RawMessage("1")); err != nil {
 			t.Errorf("publish to %q: %v", channel, err)
 		}
-		if c, err := admin.Channel(t.Context(), "demo", channel); err != nil || c.Channel != channel || c.History == nil || c.History.Messages != 1 {
+		c, err := admin.Channel(t.Context(), "demo", channel)
+		if err != nil || c.Channel != channel || c.History == nil || c.History.Messages != 1 {
 			t.Errorf("%q: got %+v, %v, want one publication", channel, c, err)
 		}
 	}

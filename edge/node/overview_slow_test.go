@@ -35,7 +35,10 @@ func (h *happenings) has(text string) bool {
 // and then queries the publication's delivery outcome.
 func TestFollowed(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
-		c.Channels = []config.ChannelRule{{Pattern: "live", Subscribe: config.Allow}, {Pattern: "news", Subscribe: config.Allow, Class: config.History}}
+		c.Channels = []config.ChannelRule{
+			{Pattern: "live", Subscribe: config.Allow},
+			{Pattern: "news", Subscribe: config.Allow, Class: config.History},
+		}
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var looking sync.WaitGroup
@@ -43,13 +46,16 @@ func TestFollowed(t *testing.T) {
 	defer cancel()
 	traced, watched := new(happenings), new(happenings)
 	looking.Go(func() {
-		if err := n.registry().Follow(ctx, api.TraceQuery{Tenant: "demo", Channel: "news"}, func(e api.TraceEvent) { traced.add(e.What, e.Channel) }); err != nil {
+		err := n.registry().Follow(ctx, api.TraceQuery{Tenant: "demo", Channel: "news"},
+			func(e api.TraceEvent) { traced.add(e.What, e.Channel) })
+		if err != nil {
 			t.Error(err)
 		}
 	})
 	for _, channel := range []string{"news", "live"} {
 		looking.Go(func() {
-			if err := n.registry().Watch(ctx, "demo", channel, func(m api.Message) { watched.add(channel, m.Text) }); err != nil {
+			err := n.registry().Watch(ctx, "demo", channel, func(m api.Message) { watched.add(channel, m.Text) })
+			if err != nil {
 				t.Error(err)
 			}
 		})
@@ -62,14 +68,17 @@ func TestFollowed(t *testing.T) {
 	await(t, func() bool { return traced.has("subscribed news") })
 	for _, channel := range []string{"live", "news"} {
 		await(t, func() bool { // retry, because the watch may not have started yet
-			if _, err := n.registry().Publish(ctx, "demo", channel, "key", api.PublishMessage{Data: []byte(`"hello"`)}); err != nil {
+			_, err := n.registry().Publish(ctx, "demo", channel, "key", api.PublishMessage{Data: []byte(`"hello"`)})
+			if err != nil {
 				t.Fatal(err)
 			}
-			return watched.has(channel+" hello") || channel == "news" // a history channel discards a retry with the same key
+			// A history channel discards a retry with the same key.
+			return watched.has(channel+" hello") || channel == "news"
 		})
 	}
 	await(t, func() bool { // JSON null must not be treated as an empty string
-		if _, err := n.registry().Publish(ctx, "demo", "live", "", api.PublishMessage{Data: []byte("null")}); err != nil {
+		_, err := n.registry().Publish(ctx, "demo", "live", "", api.PublishMessage{Data: []byte("null")})
+		if err != nil {
 			t.Fatal(err)
 		}
 		return watched.has("live null")
@@ -84,12 +93,14 @@ func TestFollowed(t *testing.T) {
 		id  string
 	}{{seq: kept.Messages[0].Seq}, {id: "key"}, {id: "demo.news.key"}} {
 		m, err := n.registry().Message(ctx, "demo", "news", how.seq, how.id)
-		if err != nil || m.Seq != kept.Messages[0].Seq || m.Bytes != 5 || m.MessageID != "demo.news.key" || m.Nodes[0].State != "delivered" || m.Nodes[0].Reached != 1 {
+		if err != nil || m.Seq != kept.Messages[0].Seq || m.Bytes != 5 || m.MessageID != "demo.news.key" ||
+			m.Nodes[0].State != "delivered" || m.Nodes[0].Reached != 1 {
 			t.Errorf("%+v: got %+v, %v, want that one connection got it", how, m, err)
 		}
 	}
 	for _, channel := range []string{"news", "live"} {
-		if m, err := n.registry().Message(ctx, "demo", channel, 0, "other"); err == nil || !strings.Contains(err.Error(), "not_found") {
+		m, err := n.registry().Message(ctx, "demo", channel, 0, "other")
+		if err == nil || !strings.Contains(err.Error(), "not_found") {
 			t.Errorf("%s: got %+v, %v, want that it is not found", channel, m, err)
 		}
 	}

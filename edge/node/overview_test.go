@@ -17,7 +17,8 @@ func TestTopology(t *testing.T) {
 	await(t, func() (there bool) { // a link counts as failed until the node has finished starting
 		var err error
 		top, err = n.registry().Topology(t.Context())
-		return err == nil && len(top.Unanswered) == 0 && len(top.Links) > 1 && !slices.ContainsFunc(top.Links, func(l api.Link) bool { return l.State != api.StateOK })
+		return err == nil && len(top.Unanswered) == 0 && len(top.Links) > 1 &&
+			!slices.ContainsFunc(top.Links, func(l api.Link) bool { return l.State != api.StateOK })
 	})
 	for _, l := range top.Links {
 		hasWrongCount := l.From == "clients" && l.Count != 1

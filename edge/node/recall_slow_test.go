@@ -14,7 +14,10 @@ import (
 // a later incarnation, even though the node has no record of its earlier incarnations.
 func TestNewDisk(t *testing.T) {
 	cfg := config.Dev()
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"
 	first, stop := start(t, cfg)
 	defer stop()

@@ -67,7 +67,8 @@ func TestRulesChangeWithVersion(t *testing.T) {
 		u := &clientv1.Update{Channel: "s.1", Ops: []*clientv1.Operation{{Op: "set", Key: pattern, Data: []byte("1")}}}
 		n.fabric().States().Update("demo", u, "", "", false, func(_ *clientv1.Position, err error) { done <- err })
 		must(<-done)
-		if ops, _, err := n.fabric().States().Read(t.Context(), "demo", "s.1", nil); err != nil || len(ops) != 1 || ops[0].Key != pattern {
+		ops, _, err := n.fabric().States().Read(t.Context(), "demo", "s.1", nil)
+		if err != nil || len(ops) != 1 || ops[0].Key != pattern {
 			t.Fatalf("got %v, %v, want only the key %s", ops, err, pattern)
 		}
 	}
@@ -75,7 +76,10 @@ func TestRulesChangeWithVersion(t *testing.T) {
 	changed := rule("a.>")
 	changed.Presence = true
 	must(reload(1, changed))
-	testkit.Eventually(t, "the subscriber is a member", func() bool { p, err := c.Presence(t.Context(), "a.1"); return err == nil && len(p.Members) == 1 })
+	testkit.Eventually(t, "the subscriber is a member", func() bool {
+		p, err := c.Presence(t.Context(), "a.1")
+		return err == nil && len(p.Members) == 1
+	})
 	changed.Subscribe = "refuse"
 	must(reload(1, changed))
 	testkit.Eventually(t, "the subscription has ended", func() bool { return n.system().Stats().Channels == 0 })

@@ -48,7 +48,9 @@ func TestSettingsAreCompared(t *testing.T) {
 	firstConfig.Auth.HMACSecret = secondConfig.Auth.HMACSecret
 	reload(first, firstConfig)
 	reload(second, secondConfig)
-	until(t, "the findings end", func() bool { return !strings.Contains(getAdmin(t, first, "/v1/checkup"), "settings") })
+	until(t, "the findings end", func() bool {
+		return !strings.Contains(getAdmin(t, first, "/v1/checkup"), "settings")
+	})
 }
 
 // TestImpliedClassesAreCompared verifies that the API refuses the cache channels of a Pusher app that
@@ -67,6 +69,8 @@ func TestImpliedClassesAreCompared(t *testing.T) {
 	publish := func(channel string) string {
 		return postToAPI(t, first, config.DevAppKey, "publish", `{"tenant":"shop","channel":"`+channel+`"}`)
 	}
-	until(t, "the cache channel is refused", func() bool { return strings.Contains(publish("cache-prices"), "different rules") })
+	until(t, "the cache channel is refused", func() bool {
+		return strings.Contains(publish("cache-prices"), "different rules")
+	})
 	until(t, "another channel is accepted", func() bool { return !strings.Contains(publish("prices"), `"message"`) })
 }

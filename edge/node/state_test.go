@@ -13,12 +13,17 @@ import (
 // TestStateSurvivesARestart also verifies what the admin API reports about a state channel.
 func TestStateSurvivesARestart(t *testing.T) {
 	cfg := config.Dev()
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
 	cfg.Applications.Listen, cfg.Node.ID, cfg.Node.DataDir = "", "one", t.TempDir()
 	n, stop := start(t, cfg)
 	var stored *clientv1.Position
 	done := make(chan error, 1)
-	n.fabric().States().Update("demo", &clientv1.Update{Channel: "state:board", Ops: []*clientv1.Operation{{Op: "set", Key: "a", Data: []byte("12")}}}, "", "", false,
+	n.fabric().States().Update("demo",
+		&clientv1.Update{Channel: "state:board", Ops: []*clientv1.Operation{{Op: "set", Key: "a", Data: []byte("12")}}},
+		"", "", false,
 		func(p *clientv1.Position, err error) { stored = p; done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -32,7 +37,9 @@ func TestStateSurvivesARestart(t *testing.T) {
 	if err != nil || c.State == nil || c.Subject != "" || c.Rule.Class != "state" {
 		t.Fatalf("got %+v, %v", c, err)
 	}
-	if s := c.State; s.Keys != 1 || s.Bytes != 19 || s.MaxBytes != 960<<10 || s.Seq != stored.Seq || s.Incarnation != stored.Incarnation {
+	s := c.State
+	if s.Keys != 1 || s.Bytes != 19 || s.MaxBytes != 960<<10 || s.Seq != stored.Seq ||
+		s.Incarnation != stored.Incarnation {
 		t.Errorf("got %+v, want one key of 19 bytes at %v", s, stored)
 	}
 }

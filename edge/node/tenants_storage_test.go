@@ -15,7 +15,8 @@ import (
 func TestPurgeKeepsEarlierHistoryHidden(t *testing.T) {
 	n := startNode(t, func(*config.Config) {})
 	stored := make(chan error, 1)
-	n.fabric().Publish("used", "", &clientv1.Publication{Channel: "room", Data: []byte("1")}, func(_ *clientv1.Position, err error) { stored <- err })
+	n.fabric().Publish("used", "", &clientv1.Publication{Channel: "room", Data: []byte("1")},
+		func(_ *clientv1.Position, err error) { stored <- err })
 	if err := <-stored; err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +34,8 @@ func TestPurgeKeepsEarlierHistoryHidden(t *testing.T) {
 		_, err := c.PurgeTenant(t.Context(), name)
 		return err
 	}
-	if err := purge("used"); err == nil || !strings.Contains(err.Error(), "retry after it expires at") || !n.tenants().Removed("used") {
+	if err := purge("used"); err == nil || !strings.Contains(err.Error(), "retry after it expires at") ||
+		!n.tenants().Removed("used") {
 		t.Errorf("a name with earlier history: got %v, want a refusal that gives the time", err)
 	}
 	if err := purge("unused"); err != nil || n.tenants().Removed("unused") {

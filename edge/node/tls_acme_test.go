@@ -23,7 +23,10 @@ import (
 func TestACMECluster(t *testing.T) {
 	ca := acmetest.Start(t, false)
 	base := config.Dev()
-	base.Edge.Listen, base.Admin.Listen, base.Cluster.Listen, base.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	base.Edge.Listen = "127.0.0.1:0"
+	base.Admin.Listen = "127.0.0.1:0"
+	base.Cluster.Listen = "127.0.0.1:0"
+	base.NATS.Listen = "127.0.0.1:0"
 	base.Auth.ResumeSecret, base.Edge.HTTP2, base.Edge.HTTP3 = "a secret that all nodes of this test know", "on", "on"
 	base.ACME.Domains, base.ACME.Directory, base.ACME.CAFile = []string{"ws.example.test"}, ca.Directory, ca.ServerFile
 	configOf := func(id string) config.Config {
@@ -44,7 +47,9 @@ func TestACMECluster(t *testing.T) {
 	firstConfig := configOf("first")
 	first, stopFirst := start(t, firstConfig)
 	defer func() { stopFirst() }()
-	base.Cluster.Join, base.Cluster.Voter, base.NATS.URL = []string{"http://" + first.Addrs().Admin}, false, first.Addrs().NATS
+	base.Cluster.Join = []string{"http://" + first.Addrs().Admin}
+	base.Cluster.Voter = false
+	base.NATS.URL = first.Addrs().NATS
 	secondConfig, thirdConfig := configOf("second"), configOf("third")
 	secondConfig.Cluster.PublicURL, thirdConfig.Cluster.PublicURL = "", ""
 	second, stopSecond := start(t, secondConfig)
@@ -65,14 +70,17 @@ func TestACMECluster(t *testing.T) {
 		return err
 	}
 	testkit.Within(t, 3*time.Minute, "all nodes serve the certificate", func() bool {
-		return handshake(first, "first.example.test") == nil && handshake(second, "ws.example.test") == nil && handshake(third, "ws.example.test") == nil
+		return handshake(first, "first.example.test") == nil && handshake(second, "ws.example.test") == nil &&
+			handshake(third, "ws.example.test") == nil
 	})
-	h3, err := quic.DialAddr(t.Context(), second.Addrs().Edge, &tls.Config{ServerName: "ws.example.test", RootCAs: ca.IssuedRoots, NextProtos: []string{"h3"}}, nil)
+	h3, err := quic.DialAddr(t.Context(), second.Addrs().Edge,
+		&tls.Config{ServerName: "ws.example.test", RootCAs: ca.IssuedRoots, NextProtos: []string{"h3"}}, nil)
 	if err != nil {
 		t.Fatalf("HTTP/3: %v", err)
 	}
 	_ = h3.CloseWithError(0, "")
-	if metrics := scrapeMetrics(t, first); !strings.Contains(metrics, "\nhawser_edge_acme_orders_total{state=\"issued\"} 1\n") || ca.Orders.Load() != 1 {
+	metrics := scrapeMetrics(t, first)
+	if !strings.Contains(metrics, "\nhawser_edge_acme_orders_total{state=\"issued\"} 1\n") || ca.Orders.Load() != 1 {
 		t.Errorf("the leader must count one certificate; the CA received %d orders", ca.Orders.Load())
 	}
 
@@ -81,11 +89,14 @@ func TestACMECluster(t *testing.T) {
 	if err := third.Reload(thirdConfig); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, "the leader reports the problem", func() bool { return len(find[*certs.Edge](first).Troubles(time.Now())) == 1 })
+	testkit.Eventually(t, "the leader reports the problem", func() bool {
+		return len(find[*certs.Edge](first).Troubles(time.Now())) == 1
+	})
 	testkit.Eventually(t, "the checkup behind doctor and the console has the problem", func() bool {
 		return strings.Contains(getAdmin(t, first, "/v1/checkup"), `"an-acme-order-fails"`)
 	})
-	if !strings.Contains(scrapeMetrics(t, first), "\nhawser_edge_acme_failing 1\n") || handshake(third, "ws.example.test") != nil {
+	if !strings.Contains(scrapeMetrics(t, first), "\nhawser_edge_acme_failing 1\n") ||
+		handshake(third, "ws.example.test") != nil {
 		t.Error("the alert metric must be 1, and the certificate must remain in use")
 	}
 

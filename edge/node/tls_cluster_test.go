@@ -25,7 +25,10 @@ func TestClientCertificates(t *testing.T) {
 	makePKI(t, dir, "first", "second")
 	makePKI(t, other, "second")
 	cfg := config.Dev()
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
 	cfg.Auth.ResumeSecret, cfg.Cluster.TLSCAFile = "a secret that both nodes of this know", filepath.Join(dir, "ca.crt")
 	cfg.Admin.Certificates, cfg.Admin.TLSClientCAFile = []string{"CN:ann:operator"}, filepath.Join(other, "ca.crt")
 	own := func(id string) {
@@ -37,12 +40,15 @@ func TestClientCertificates(t *testing.T) {
 	first, stop := start(t, cfg)
 	defer stop()
 	own("second") // joins with its certificate instead of a token
-	cfg.Cluster.Join, cfg.Cluster.Voter, cfg.NATS.URL = []string{"https://" + first.Addrs().Admin}, false, first.Addrs().NATS
+	cfg.Cluster.Join = []string{"https://" + first.Addrs().Admin}
+	cfg.Cluster.Voter = false
+	cfg.NATS.URL = first.Addrs().NATS
 	second, leave := start(t, cfg)
 	defer leave()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	for changed := second.member().Changed(); second.member().View().Node("second") == nil; changed = second.member().Changed() {
+	for changed := second.member().Changed(); second.member().View().
+		Node("second") == nil; changed = second.member().Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -110,7 +116,8 @@ func freeze(ctx context.Context, t *testing.T, n *Node, caFile, dir, name string
 			return 0
 		}
 		answer.Body.Close()
-		if answer.StatusCode != http.StatusServiceUnavailable || ctx.Err() != nil { // retry on 503 until the request reaches the leader
+		if answer.StatusCode != http.StatusServiceUnavailable || ctx.Err() != nil {
+			// Retry on 503 until the request reaches the leader.
 			return answer.StatusCode
 		}
 	}

@@ -82,7 +82,9 @@ func TestWrongNATS(t *testing.T) {
 
 	cfg.NATS.URL = first.Addrs().NATS
 	right, leave := start(t, cfg)
-	until(t, "a node on the same NATS is in and green", func() bool { return right.Ready() == nil && right.member().IsRegistered() })
+	until(t, "a node on the same NATS is in and green", func() bool {
+		return right.Ready() == nil && right.member().IsRegistered()
+	})
 	leave()
 
 	cfg.NATS.URL = ""

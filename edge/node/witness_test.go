@@ -25,7 +25,10 @@ func until(t *testing.T, what string, ok func() bool) {
 // listens on free ports.
 func memberConfig(t *testing.T, id string, join ...string) config.Config {
 	cfg := config.Dev()
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = id, t.TempDir(), "a secret that all nodes of this know"
 	cfg.Cluster.Join, cfg.Cluster.Voter = join, len(join) == 0
 	return cfg

@@ -44,12 +44,15 @@ func TestProxiedClientKeepsURL(t *testing.T) {
 				}
 				defer socket.Close()
 				socket.Write(proxyV4)
-				conn, err := wsconform.Handshake(socket, "/ws/demo?session=s1", "Sec-WebSocket-Protocol: hawser.v1.json")
+				conn, err := wsconform.Handshake(socket, "/ws/demo?session=s1",
+					"Sec-WebSocket-Protocol: hawser.v1.json")
 				if err != nil {
 					t.Fatal(err)
 				}
 				conn.Write(masked(frame.Text, resuming))
-				p.entry.until("the client is served", func() bool { return len(atHome)+p.entry.counts.placedAs(DecideHere) > 0 })
+				p.entry.until("the client is served", func() bool {
+					return len(atHome)+p.entry.counts.placedAs(DecideHere) > 0
+				})
 				if placement != PlaceRelay {
 					return
 				}
@@ -80,7 +83,8 @@ func TestPlaceBehindProxy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var got placeResponse
 			response := newPlainPair(t, "auto", rigOptions{edge: tt.config}).entry.get(tt.request)
-			if err := json.NewDecoder(response.Body).Decode(&got); err != nil || got.Node != "home" || got.URL != tt.want {
+			err := json.NewDecoder(response.Body).Decode(&got)
+			if err != nil || got.Node != "home" || got.URL != tt.want {
 				t.Errorf("got %+v, %v, want the URL %q", got, err, tt.want)
 			}
 		})

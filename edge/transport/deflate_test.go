@@ -35,7 +35,8 @@ func TestDeflate_Negotiation(t *testing.T) {
 		{"off", offer, false, ""},
 		{"browser", offer, true, message.DeflateExtension},
 		{"window", "permessage-deflate; server_max_window_bits=9", true, ""},
-		{"second choice", "permessage-deflate; server_max_window_bits=9, permessage-deflate", true, message.DeflateExtension},
+		{"second choice", "permessage-deflate; server_max_window_bits=9, permessage-deflate", true,
+			message.DeflateExtension},
 		{"none", "", true, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -60,7 +61,11 @@ func TestDeflate_Negotiation(t *testing.T) {
 func TestDeflate_Conformance(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{echo: true, edge: compressing})
-		suite := wsconform.Suite{Offer: func(extensions string) (net.Conn, string, error) { return r.offer("/ws/echo", codec.JSON, extensions) }}
+		suite := wsconform.Suite{
+			Offer: func(extensions string) (net.Conn, string, error) {
+				return r.offer("/ws/echo", codec.JSON, extensions)
+			},
+		}
 		played := 0
 		var cases []wsconform.Case
 		for _, c := range wsconform.Cases() {
@@ -142,7 +147,8 @@ func TestDeflate_RoundTrips(t *testing.T) {
 			case 0:
 				message = fragmented(rng, message)
 			case 1:
-				message = frame.AppendMasked(nil, frame.Text, fmt.Appendf(nil, `{"id":5,"rpc":{"method":"test.echo","data":%s}}`, want), [4]byte{1, 2, 3, 4})
+				message = frame.AppendMasked(nil, frame.Text,
+					fmt.Appendf(nil, `{"id":5,"rpc":{"method":"test.echo","data":%s}}`, want), [4]byte{1, 2, 3, 4})
 			}
 			c.write(message)
 			m := c.next()
@@ -160,7 +166,10 @@ func TestDeflate_RoundTrips(t *testing.T) {
 // in the same order, regardless of their protocol and compression setting.
 func TestDeflate_MixedSubscribers(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
-		r := newRig(t, engine, rigOptions{edge: compressing, actors: func(c *actors.Config) { c.OutboxBytes = 16 << 20 }})
+		r := newRig(t, engine, rigOptions{
+			edge:   compressing,
+			actors: func(c *actors.Config) { c.OutboxBytes = 16 << 20 },
+		})
 		var clients []*testClient
 		for _, p := range codec.All {
 			for range 2 {
@@ -168,7 +177,10 @@ func TestDeflate_MixedSubscribers(t *testing.T) {
 			}
 		}
 		for _, c := range clients {
-			c.command(&clientv1.ClientMessage{Id: 2, Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: "news"}}})
+			c.command(&clientv1.ClientMessage{
+				Id:   2,
+				Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: "news"}},
+			})
 			if m := c.next(); m.GetSubscribed() == nil {
 				t.Fatalf("got %v, want subscribed", m)
 			}
@@ -195,7 +207,8 @@ func TestDeflate_MixedSubscribers(t *testing.T) {
 func text(rng *rand.Rand, n int) string {
 	var b strings.Builder
 	for b.Len() < n {
-		fmt.Fprintf(&b, "order %d of user %d: %d.%02d EUR; ", rng.IntN(1e6), rng.IntN(500), rng.IntN(1000), rng.IntN(100))
+		fmt.Fprintf(&b, "order %d of user %d: %d.%02d EUR; ",
+			rng.IntN(1e6), rng.IntN(500), rng.IntN(1000), rng.IntN(100))
 	}
 	return b.String()[:n]
 }
@@ -207,7 +220,8 @@ func packed(message string) []byte {
 	w, _ := flate.NewWriter(&b, flate.BestSpeed)
 	io.WriteString(w, message)
 	w.Flush()
-	f := frame.AppendMasked(nil, frame.Text, bytes.TrimSuffix(b.Bytes(), []byte("\x00\x00\xff\xff")), [4]byte{4, 3, 2, 1})
+	f := frame.AppendMasked(nil, frame.Text,
+		bytes.TrimSuffix(b.Bytes(), []byte("\x00\x00\xff\xff")), [4]byte{4, 3, 2, 1})
 	f[0] |= 0x40
 	return f
 }

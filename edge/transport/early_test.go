@@ -25,7 +25,8 @@ func TestEarlyData(t *testing.T) {
 			}
 			t.Cleanup(func() { conn.Close() })
 			conn.SetDeadline(time.Now().Add(patience))
-			upgraded, err := wsconform.Handshake(conn, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Early-Data: 1")
+			upgraded, err := wsconform.Handshake(conn, "/ws/demo",
+				"Sec-WebSocket-Protocol: hawser.v1.json", "Early-Data: 1")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -33,7 +33,9 @@ func TestEndedBy(t *testing.T) {
 		{"kicked", cause.Kicked, cause.EndOperator, func(r *rig, _ *testClient) {
 			r.system.Snapshot()[0].Kick(cause.Kicked, 0)
 		}},
-		{"protocol error", cause.ProtocolError, cause.EndNode, func(_ *rig, c *testClient) { c.write([]byte{0x81, 0}) }},
+		{"protocol error", cause.ProtocolError, cause.EndNode, func(_ *rig, c *testClient) {
+			c.write([]byte{0x81, 0})
+		}},
 	}
 	eachSocket(t, func(t *testing.T, engine string) {
 		for _, way := range ways {

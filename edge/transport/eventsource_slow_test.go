@@ -36,19 +36,25 @@ func TestEventStreamLimits(t *testing.T) {
 					t.Errorf("counted %d refusals, want none", n)
 				}
 				response, body := r.fetch(t, "GET", "/ws/demo?channel=chat")
-				if ok, _ := regexp.MatchString(`^retry: \d{4,5}\nevent: close\ndata: .*"`+refusal.Reason+`"}\n\n$`, body); !ok || response.StatusCode != 200 || response.Header.Get("Content-Type") != admission.TypeEvents {
+				ok, _ := regexp.MatchString(`^retry: \d{4,5}\nevent: close\ndata: .*"`+refusal.Reason+`"}\n\n$`, body)
+				if !ok || response.StatusCode != 200 || response.Header.Get("Content-Type") != admission.TypeEvents {
 					t.Errorf("an EventSource: got %s %v %q, want 200 and retry", response.Status, response.Header, body)
 				}
-				if way != overHTTP2 || refusal != admission.RefuseFull { // otherwise the node has asked the bridge to use a new connection
-					if response, _ := r.fetch(t, "POST", "/ws/demo"); response.StatusCode != refusal.Status || response.Header.Get("Retry-After") == "" {
-						t.Errorf("an SDK: got %s %v, want %d with Retry-After", response.Status, response.Header, refusal.Status)
+				if way != overHTTP2 || refusal != admission.RefuseFull {
+					// Otherwise the node has asked the bridge to use a new connection.
+					response, _ := r.fetch(t, "POST", "/ws/demo")
+					if response.StatusCode != refusal.Status || response.Header.Get("Retry-After") == "" {
+						t.Errorf("an SDK: got %s %v, want %d with Retry-After",
+							response.Status, response.Header, refusal.Status)
 					}
 				}
 				second.want("connected")
 				for _, c := range r.system.Snapshot() {
 					c.Kick(cause.Shutdown, 0)
 				}
-				r.until("everything is counted out", func() bool { return r.sockets() == 0 && r.server.Sockets() >= 0 && r.server.admission.Held() == 0 })
+				r.until("everything is counted out", func() bool {
+					return r.sockets() == 0 && r.server.Sockets() >= 0 && r.server.admission.Held() == 0
+				})
 			})
 		}
 	})

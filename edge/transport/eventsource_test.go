@@ -18,10 +18,13 @@ const appOrigin = "https://app.example.org"
 // fetch sends a request as a page from appOrigin would, and reads the whole response.
 func (r *rig) fetch(t *testing.T, method, target string, header ...string) (*http.Response, string) {
 	t.Helper()
-	response := r.request(t, method, target, "", append([]string{"Accept", admission.TypeEvents, "Origin", appOrigin}, header...)...)
+	response := r.request(t, method, target, "",
+		append([]string{"Accept", admission.TypeEvents, "Origin", appOrigin}, header...)...)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	if h := response.Header; err != nil || h.Get("Access-Control-Allow-Origin") != appOrigin || h.Get("Access-Control-Allow-Credentials") != "true" {
+	h := response.Header
+	if err != nil || h.Get("Access-Control-Allow-Origin") != appOrigin ||
+		h.Get("Access-Control-Allow-Credentials") != "true" {
 		t.Errorf("%s %s: got %v and %v, want a response that the page can read", method, target, err, h)
 	}
 	return response, string(body)
@@ -31,9 +34,15 @@ func (r *rig) fetch(t *testing.T, method, target string, header ...string) (*htt
 // status, which stops an EventSource from reconnecting.
 func TestEventSourcePermanentRefusals(t *testing.T) {
 	eachWay(t, func(t *testing.T, way string) {
-		r := newRig(t, way, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{appOrigin} }, actors: func(c *actors.Config) {
-			c.Rules = []actors.Rule{{Pattern: "open", Subscribe: channelrule.Allow}, {Pattern: "private", Subscribe: channelrule.ByToken}}
-		}})
+		r := newRig(t, way, rigOptions{
+			edge: func(c *Config) { c.Limits.Origins = []string{appOrigin} },
+			actors: func(c *actors.Config) {
+				c.Rules = []actors.Rule{
+					{Pattern: "open", Subscribe: channelrule.Allow},
+					{Pattern: "private", Subscribe: channelrule.ByToken},
+				}
+			},
+		})
 		for _, tt := range []struct {
 			target, token string
 			want          int
@@ -45,7 +54,8 @@ func TestEventSourcePermanentRefusals(t *testing.T) {
 			{"/ws/demo?channel=open&recover=all", "ann", 400},
 			{"/ws/demo?channel=open&filter=" + url.QueryEscape(`{"a":null}`), "ann", 400},
 		} {
-			if response, body := r.fetch(t, "GET", tt.target, "Authorization", tt.token); response.StatusCode != tt.want || !strings.HasPrefix(body, `{"error":`) {
+			response, body := r.fetch(t, "GET", tt.target, "Authorization", tt.token)
+			if response.StatusCode != tt.want || !strings.HasPrefix(body, `{"error":`) {
 				t.Errorf("%s: got %s %s, want %d", tt.target, response.Status, body, tt.want)
 			}
 		}
@@ -57,7 +67,8 @@ func TestEventSourcePermanentRefusals(t *testing.T) {
 		}
 		for l.next() != "" {
 		}
-		if response, body := r.fetch(t, "GET", "/ws/demo?channel=open", "Last-Event-ID", l.last); response.StatusCode != 403 || !strings.Contains(body, "kicked") {
+		response, body := r.fetch(t, "GET", "/ws/demo?channel=open", "Last-Event-ID", l.last)
+		if response.StatusCode != 403 || !strings.Contains(body, "kicked") {
 			t.Errorf("after a kick: got %s %s, want 403", response.Status, body)
 		}
 	})
@@ -68,13 +79,16 @@ func TestEventSourcePermanentRefusals(t *testing.T) {
 func TestEventSourceOfOtherSoftware(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{appOrigin} }})
-		h2c := []string{"Connection", "Upgrade, HTTP2-Settings", "Upgrade", "h2c", "HTTP2-Settings", "AAMAAABkAAQCAAAAAAIAAAAA"}
+		h2c := []string{
+			"Connection", "Upgrade, HTTP2-Settings", "Upgrade", "h2c", "HTTP2-Settings", "AAMAAABkAAQCAAAAAAIAAAAA",
+		}
 		r.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand, h2c...).want("connected")
 		l := r.listen(t, "GET", "/ws/demo?channel=chat", admission.TypeEvents, "", h2c...)
 		if got := l.answer.Header.Get("Cache-Control"); !strings.Contains(got, "no-transform") {
 			t.Errorf("got Cache-Control %q, want no-transform for compressing proxies", got)
 		}
-		if response, _ := r.ask("GET /ws/health HTTP/1.1\nHost: x\nConnection: Upgrade\nUpgrade: h2c\n\n"); response.StatusCode != 200 {
+		response, _ := r.ask("GET /ws/health HTTP/1.1\nHost: x\nConnection: Upgrade\nUpgrade: h2c\n\n")
+		if response.StatusCode != 200 {
 			t.Errorf("health with h2c: got %s, want 200", response.Status)
 		}
 		if response, _ := r.ask("GET /ws/demo?channel=chat HTTP/1.1\nHost: x\n\n"); response.StatusCode != 200 {
@@ -82,12 +96,14 @@ func TestEventSourceOfOtherSoftware(t *testing.T) {
 		}
 		l.want("connected")
 		l.want("subscribed")
-		polyfill := r.listen(t, "GET", "/ws/demo?channel=chat&lastEventId="+url.QueryEscape(l.last), admission.TypeEvents, "")
+		polyfill := r.listen(t, "GET", "/ws/demo?channel=chat&lastEventId="+url.QueryEscape(l.last),
+			admission.TypeEvents, "")
 		polyfill.want("connected")
 		polyfill.want(`gap {"channel":"chat"}`)
 
 		const requested = "authorization,cache-control,traceparent"
-		if response, _ := r.fetch(t, "OPTIONS", "/ws/demo", "Access-Control-Request-Headers", requested); response.Header.Get("Access-Control-Allow-Headers") != requested {
+		if response, _ := r.fetch(t, "OPTIONS", "/ws/demo", "Access-Control-Request-Headers",
+			requested); response.Header.Get("Access-Control-Allow-Headers") != requested {
 			t.Errorf("preflight: got %v, want %s allowed", response.Header, requested)
 		}
 	})

@@ -27,7 +27,11 @@ func TestEventStreamSecret(t *testing.T) {
 			return func(c *Config) { c.NodeID, c.RequireStreamSecret, c.MaxMessageBytes = id, required, 128 }
 		}
 		home := newRig(t, "goroutine", rigOptions{edge: configure("home")})
-		other := newRig(t, "goroutine", rigOptions{edge: configure("other"), second: true, deps: func(d *Deps) { d.Streams = forwardTo{home.server} }})
+		other := newRig(t, "goroutine", rigOptions{
+			edge:   configure("other"),
+			second: true,
+			deps:   func(d *Deps) { d.Streams = forwardTo{home.server} },
+		})
 		for _, entry := range []*rig{home, other} {
 			l := home.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand)
 			readOnly := home.listen(t, "GET", "/ws/demo?channel=chat", admission.TypeEvents, "")
@@ -61,7 +65,8 @@ func TestEventStreamSecret(t *testing.T) {
 			}
 		}
 		home.counts.with(func() {
-			if got := home.counts.proofs; got[sse.ProofSecret] != 4 || (got[sse.ProofName] == 0) != required || got[sse.ProofRejected] == 0 {
+			got := home.counts.proofs
+			if got[sse.ProofSecret] != 4 || (got[sse.ProofName] == 0) != required || got[sse.ProofRejected] == 0 {
 				t.Errorf("required %v: counted %v", required, got)
 			}
 		})

@@ -26,8 +26,11 @@ func (r *rig) post(t *testing.T, name, body string, header ...string) int {
 // bearer token. A command without the secret must carry the same token or come from the
 // same address.
 func TestEventStreamWithoutSecretIsBound(t *testing.T) {
-	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) { c.ForwardedFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} }})
-	l := r.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand, "Authorization", "Bearer ann", "X-Forwarded-For", "192.0.2.1")
+	r := newRig(t, "goroutine", rigOptions{
+		edge: func(c *Config) { c.ForwardedFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} },
+	})
+	l := r.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand, "Authorization", "Bearer ann",
+		"X-Forwarded-For", "192.0.2.1")
 	withoutDigests := strings.Join(strings.Split(l.id, ".")[:2], ".")
 	for _, tt := range []struct {
 		name, body, token, from string

@@ -13,7 +13,9 @@ import (
 // for load balancers.
 func TestEventStreamPings(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
-		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = 50e6, 20e6 }})
+		r := newRig(t, engine, rigOptions{
+			actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = 50e6, 20e6 },
+		})
 		l := r.listen(t, "POST", "/ws/demo", admission.TypeEvents, `{"id":1,"connect":{}}`)
 		l.want("connected")
 		for signs := 0; signs < 5 && l.lines.Scan(); {

@@ -112,14 +112,17 @@ func TestEventStream(t *testing.T) {
 	eachSocket(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
 		for _, accept := range []string{admission.TypeEvents, admission.TypeLines} {
-			l := r.listen(t, "POST", "/ws/demo", accept, `[{"id":1,"connect":{}},{"id":2,"subscribe":{"channel":"chat"}}]`, "Authorization", "Bearer ann")
+			l := r.listen(t, "POST", "/ws/demo", accept,
+				`[{"id":1,"connect":{}},{"id":2,"subscribe":{"channel":"chat"}}]`, "Authorization", "Bearer ann")
 			l.want(`"connected":{`)
 			l.want(`{"id":2,"subscribed":{"channel":"chat"}}`)
-			if status := l.command(`{"id":3,"publish":{"channel":"chat","data":{"a":` + "\n\r" + `1}}}`); status != http.StatusNoContent {
+			status := l.command(`{"id":3,"publish":{"channel":"chat","data":{"a":` + "\n\r" + `1}}}`)
+			if status != http.StatusNoContent {
 				t.Fatalf("got %d, want 204", status)
 			}
 			both := l.next() + l.next() // the two events may arrive in either order
-			if !strings.Contains(both, `"publication":{"channel":"chat","data":{"a":  1}}`) || !strings.Contains(both, `"id":3,"published"`) {
+			if !strings.Contains(both, `"publication":{"channel":"chat","data":{"a":  1}}`) ||
+				!strings.Contains(both, `"id":3,"published"`) {
 				t.Errorf("got %s, want the publication and the answer", both)
 			}
 			other := r.connected(t)
@@ -134,7 +137,9 @@ func TestEventStream(t *testing.T) {
 				l.want(`"close":{"code":1000}`)
 				l.wantEnd()
 			}
-			r.until("the connection has gone with the request", func() bool { return r.system.Conns() == 0 && r.counts.settled() })
+			r.until("the connection has gone with the request", func() bool {
+				return r.system.Conns() == 0 && r.counts.settled()
+			})
 			wantClosed := map[string]int{admission.TypeEvents: 0, admission.TypeLines: 1}
 			if n := r.counts.closedAs(cause.ClientClosed); n != wantClosed[accept] {
 				t.Errorf("%s: %d connections were closed normally", accept, n)
@@ -182,17 +187,26 @@ func TestFollow(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{})
 		l := r.listen(t, "GET", "/ws/demo?channel=chat&channel=news", admission.TypeEvents, "")
-		for _, want := range []string{"connected", `"subscribed":{"channel":"chat"}`, `"subscribed":{"channel":"news"}`} {
+		for _, want := range []string{
+			"connected",
+			`"subscribed":{"channel":"chat"}`,
+			`"subscribed":{"channel":"news"}`,
+		} {
 			l.want(want)
 		}
 		r.system.Deliver("demo", "news", 0, []byte(`"hi"`))
 		l.want(`{"publication":{"channel":"news","data":"hi"}}`)
 
-		some := r.listen(t, "GET", `/ws/demo?channel=news&recover=latest&filter=`+url.QueryEscape(`{"in":"eu"}`), admission.TypeEvents, "")
+		some := r.listen(t, "GET", `/ws/demo?channel=news&recover=latest&filter=`+url.QueryEscape(`{"in":"eu"}`),
+			admission.TypeEvents, "")
 		some.want("connected")
 		some.want(`"subscribed":{"channel":"news"}`)
 		for _, in := range []string{"us", "eu"} {
-			r.system.DeliverPublication("demo", &clientv1.Publication{Channel: "news", Tags: map[string]string{"in": in}, Data: []byte("1")})
+			r.system.DeliverPublication("demo", &clientv1.Publication{
+				Channel: "news",
+				Tags:    map[string]string{"in": in},
+				Data:    []byte("1"),
+			})
 		}
 		some.want(`{"publication":{"channel":"news","data":1,"tags":{"in":"eu"}}}`)
 	})
@@ -243,7 +257,10 @@ func (s *elsewhereStreams) Command(_ context.Context, node, tenant, id string, c
 // by the stream's name.
 func TestEventStreamOfAnotherNode(t *testing.T) {
 	other := new(elsewhereStreams)
-	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) { c.NodeID = "node-1" }, deps: func(d *Deps) { d.Streams = other }})
+	r := newRig(t, "goroutine", rigOptions{
+		edge: func(c *Config) { c.NodeID = "node-1" },
+		deps: func(d *Deps) { d.Streams = other },
+	})
 	for id, want := range map[string]int{"node-2.abc": 204, "node-3.abc": 404, "node-1.abc": 404} {
 		*other = elsewhereStreams{}
 		answer := r.request(t, "POST", "/ws/demo?stream="+id, `{"ping":{}}`)

@@ -26,10 +26,13 @@ func TestAdopt_RejectsSocketWithoutTLSState(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syscall.Close(pair[1])
-	frozen, carried := carrier.Adopt(&handoverv1.Process{Sockets: []*handoverv1.Socket{{Fd: int32(pair[0]), Record: new(uint32)}}}, func(uint32, ports.Transport, string, func(*actors.Conn)) error {
-		t.Error("the socket was attached to a connection")
-		return errors.ErrUnsupported
-	})
+	frozen, carried := carrier.Adopt(
+		&handoverv1.Process{Sockets: []*handoverv1.Socket{{Fd: int32(pair[0]), Record: new(uint32)}}},
+		func(uint32, ports.Transport, string, func(*actors.Conn)) error {
+			t.Error("the socket was attached to a connection")
+			return errors.ErrUnsupported
+		},
+	)
 	frozen.Thaw()
 	if n, err := syscall.Read(pair[1], make([]byte, 1)); carried != 0 || n != 0 || err != nil {
 		t.Errorf("carried %d connections and read %d bytes with %v, want a closed socket", carried, n, err)
@@ -52,7 +55,8 @@ func TestFreeze_Relay(t *testing.T) {
 				carrier, _ := r.server.Carrier()
 				frozen := carrier.Freeze(t.Context())
 				defer frozen.Thaw()
-				if closed := frozen.Export(new(handoverv1.Process), func(*actors.Conn) (uint32, bool) { return 0, true }); closed > 0 {
+				closed := frozen.Export(new(handoverv1.Process), func(*actors.Conn) (uint32, bool) { return 0, true })
+				if closed > 0 {
 					t.Errorf("round %d has closed the client", round)
 				}
 			})
@@ -77,7 +81,11 @@ func TestFreeze_RelayToRestartedNode(t *testing.T) {
 	again := peertest.Config("home", nil)
 	again.Listen = p.homePort.Addr()
 	p.homePort.Close(t.Context())
-	newRig(t, "poll", rigOptions{second: true, relay: peertest.Open(t, again, peer.Deps{}).Layer(peer.Relay), edge: func(c *Config) { c.NodeID, c.ClusterID = "home", peertest.Cluster }})
+	newRig(t, "poll", rigOptions{
+		second: true,
+		relay:  peertest.Open(t, again, peer.Deps{}).Layer(peer.Relay),
+		edge:   func(c *Config) { c.NodeID, c.ClusterID = "home", peertest.Cluster },
+	})
 	frozen.Thaw()
 	if _, _, err := c.frame(); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want the end of the connection", err)

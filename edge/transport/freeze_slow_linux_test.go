@@ -65,7 +65,8 @@ func testThaw(t *testing.T, r *rig) {
 // A client cannot answer pings while its entry node is paused.
 func TestFreeze_RelayOutlastsPongTimeout(t *testing.T) {
 	const ping, pong = 2 * time.Second, time.Second
-	p := newPair(t, "poll", func(string) *peer.Files { return nil }, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = ping, pong }})
+	p := newPair(t, "poll", func(string) *peer.Files { return nil },
+		rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = ping, pong }})
 	p.relayed(t)
 	carrier, _ := p.entry.server.Carrier()
 	frozen, guest := carrier.Freeze(t.Context()), p.home.server.Guests()[0].Conn.Outbox()

@@ -49,10 +49,16 @@ func newGoroutineEngine(c Config, a *admission.Admission, d Deps, g *relay.Guest
 func newGoroutineEngineOn(common *core) *goroutineEngine {
 	e, c := &goroutineEngine{core: common, pending: make(map[net.Conn]struct{})}, common.config
 	if h2.Offered(c.TLS) {
-		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.headerLimit, HeaderTimeout: c.HeaderTimeout}, multiplexEngine{e}, e.handler(), e.log)
+		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.headerLimit, HeaderTimeout: c.HeaderTimeout},
+			multiplexEngine{e}, e.handler(), e.log)
 	}
 	if c.HTTP3 {
-		e.http3 = h3.New(h3.Config{TLS: c.TLS, HeaderTimeout: c.HeaderTimeout, MaxSilence: c.RelayStall, MaxHeaderBytes: c.headerLimit},
+		e.http3 = h3.New(h3.Config{
+			TLS:            c.TLS,
+			HeaderTimeout:  c.HeaderTimeout,
+			MaxSilence:     c.RelayStall,
+			MaxHeaderBytes: c.headerLimit,
+		},
 			multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.headerLimit), e.log)
 	}
 	return e
@@ -136,16 +142,22 @@ func (e *goroutineEngine) placeConn(nc net.Conn, s *pendingConn, buf []byte) boo
 
 // peekFirstMessage reads until it can classify the first message or PeekTimeout expires. It
 // stores all bytes that it has read in s.early.
-func (e *goroutineEngine) peekFirstMessage(nc net.Conn, s *pendingConn, buf []byte) (token string, first message.First, err error) {
+func (e *goroutineEngine) peekFirstMessage(
+	nc net.Conn,
+	s *pendingConn,
+	buf []byte,
+) (token string, first message.First, err error) {
 	p := message.NewPeek(e.config.frameLimits(s.Deflate))
 	b := s.early
 	for {
 		token, first = p.Feed(b, s.Protocol, e.assemblers)
-		if s.early, s.first = p.Seen, p.Decoded; first != message.FirstPartial {
+		s.early, s.first = p.Seen, p.Decoded
+		if first != message.FirstPartial {
 			return token, first, nil
 		}
 		n, err := nc.Read(buf)
-		if b = buf[:n]; n > 0 {
+		b = buf[:n]
+		if n > 0 {
 			continue
 		}
 		if isTimeout(err) {
@@ -162,7 +174,8 @@ func (e *goroutineEngine) addSocket(k *socket) bool {
 	if e.closed {
 		return false
 	}
-	if k.next = e.first; k.next != nil {
+	k.next = e.first
+	if k.next != nil {
 		k.next.prev = k
 	}
 	e.first = k

@@ -65,8 +65,16 @@ type counts struct {
 }
 
 func newCounts() *counts {
-	return &counts{closed: map[cause.Code]int{}, ended: map[cause.End]int{}, refused: map[string]int{}, dropped: map[ports.DropReason]int{},
-		placed: map[Decision]int{}, relayed: map[RelaySide]int{}, secured: map[bool]int{}, proofs: map[sse.Proof]int{}}
+	return &counts{
+		closed:  map[cause.Code]int{},
+		ended:   map[cause.End]int{},
+		refused: map[string]int{},
+		dropped: map[ports.DropReason]int{},
+		placed:  map[Decision]int{},
+		relayed: map[RelaySide]int{},
+		secured: map[bool]int{},
+		proofs:  map[sse.Proof]int{},
+	}
 }
 
 func (c *counts) with(f func()) { c.mu.Lock(); defer c.mu.Unlock(); f() }
@@ -281,8 +289,12 @@ func newRig(t *testing.T, engine string, o rigOptions) *rig {
 			t.Error(err)
 		}
 		if r.system != nil {
-			r.until("each connection is gone, and counted as closed", func() bool { return r.system.Conns() == 0 && r.counts.settled() })
-			r.until("each relay is counted as closed", func() bool { return r.counts.relays(RelayEntry) == 0 && r.counts.relays(RelayHome) == 0 })
+			r.until("each connection is gone, and counted as closed", func() bool {
+				return r.system.Conns() == 0 && r.counts.settled()
+			})
+			r.until("each relay is counted as closed", func() bool {
+				return r.counts.relays(RelayEntry) == 0 && r.counts.relays(RelayHome) == 0
+			})
 			if err := r.system.Close(limit); err != nil {
 				t.Error(err)
 			}
@@ -312,14 +324,27 @@ func (r *rig) newSystem(o rigOptions) *actors.System {
 	cfg := actors.DefaultConfig()
 	cfg.Node = "test"
 	cfg.RateMessages = 0
-	cfg.Rules = []actors.Rule{{Pattern: ">", Subscribe: channelrule.Allow, Publish: channelrule.Allow, PublishTo: channelrule.ToChannel}}
+	cfg.Rules = []actors.Rule{{
+		Pattern:   ">",
+		Subscribe: channelrule.Allow,
+		Publish:   channelrule.Allow,
+		PublishTo: channelrule.ToChannel,
+	}}
 	if o.actors != nil {
 		o.actors(&cfg)
 	}
 	broker := new(memoryBroker)
-	system, err := actors.NewSystem(cfg, actors.Deps{Broker: broker, Authenticator: anyone{}, Resumer: noResume{}, Encoder: message.Encoder{},
-		Recorder: r.counts, Clock: wall{}, Random: rand.Reader, Jitter: mrand.New(mrand.NewPCG(1, 2)),
-		Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
+	system, err := actors.NewSystem(cfg, actors.Deps{
+		Broker:        broker,
+		Authenticator: anyone{},
+		Resumer:       noResume{},
+		Encoder:       message.Encoder{},
+		Recorder:      r.counts,
+		Clock:         wall{},
+		Random:        rand.Reader,
+		Jitter:        mrand.New(mrand.NewPCG(1, 2)),
+		Logger:        slog.New(slog.NewTextHandler(io.Discard, nil)),
+	})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -447,7 +472,8 @@ func (r *rig) dialWith(t *testing.T, headers ...string) *testClient {
 	}
 	t.Cleanup(func() { socket.Close() })
 	socket.SetDeadline(time.Now().Add(patience))
-	conn, err := wsconform.Handshake(r.wrap(socket), "/ws/demo", append(headers, "Sec-WebSocket-Protocol: "+codec.JSON.Subprotocol())...)
+	conn, err := wsconform.Handshake(r.wrap(socket), "/ws/demo",
+		append(headers, "Sec-WebSocket-Protocol: "+codec.JSON.Subprotocol())...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -539,7 +565,9 @@ func (c *testClient) frame() (frame.Opcode, []byte, error) {
 				return 0, nil, errors.New("RSV1 without permessage-deflate")
 			}
 			var err error
-			if payload, err = io.ReadAll(flate.NewReader(io.MultiReader(bytes.NewReader(payload), strings.NewReader("\x00\x00\xff\xff\x01\x00\x00\xff\xff")))); err != nil {
+			payload, err = io.ReadAll(flate.NewReader(io.MultiReader(bytes.NewReader(payload),
+				strings.NewReader("\x00\x00\xff\xff\x01\x00\x00\xff\xff"))))
+			if err != nil {
 				return 0, nil, err
 			}
 			c.inflated++

@@ -46,7 +46,8 @@ func TestHeaderTimeout_HTTP3(t *testing.T) {
 	r := newRig(t, overHTTP3, rigOptions{edge: func(c *Config) { c.HeaderTimeout = 2 * time.Second }})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	conn, err := quic.DialAddr(ctx, r.secure, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil)
+	conn, err := quic.DialAddr(ctx, r.secure,
+		&tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,8 @@ func TestHeaderLimit(t *testing.T) {
 	eachWay(t, func(t *testing.T, way string) {
 		r := newRig(t, way, rigOptions{edge: func(c *Config) { c.MaxHeaderBytes = 4096 }})
 		for _, tt := range []struct{ size, want int }{{4200, 431}, {6000, 431}, {3900, 200}} {
-			if response, _ := r.ask("GET /ws/health HTTP/1.1\nHost: x\nCookie: a=" + strings.Repeat("x", tt.size) + "\n\n"); response.StatusCode != tt.want {
+			response, _ := r.ask("GET /ws/health HTTP/1.1\nHost: x\nCookie: a=" + strings.Repeat("x", tt.size) + "\n\n")
+			if response.StatusCode != tt.want {
 				t.Errorf("a cookie of %d bytes: got %s, want %d", tt.size, response.Status, tt.want)
 			}
 		}
@@ -47,7 +48,8 @@ func TestPassHeaders(t *testing.T) {
 			deps: func(d *Deps) { d.Sessions = handshakes{d.Sessions, seen} }})
 		const header = "Host: acme.example.org\nTracestate: a=1\nTracestate: b=2\n"
 		for _, request := range []string{
-			"GET /ws/demo HTTP/1.1\n" + header + "Upgrade: websocket\nConnection: Upgrade\nSec-WebSocket-Version: 13\nSec-WebSocket-Key: AQIDBAUGBwgJCgsMDQ4PEA==\nSec-WebSocket-Protocol: hawser.v1.json\n\n",
+			"GET /ws/demo HTTP/1.1\n" + header + "Upgrade: websocket\nConnection: Upgrade\nSec-WebSocket-Version: " +
+				"13\nSec-WebSocket-Key: AQIDBAUGBwgJCgsMDQ4PEA==\nSec-WebSocket-Protocol: hawser.v1.json\n\n",
 			"GET /ws/demo?channel=chat HTTP/1.1\n" + header + "\n",
 		} {
 			if response, _ := r.ask(request); response.StatusCode > http.StatusOK {

@@ -113,7 +113,8 @@ func TestHTTP3_EarlyData(t *testing.T) {
 	r.until("it is over", func() bool { return r.system.Conns() == 0 && r.sockets() == 0 })
 	r.counts.with(func() {
 		if r.counts.opened != 2 || r.counts.secured[true] != 1 {
-			t.Errorf("got %d connections, %d of them resumed: want 2 and 1, those of the client", r.counts.opened, r.counts.secured[true])
+			t.Errorf("got %d connections, %d of them resumed: want 2 and 1, those of the client",
+				r.counts.opened, r.counts.secured[true])
 		}
 	})
 }

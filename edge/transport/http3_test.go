@@ -47,7 +47,8 @@ func (l quicLink) Close() error { return l.CloseWithError(0, "") }
 func (b *bridge) connectHTTP3() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	conn, err := quic.DialAddr(ctx, b.host, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil)
+	conn, err := quic.DialAddr(ctx, b.host,
+		&tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil)
 	if err != nil {
 		return err
 	}
@@ -66,8 +67,15 @@ type quicClient struct {
 }
 
 func newQUICClient() *quicClient {
-	return &quicClient{TokenStore: quic.NewLRUTokenStore(1, 1),
-		tls: &tls.Config{InsecureSkipVerify: true, ServerName: "hawser.test", NextProtos: []string{http3.NextProtoH3}, ClientSessionCache: tls.NewLRUClientSessionCache(1)}}
+	return &quicClient{
+		TokenStore: quic.NewLRUTokenStore(1, 1),
+		tls: &tls.Config{
+			InsecureSkipVerify: true,
+			ServerName:         "hawser.test",
+			NextProtos:         []string{http3.NextProtoH3},
+			ClientSessionCache: tls.NewLRUClientSessionCache(1),
+		},
+	}
 }
 
 // Put implements quic.TokenStore.
@@ -81,8 +89,15 @@ func (c *quicClient) Put(key string, token *quic.ClientToken) {
 // the server's SETTINGS frame.
 func appendHandshake(b, data []byte) []byte {
 	section := []byte{0, 0} // RFC 9204 §4.5.1: no dynamic table
-	for _, field := range [][2]string{{":method", "CONNECT"}, {":protocol", "websocket"}, {":scheme", "https"}, {":authority", "hawser.test"}, {":path", "/ws/demo"},
-		{"sec-websocket-version", "13"}, {"sec-websocket-protocol", "hawser.v1.json"}} {
+	for _, field := range [][2]string{
+		{":method", "CONNECT"},
+		{":protocol", "websocket"},
+		{":scheme", "https"},
+		{":authority", "hawser.test"},
+		{":path", "/ws/demo"},
+		{"sec-websocket-version", "13"},
+		{"sec-websocket-protocol", "hawser.v1.json"},
+	} {
 		if n := byte(len(field[0])); n < 7 { // §4.5.6: a literal name, whose length uses a 3-bit prefix
 			section = append(section, 0x20|n)
 		} else {
@@ -110,7 +125,8 @@ func (c *quicClient) connect(r *rig, addr string) {
 		t.Fatal(err)
 	}
 	stream.SetDeadline(time.Now().Add(patience))
-	if _, err := stream.Write(appendHandshake(nil, frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4}))); err != nil {
+	if _, err := stream.Write(appendHandshake(nil,
+		frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4}))); err != nil {
 		t.Fatal(err)
 	}
 	for got := []byte(nil); !bytes.Contains(got, []byte(`"connected"`)); {
@@ -140,7 +156,8 @@ func TestHTTP3_Refused(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var refused *quic.TransportError
-	if _, err := quic.DialAddr(ctx, r.secure, newQUICClient().tls, nil); !errors.As(err, &refused) || refused.ErrorCode != quic.ConnectionRefused {
+	if _, err := quic.DialAddr(ctx, r.secure, newQUICClient().tls, nil); !errors.As(err, &refused) ||
+		refused.ErrorCode != quic.ConnectionRefused {
 		t.Errorf("got %v, want the connection refused", err)
 	}
 	r.connected(t) // uses the existing connection

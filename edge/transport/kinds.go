@@ -38,9 +38,9 @@ type Kinds struct {
 	// Number of open connections that an in-place upgrade would keep open. The kind is "websocket", "event_stream" or
 	// "relayed". A relayed client counts on both of its nodes.
 	Carriable map[string]int `metric:"hawser_edge_carriable_connections" label:"kind"`
-	// Number of open connections that an in-place upgrade would move or close. The kind is "tls12" (a CBC cipher suite),
-	// "multiplexed" (HTTP/2 or HTTP/3), "relayed" (such a client that this node relays) or "other"
-	// (the goroutine engine or FIPS 140 mode).
+	// Number of open connections that an in-place upgrade would move or close. The kind is "tls12" (a CBC
+	// cipher suite), "multiplexed" (HTTP/2 or HTTP/3), "relayed" (such a client that this node relays) or
+	// "other" (the goroutine engine or FIPS 140 mode).
 	Uncarriable map[string]int `metric:"hawser_edge_uncarriable_connections" label:"kind"`
 }
 
@@ -53,8 +53,16 @@ func (s *Server) Kinds() Kinds {
 		guests, otherGuests = 0, guests+otherGuests
 	}
 	return Kinds{
-		Carriable: map[string]int{"websocket": polled(kindWebSocket), "event_stream": polled(kindEventStream), "relayed": guests + polled(kindTunnel)},
-		Uncarriable: map[string]int{"tls12": blocking(kindTLS12), "multiplexed": blocking(kindMultiplexed), "other": blocking(kindOther),
-			"relayed": otherGuests + max(s.Tunnels()-polled(kindTunnel), 0)},
+		Carriable: map[string]int{
+			"websocket":    polled(kindWebSocket),
+			"event_stream": polled(kindEventStream),
+			"relayed":      guests + polled(kindTunnel),
+		},
+		Uncarriable: map[string]int{
+			"tls12":       blocking(kindTLS12),
+			"multiplexed": blocking(kindMultiplexed),
+			"other":       blocking(kindOther),
+			"relayed":     otherGuests + max(s.Tunnels()-polled(kindTunnel), 0),
+		},
 	}
 }

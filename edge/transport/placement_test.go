@@ -92,7 +92,8 @@ func TestRelay_TellsHome(t *testing.T) {
 	eachSocket(t, func(t *testing.T, engine string) {
 		stub := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
 		streams := stub.Layer(peer.Relay)
-		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{edge: func(c *Config) { c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} }})
+		p := newPair(t, engine, func(string) *peer.Files { return nil },
+			rigOptions{edge: func(c *Config) { c.ProxyFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} }})
 		p.placer.elsewhere.PeerAddr = stub.Addr()
 		socket, err := net.Dial("tcp", p.entry.addr)
 		if err != nil {
@@ -101,7 +102,8 @@ func TestRelay_TellsHome(t *testing.T) {
 		defer socket.Close()
 		socket.SetDeadline(time.Now().Add(patience))
 		socket.Write(proxyHeader(192, 0, 2, 7))
-		conn, err := wsconform.Handshake(p.entry.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Authorization: Bearer "+longToken)
+		conn, err := wsconform.Handshake(p.entry.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json",
+			"Authorization: Bearer "+longToken)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,8 +122,10 @@ func TestRelay_TellsHome(t *testing.T) {
 				relay.WriteMessage(stream, &clusterv1.RelayAnswer{Accepted: true})
 			}
 		}
-		if open.Remote != "192.0.2.7" || open.Tenant != "demo" || open.Token != longToken || open.From != "entry" || open.To != "home" ||
-			open.Version != 7 || open.Subprotocol != "hawser.v1.json" || open.Deflate || open.Fresh || open.ClusterId != peertest.Cluster {
+		if open.Remote != "192.0.2.7" || open.Tenant != "demo" || open.Token != longToken ||
+			open.From != "entry" || open.To != "home" ||
+			open.Version != 7 || open.Subprotocol != "hawser.v1.json" || open.Deflate || open.Fresh ||
+			open.ClusterId != peertest.Cluster {
 			t.Errorf("got %v", &open)
 		}
 	})
@@ -133,7 +137,13 @@ func TestRelay_HomeRefuses(t *testing.T) {
 		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{})
 		other := peertest.Open(t, peertest.Config("entry", nil), peer.Deps{}).Layer(peer.Relay)
 		good := func() *clusterv1.RelayOpen {
-			return &clusterv1.RelayOpen{ClusterId: peertest.Cluster, From: "entry", To: "home", Tenant: "demo", Subprotocol: "hawser.v1.json"}
+			return &clusterv1.RelayOpen{
+				ClusterId:   peertest.Cluster,
+				From:        "entry",
+				To:          "home",
+				Tenant:      "demo",
+				Subprotocol: "hawser.v1.json",
+			}
 		}
 		for want, change := range map[string]func(*clusterv1.RelayOpen){
 			relay.ReasonWrongCluster: func(o *clusterv1.RelayOpen) { o.ClusterId = "other" },
@@ -153,7 +163,8 @@ func TestRelay_HomeRefuses(t *testing.T) {
 			if err := relay.WriteMessage(stream, open); err != nil {
 				t.Fatal(err)
 			}
-			if err := relay.ReadMessage(stream, &answer); err != nil || answer.Accepted || answer.Reason != strings.TrimSpace(want) {
+			if err := relay.ReadMessage(stream, &answer); err != nil || answer.Accepted ||
+				answer.Reason != strings.TrimSpace(want) {
 				t.Errorf("got %v, %v: want %s", &answer, err, want)
 			}
 			stream.Close()

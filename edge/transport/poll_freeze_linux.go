@@ -177,7 +177,8 @@ func (e pollCarrier) Freeze(ctx context.Context) Frozen {
 	f := e.lockLoops()
 	f.lostRelays = lostTunnels + lostGuests
 	if f.lostRelays > 0 {
-		e.log.Warn("closing relayed clients because their other node has not responded before the pause", "connections", f.lostRelays)
+		e.log.Warn("closing relayed clients because their other node has not responded before the pause",
+			"connections", f.lostRelays)
 	}
 	for _, s := range f.sockets() {
 		s.settle()
@@ -275,7 +276,9 @@ func (s *pollSocket) exportTunnel() *handoverv1.Socket {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	state := &handoverv1.Socket{Tunnel: &handoverv1.Tunnel{Trunk: key.Trunk, Line: key.Line, ToHome: p.unsent, ToClient: p.pending}}
+	state := &handoverv1.Socket{
+		Tunnel: &handoverv1.Tunnel{Trunk: key.Trunk, Line: key.Line, ToHome: p.unsent, ToClient: p.pending},
+	}
 	s.exportTLS(state)
 	return state
 }

@@ -19,7 +19,9 @@ import (
 // rejected.
 func TestProxyProtocol(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
-		request := strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n")
+		request := strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+
+			"Sec-WebSocket-Protocol: hawser.v1.json\n\n",
+			"\n", "\r\n")
 		ask := func(t *testing.T, r *rig, prefix []byte) (*http.Response, net.Conn) {
 			conn, err := net.Dial("tcp", r.addr)
 			if err != nil {

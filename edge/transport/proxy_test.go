@@ -54,7 +54,8 @@ func TestForwardedFor(t *testing.T) {
 			defer socket.Close()
 			socket.SetDeadline(time.Now().Add(patience))
 			got := "refused"
-			if _, err := wsconform.Handshake(socket, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "X-Forwarded-For: "+step.header); err == nil {
+			if _, err := wsconform.Handshake(socket, "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json",
+				"X-Forwarded-For: "+step.header); err == nil {
 				got = <-remotes
 			}
 			if got != step.want {

@@ -21,13 +21,15 @@ import (
 // It returns the disconnect message.
 func (c *testClient) farewell() *clientv1.Disconnect {
 	c.t.Helper()
-	c.send(`[{"id":1,"connect":{}},{"id":2,"publish":{"channel":"x","data":1}}]`) // SDKs send commands as soon as the socket is open
+	// SDKs send commands as soon as the socket is open.
+	c.send(`[{"id":1,"connect":{}},{"id":2,"publish":{"channel":"x","data":1}}]`)
 	d := c.next().GetDisconnect()
 	if d == nil {
 		c.t.Fatal("got another message than disconnect")
 	}
 	op, payload, err := c.frame()
-	if err != nil || op != frame.Close || len(payload) < 2 || uint32(payload[0])<<8|uint32(payload[1]) != d.Code || len(payload) > 125 {
+	if err != nil || op != frame.Close || len(payload) < 2 ||
+		uint32(payload[0])<<8|uint32(payload[1]) != d.Code || len(payload) > 125 {
 		c.t.Fatalf("got opcode %d, % x, %v, want a close frame with %d", op, payload, err, d.Code)
 	}
 	if _, _, err := c.frame(); err != io.EOF {
@@ -48,16 +50,21 @@ func TestPageIsTold(t *testing.T) {
 			refusal *admission.Refusal
 			want    *clientv1.Disconnect
 		}{
-			{"rate", admission.Limits{AcceptRate: 1, AcceptBurst: 1, Origins: []string{"*"}}, page, admission.RefuseRate, &clientv1.Disconnect{Code: 1013, Reason: "accept_rate", Reconnect: true}},
-			{"per ip", admission.Limits{MaxConnsPerIP: 1, Origins: []string{"*"}}, page, admission.RefusePerIP, &clientv1.Disconnect{Code: 1013, Reason: "per_ip", Reconnect: true, RetryAfterMs: 30_000}},
-			{"origin", admission.Limits{Origins: []string{"https://example.org"}}, page, admission.RefuseOrigin, &clientv1.Disconnect{Code: 4403, Reason: "origin", Reconnect: true}},
-			{"tenant", admission.Limits{}, strings.Replace(page, "/ws/demo", "/ws/my.app", 1), admission.RefuseTenant, &clientv1.Disconnect{Code: 4400, Reason: "bad_tenant"}},
+			{"rate", admission.Limits{AcceptRate: 1, AcceptBurst: 1, Origins: []string{"*"}}, page,
+				admission.RefuseRate, &clientv1.Disconnect{Code: 1013, Reason: "accept_rate", Reconnect: true}},
+			{"per ip", admission.Limits{MaxConnsPerIP: 1, Origins: []string{"*"}}, page, admission.RefusePerIP,
+				&clientv1.Disconnect{Code: 1013, Reason: "per_ip", Reconnect: true, RetryAfterMs: 30_000}},
+			{"origin", admission.Limits{Origins: []string{"https://example.org"}}, page, admission.RefuseOrigin,
+				&clientv1.Disconnect{Code: 4403, Reason: "origin", Reconnect: true}},
+			{"tenant", admission.Limits{}, strings.Replace(page, "/ws/demo", "/ws/my.app", 1), admission.RefuseTenant,
+				&clientv1.Disconnect{Code: 4400, Reason: "bad_tenant"}},
 		} {
 			t.Run(test.name, func(t *testing.T) {
 				r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits = test.limits }})
 				r.connected(t)
 				resp, c := r.ask(test.request)
-				if resp.StatusCode != http.StatusSwitchingProtocols || resp.Header.Get("Sec-Websocket-Protocol") != "hawser.v1.json" {
+				if resp.StatusCode != http.StatusSwitchingProtocols ||
+					resp.Header.Get("Sec-Websocket-Protocol") != "hawser.v1.json" {
 					t.Fatalf("got %s %v, want 101", resp.Status, resp.Header)
 				}
 				got := c.farewell()
@@ -78,7 +85,8 @@ func TestPageIsTold(t *testing.T) {
 				}
 				resp, _ = r.ask(strings.Replace(page, "Origin:", "X-Origin:", 1))
 				if resp.StatusCode != test.refusal.Status || resp.Header.Get("Retry-After") == "" {
-					t.Errorf("a program got %s %v, want %d with Retry-After", resp.Status, resp.Header, test.refusal.Status)
+					t.Errorf("a program got %s %v, want %d with Retry-After",
+						resp.Status, resp.Header, test.refusal.Status)
 				}
 			})
 		}

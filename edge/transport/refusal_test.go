@@ -16,7 +16,8 @@ import (
 )
 
 // page is a handshake request from a browser.
-const page = "GET /ws/demo HTTP/1.1\n" + upgradeHead + "Sec-WebSocket-Protocol: hawser.v1.json\nOrigin: https://app.example.org\n\n"
+const page = "GET /ws/demo HTTP/1.1\n" + upgradeHead +
+	"Sec-WebSocket-Protocol: hawser.v1.json\nOrigin: https://app.example.org\n\n"
 
 // ask sends a handshake request. It returns the response and a client for reading any
 // frames that follow.
@@ -43,7 +44,9 @@ func TestSDKIsTold(t *testing.T) {
 	r := newRig(t, "poll", rigOptions{edge: func(c *Config) { c.Limits = admission.Limits{MaxConnsPerIP: 1} }})
 	r.connected(t)
 	lost := make(chan *client.DisconnectError, 1) // receives the first error; never closed
-	c, err := client.New(client.Config{URL: "ws://" + r.addr + "/ws/demo", Header: http.Header{"Origin": {"http://" + r.addr}},
+	c, err := client.New(client.Config{
+		URL:    "ws://" + r.addr + "/ws/demo",
+		Header: http.Header{"Origin": {"http://" + r.addr}},
 		OnState: func(_ context.Context, change client.StateChange) {
 			if change.Err != nil {
 				select {
@@ -51,7 +54,8 @@ func TestSDKIsTold(t *testing.T) {
 				default:
 				}
 			}
-		}})
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +65,8 @@ func TestSDKIsTold(t *testing.T) {
 	go c.Connect(ctx) // exits when ctx is done or Close is called
 	select {
 	case got := <-lost:
-		if got.Code != cause.Overload || !strings.HasPrefix(got.Reason, "per_ip") || got.RetryAfter != 30*time.Second || got.Advice != cause.Retry {
+		if got.Code != cause.Overload || !strings.HasPrefix(got.Reason, "per_ip") || got.RetryAfter != 30*time.Second ||
+			got.Advice != cause.Retry {
 			t.Errorf("got %+v, want per_ip and 30 s", got)
 		}
 	case <-ctx.Done():
@@ -74,7 +79,8 @@ func TestSDKIsTold(t *testing.T) {
 func TestFull(t *testing.T) {
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Files = 1 }}) // every descriptor exceeds this limit
-		if resp, _ := r.ask(page); resp.StatusCode != http.StatusServiceUnavailable || r.counts.refusedAs(admission.RefuseFull) != 1 {
+		resp, _ := r.ask(page)
+		if resp.StatusCode != http.StatusServiceUnavailable || r.counts.refusedAs(admission.RefuseFull) != 1 {
 			t.Errorf("got %s, want 503 full", resp.Status)
 		}
 	})
@@ -111,7 +117,8 @@ func TestPlainHTTP(t *testing.T) {
 		}
 		get("GET / HTTP/1.0\n\n", 200, "the page")
 		get("GET /hawser.js HTTP/1.0\nHost: x\nConnection: close\n\n", 200, "the page")
-		get("POST /v1/place HTTP/1.0\nHost: x\nContent-Length: 32\n\n"+`{"tenant":"demo","session":"se"}`, 200, `"node"`)
+		get("POST /v1/place HTTP/1.0\nHost: x\nContent-Length: 32\n\n"+`{"tenant":"demo","session":"se"}`,
+			200, `"node"`)
 		get("GET /ws/health HTTP/1.0\n\n", 200, "OK")
 		get("GET /ws/health HTTP/1.1\nHost: x\n\n", 200, "OK")
 		get("GET /ws/demo HTTP/1.0\n"+upgradeHead+"\n", 400, "proxy_http_version 1.1")

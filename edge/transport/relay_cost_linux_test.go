@@ -49,7 +49,8 @@ func TestRelay_CostClients(t *testing.T) {
 			}
 			conn.Write(frame.AppendMasked(nil, frame.Text, []byte(first), [4]byte{1, 2, 3, 4}))
 			conn.Read(make([]byte, 4096))
-			conn.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":2,"subscribe":{"channel":"news"}}`), [4]byte{1, 2, 3, 4}))
+			conn.Write(frame.AppendMasked(nil, frame.Text,
+				[]byte(`{"id":2,"subscribe":{"channel":"news"}}`), [4]byte{1, 2, 3, 4}))
 			<-gate
 			conn.SetDeadline(time.Time{})
 			io.CopyBuffer(struct{ io.Writer }{io.Discard}, conn, make([]byte, 4096))

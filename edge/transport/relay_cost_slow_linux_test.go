@@ -29,7 +29,11 @@ func costNow() cost {
 	runtime.ReadMemStats(&m)
 	var r syscall.Rusage
 	syscall.Getrusage(syscall.RUSAGE_SELF, &r)
-	return cost{time.Duration(r.Utime.Nano() + r.Stime.Nano()), float64(m.HeapAlloc + m.StackInuse), float64(openDescriptors())}
+	return cost{
+		time.Duration(r.Utime.Nano() + r.Stime.Nano()),
+		float64(m.HeapAlloc + m.StackInuse),
+		float64(openDescriptors()),
+	}
 }
 
 // TestRelay_Cost compares the cost of relayed clients with that of direct clients.
@@ -67,8 +71,10 @@ func TestRelay_Cost(t *testing.T) {
 				p.home.until("all have it", func() bool { return p.writes(node) >= all })
 			}
 			done, n := costNow(), float64(*crowd)
-			t.Logf("a connect %.0f µs, a delivery %.1f µs, %.2f KB and %.2f descriptors a client", float64((up.cpu-before.cpu).Microseconds())/n,
-				float64((done.cpu-up.cpu).Microseconds())/n/rounds, (up.memory-before.memory)/1024/n, (up.descriptors-before.descriptors)/n)
+			t.Logf("a connect %.0f µs, a delivery %.1f µs, %.2f KB and %.2f descriptors a client",
+				float64((up.cpu-before.cpu).Microseconds())/n,
+				float64((done.cpu-up.cpu).Microseconds())/n/rounds, (up.memory-before.memory)/1024/n,
+				(up.descriptors-before.descriptors)/n)
 		})
 	}
 }

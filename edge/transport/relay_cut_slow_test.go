@@ -27,6 +27,8 @@ func TestRelay_CloseRelays(t *testing.T) {
 		if _, err := io.Copy(io.Discard, c.conn); err != nil && !strings.Contains(err.Error(), "reset") {
 			t.Errorf("got %v, want the end", err)
 		}
-		p.entry.until("the relay is gone", func() bool { return p.entry.sockets() == 0 && len(p.entry.server.RelayHomes()) == 0 })
+		p.entry.until("the relay is gone", func() bool {
+			return p.entry.sockets() == 0 && len(p.entry.server.RelayHomes()) == 0
+		})
 	})
 }

@@ -48,15 +48,18 @@ func TestRelay_Serves(t *testing.T) {
 			}
 		}
 		if p.home.system.Conns() != 2 || p.entry.system.Conns() != 0 {
-			t.Errorf("%d connections at home and %d at the entry, want 2 and 0", p.home.system.Conns(), p.entry.system.Conns())
+			t.Errorf("%d connections at home and %d at the entry, want 2 and 0",
+				p.home.system.Conns(), p.entry.system.Conns())
 		}
 		if p.home.server.Sockets() != 2 || p.entry.server.Sockets() != 1 {
-			t.Errorf("%d sockets at home and %d at the entry, want 2 and 1", p.home.server.Sockets(), p.entry.server.Sockets())
+			t.Errorf("%d sockets at home and %d at the entry, want 2 and 1",
+				p.home.server.Sockets(), p.entry.server.Sockets())
 		}
 		if got := p.home.server.Guests(); len(got) != 1 || got[0].Entry != "entry" {
 			t.Errorf("relayed from the entry: %d connections, want 1", len(got))
 		}
-		if n := p.entry.counts.placedAs(DecideRelay); n != 1 || p.home.counts.relays(RelayHome) != 1 || p.entry.counts.relays(RelayEntry) != 1 {
+		n := p.entry.counts.placedAs(DecideRelay)
+		if n != 1 || p.home.counts.relays(RelayHome) != 1 || p.entry.counts.relays(RelayEntry) != 1 {
 			t.Errorf("counted %d relays, want one on each side", n)
 		}
 	})
@@ -100,13 +103,17 @@ func (c *testClient) publication() *clientv1.Publication {
 // node.
 func TestRelay_Conformance(t *testing.T) {
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
-		p := newPair(t, engine, files, rigOptions{echo: true, edge: func(c *Config) { c.MaxMessageBytes = carriedBytes }})
+		p := newPair(t, engine, files, rigOptions{
+			echo: true,
+			edge: func(c *Config) { c.MaxMessageBytes = carriedBytes },
+		})
 		much := frame.Text
 		if files("entry") != nil {
 			much = frame.Binary
 		}
 		conformCarried(t, p.echoing, much)
-		if p.home.counts.placedAs(DecideRelay)+p.entry.counts.placedAs(DecideUnusual) != 0 || p.entry.counts.placedAs(DecideRelay) == 0 {
+		if p.home.counts.placedAs(DecideRelay)+p.entry.counts.placedAs(DecideUnusual) != 0 ||
+			p.entry.counts.placedAs(DecideRelay) == 0 {
 			t.Errorf("placed %v: want relays only", p.entry.counts.placed)
 		}
 	})
@@ -151,7 +158,8 @@ func TestRelay_Hostile(t *testing.T) {
 func TestRelay_SlowConsumer(t *testing.T) {
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{
-			edge:   func(c *Config) { c.CloseTimeout, c.RelayStall = 200*time.Millisecond, time.Hour }, // the home node must detect the stall first
+			// The home node must detect the stall first.
+			edge:   func(c *Config) { c.CloseTimeout, c.RelayStall = 200*time.Millisecond, time.Hour },
 			actors: func(c *actors.Config) { c.OutboxBytes, c.Shards = 64<<10, 1 },
 		})
 		slow, good := p.relayed(t), p.relayed(t)
@@ -162,7 +170,8 @@ func TestRelay_SlowConsumer(t *testing.T) {
 		filler := strings.Repeat("x", 16<<10)
 		for n := 0; p.home.counts.closedAs(cause.SlowConsumer) == 0; n++ {
 			p.home.system.Deliver("demo", "news", 0, fmt.Appendf(nil, `{"n":%d,"filler":"%s"}`, n, filler))
-			if want, got := fmt.Sprintf(`{"n":%d,`, n), string(good.publication().GetData()); !strings.HasPrefix(got, want) {
+			want, got := fmt.Sprintf(`{"n":%d,`, n), string(good.publication().GetData())
+			if !strings.HasPrefix(got, want) {
 				t.Fatalf("the neighbour got %.40q, want %s", got, want)
 			}
 			if n > 4000 {
@@ -189,7 +198,9 @@ func TestRelay_Stall(t *testing.T) {
 		for range 32 {
 			p.home.system.Deliver("demo", "news", 0, fmt.Appendf(nil, `"%s"`, filler))
 		}
-		p.home.until("the client is cut", func() bool { return p.entry.sockets()+p.home.sockets() == 0 && p.home.counts.settled() })
+		p.home.until("the client is cut", func() bool {
+			return p.entry.sockets()+p.home.sockets() == 0 && p.home.counts.settled()
+		})
 		if n := p.home.counts.closedAs(cause.PeerLost); n != 1 {
 			t.Errorf("counted %d closes as lost, want 1", n)
 		}
@@ -230,7 +241,9 @@ func TestRelay_Ends(t *testing.T) {
 			t.Run(test.name, func(t *testing.T) {
 				before, ended := p.home.counts.closedAs(test.want), p.home.counts.endedBy(test.by)
 				test.end(p.relayed(t))
-				p.home.until("the close is counted", func() bool { return p.home.counts.closedAs(test.want) == before+1 })
+				p.home.until("the close is counted", func() bool {
+					return p.home.counts.closedAs(test.want) == before+1
+				})
 				if p.home.counts.endedBy(test.by) != ended+1 {
 					p.home.counts.with(func() { t.Errorf("ended by %v, want %v", p.home.counts.ended, test.by) })
 				}
@@ -282,7 +295,9 @@ func TestRelay_FallsBack(t *testing.T) {
 			want  Decision
 			spoil func(t *testing.T, p *pair)
 		}{
-			{"unreachable", DecideUnreachable, func(t *testing.T, p *pair) { p.placer.elsewhere.PeerAddr = testkit.RefusingAddress(t) }},
+			{"unreachable", DecideUnreachable, func(t *testing.T, p *pair) {
+				p.placer.elsewhere.PeerAddr = testkit.RefusingAddress(t)
+			}},
 			{"another node", DecideUnreachable, func(t *testing.T, p *pair) { p.placer.elsewhere.Node = "third" }},
 			{"draining", DecideRefused, func(t *testing.T, p *pair) { p.home.server.Stop() }},
 			{"full", DecideRefused, func(t *testing.T, p *pair) {
@@ -346,7 +361,8 @@ func TestRelay_SilentLine(t *testing.T) {
 	eachSocket(t, func(t *testing.T, engine string) {
 		mute := peertest.Open(t, peertest.Config("home", nil), peer.Deps{})
 		sink(t, agreeing{mute.Layer(peer.Relay)})
-		p := newPair(t, engine, func(string) *peer.Files { return nil }, rigOptions{edge: func(c *Config) { c.RelayTimeout = 100 * time.Millisecond }})
+		p := newPair(t, engine, func(string) *peer.Files { return nil },
+			rigOptions{edge: func(c *Config) { c.RelayTimeout = 100 * time.Millisecond }})
 		p.placer.elsewhere.PeerAddr = mute.Addr()
 		for i := range 3 {
 			c := p.entry.dial(t)
@@ -403,15 +419,18 @@ func TestRelay_Crowd(t *testing.T) {
 		for range conns {
 			clients = append(clients, p.relayed(t))
 		}
-		if p.home.system.Conns() != conns || p.home.counts.relays(RelayHome) != conns || p.entry.counts.relays(RelayEntry) != conns {
-			t.Errorf("%d connections, %d relays: want %d", p.home.system.Conns(), p.home.counts.relays(RelayHome), conns)
+		if p.home.system.Conns() != conns || p.home.counts.relays(RelayHome) != conns ||
+			p.entry.counts.relays(RelayEntry) != conns {
+			t.Errorf("%d connections, %d relays: want %d",
+				p.home.system.Conns(), p.home.counts.relays(RelayHome), conns)
 		}
 		want := conns / 10 // allowance for the trunks
 		if engine != "poll" && engine != overTLS {
 			want += conns
 		}
 		if engine != overHTTP2 { // over HTTP/2, the test's clients also use goroutines
-			p.home.until(fmt.Sprintf("%d goroutines at most for %d relayed clients", want, conns), // handshake goroutines exit slightly later
+			// Handshake goroutines exit slightly later.
+			p.home.until(fmt.Sprintf("%d goroutines at most for %d relayed clients", want, conns),
 				func() bool { return runtime.NumGoroutine()-goroutines <= want })
 		}
 		if n := p.homePort.Stats().Accepted[peer.Relay]; int(n) > conns/10 {

@@ -25,7 +25,13 @@ func (o *oracle) Alone() bool { return o.alone.Load() }
 
 func (o *oracle) Place(_, resumeToken string) Placement {
 	if resumeToken == "" {
-		return Placement{Here: true, Node: "entry", URL: "ws://entry.example.org", Version: o.elsewhere.Version, Fresh: true}
+		return Placement{
+			Here:    true,
+			Node:    "entry",
+			URL:     "ws://entry.example.org",
+			Version: o.elsewhere.Version,
+			Fresh:   true,
+		}
 	}
 	return o.elsewhere
 }
@@ -65,7 +71,12 @@ func newPair(t *testing.T, engine string, files func(string) *peer.Files, o rigO
 	t.Helper()
 	homePort := peertest.Open(t, peertest.Config("home", files("home")), peer.Deps{})
 	entryPort := peertest.Open(t, peertest.Config("entry", files("entry")), peer.Deps{})
-	p := &pair{homePort: homePort, placer: &oracle{elsewhere: Placement{Node: "home", PeerAddr: homePort.Addr(), URL: "ws://home.example.org", Version: 7}}}
+	p := &pair{
+		homePort: homePort,
+		placer: &oracle{
+			elsewhere: Placement{Node: "home", PeerAddr: homePort.Addr(), URL: "ws://home.example.org", Version: 7},
+		},
+	}
 	node := func(id string, o rigOptions) *rig {
 		edge, acting := o.edge, o.actors
 		o.edge = func(c *Config) {

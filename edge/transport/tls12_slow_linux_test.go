@@ -158,9 +158,10 @@ func TestTLS12_OtherImplementationsOnBadLink(t *testing.T) {
 func TestTLS12_OthersResumeAndRenegotiate(t *testing.T) {
 	const resuming = " --resume --inline-commands"
 	for name, test := range map[string]struct{ command, alert string }{
-		"gnutls":                  {gnutls12 + "CHACHA20-POLY1305" + resuming, "fatal alert has been received"},
-		"gnutls without RFC 7627": {gnutls12 + "AES-256-GCM:%NO_SESSION_HASH" + resuming, "fatal alert has been received"},
-		"java":                    {javaPipe + "TLSv1.2", "Received fatal alert: unexpected_message"},
+		"gnutls": {gnutls12 + "CHACHA20-POLY1305" + resuming, "fatal alert has been received"},
+		"gnutls without RFC 7627": {gnutls12 + "AES-256-GCM:%NO_SESSION_HASH" + resuming,
+			"fatal alert has been received"},
+		"java": {javaPipe + "TLSv1.2", "Received fatal alert: unexpected_message"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, caFile := newProgramRig(t, echoSessions{})

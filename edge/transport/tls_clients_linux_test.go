@@ -39,9 +39,10 @@ process.stdin.pipe(s).pipe(process.stdout); s.on("close", () => process.stdin.de
 const (
 	openssl   = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -ciphersuites "
 	openssl12 = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -tls1_2 -cipher ECDHE-ECDSA-"
-	gnutls12  = "gnutls-cli --insecure --logfile /dev/null --port PORT 127.0.0.1 --priority NORMAL:-VERS-ALL:+VERS-TLS1.2:-CIPHER-ALL:+"
-	nss12     = "tstclnt -4 -D -f -o -h 127.0.0.1 -p PORT -V tls1.2:tls1.2 -c "
-	javaPipe  = "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC testdata/Pipe.java PORT ROOTS "
+	gnutls12  = "gnutls-cli --insecure --logfile /dev/null --port PORT 127.0.0.1 --priority " +
+		"NORMAL:-VERS-ALL:+VERS-TLS1.2:-CIPHER-ALL:+"
+	nss12    = "tstclnt -4 -D -f -o -h 127.0.0.1 -p PORT -V tls1.2:tls1.2 -c "
+	javaPipe = "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC testdata/Pipe.java PORT ROOTS "
 )
 
 // newProgramRig returns a rig for clients that are other programs, and the file with the certificate of its CA.
@@ -120,7 +121,8 @@ func TestTLS_OpenSSLResumesAndRenegotiates(t *testing.T) {
 		r.awaitPath(TLSPoll, uint64(i+1))
 		io.WriteString(stdin, "R\n")
 		_ = cmd.Wait() // OpenSSL treats the refusal as an error
-		if text := output.String(); !strings.Contains(text, "unexpected message") || strings.Contains(text, "Reused,") != (i == 1) {
+		text := output.String()
+		if !strings.Contains(text, "unexpected message") || strings.Contains(text, "Reused,") != (i == 1) {
 			t.Errorf("connection %d:\n%s", i, text)
 		}
 	}
@@ -138,7 +140,8 @@ func echoThrough(t *testing.T, command []string) {
 		t.Fatal(err)
 	}
 	defer func() { cancel(); cmd.Wait() }()
-	conn, err := wsconform.Handshake(programConn{stdin: stdin, stdout: stdout}, "/ws/echo", "Sec-WebSocket-Protocol: hawser.v1.json")
+	conn, err := wsconform.Handshake(programConn{stdin: stdin, stdout: stdout}, "/ws/echo",
+		"Sec-WebSocket-Protocol: hawser.v1.json")
 	if err != nil {
 		io.Copy(os.Stderr, stderr)
 		t.Fatal(err)

@@ -25,7 +25,8 @@ import (
 )
 
 // demoRequest opens a WebSocket.
-var demoRequest = strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n")
+var demoRequest = strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n",
+	"\n", "\r\n")
 
 // openOn performs the WebSocket handshake on a TLS connection.
 func openOn(t *testing.T, secure *tls.Conn) *testClient {
@@ -60,7 +61,9 @@ func (c *testClient) wantConnected() {
 
 func (r *rig) awaitPath(path TLSPath, n uint64) {
 	r.t.Helper()
-	r.until(fmt.Sprintf("%d WebSockets took the path %s", n, path), func() bool { return r.server.TLSStats().Paths[path] == n })
+	r.until(fmt.Sprintf("%d WebSockets took the path %s", n, path), func() bool {
+		return r.server.TLSStats().Paths[path] == n
+	})
 }
 
 // TestTLS_Paths verifies that clients of each cipher suite share a port that also offers HTTP/2, and
@@ -75,7 +78,9 @@ func TestTLS_Paths(t *testing.T) {
 	} {
 		t.Run(tls.CipherSuiteName(suite), func(t *testing.T) {
 			var server *tls.Config
-			r := newRig(t, overTLS, rigOptions{edge: func(c *Config) { server, c.TLS.NextProtos = c.TLS, []string{"h2", "http/1.1"} }})
+			r := newRig(t, overTLS, rigOptions{
+				edge: func(c *Config) { server, c.TLS.NextProtos = c.TLS, []string{"h2", "http/1.1"} },
+			})
 			config := &tls.Config{InsecureSkipVerify: true, ServerName: "edge", NextProtos: []string{"http/1.1"},
 				ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 			if suite != tls.TLS_AES_128_GCM_SHA256 {
@@ -111,7 +116,12 @@ func TestTLS_RejectedTicket(t *testing.T) {
 			return config, nil
 		}
 	}})
-	config := &tls.Config{InsecureSkipVerify: true, ServerName: "edge", MaxVersion: tls.VersionTLS12, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+	config := &tls.Config{
+		InsecureSkipVerify: true,
+		ServerName:         "edge",
+		MaxVersion:         tls.VersionTLS12,
+		ClientSessionCache: tls.NewLRUClientSessionCache(1),
+	}
 	for range 2 {
 		secure := tls.Client(r.socket(t), config)
 		openOn(t, secure).wantConnected()
@@ -147,7 +157,8 @@ func TestTLS_ACMEChallenge(t *testing.T) {
 		c.TLS.NextProtos, c.HeaderTimeout = []string{"http/1.1", acmeProtocol}, 2*patience
 	}})
 	secure := tls.Client(r.socket(t), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{acmeProtocol}})
-	if got, err := io.ReadAll(secure); len(got) > 0 || err != nil || secure.ConnectionState().NegotiatedProtocol != acmeProtocol {
+	got, err := io.ReadAll(secure)
+	if len(got) > 0 || err != nil || secure.ConnectionState().NegotiatedProtocol != acmeProtocol {
 		t.Errorf("got %q, %v, want a handshake and the end of the stream", got, err)
 	}
 }
@@ -425,7 +436,9 @@ func testSealedFramesAreKept(t *testing.T, newRig func(rigOptions) *rig) {
 func TestTLS_PlainRequest(t *testing.T) {
 	socket := newRig(t, overTLS, rigOptions{}).socket(t)
 	fmt.Fprint(socket, "GET /ws/demo HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	if got, err := io.ReadAll(socket); err != nil || !bytes.HasPrefix(got, []byte("HTTP/1.1 400 ")) || !bytes.Contains(got, []byte("use wss:// or https://")) {
+	got, err := io.ReadAll(socket)
+	if err != nil || !bytes.HasPrefix(got, []byte("HTTP/1.1 400 ")) ||
+		!bytes.Contains(got, []byte("use wss:// or https://")) {
 		t.Errorf("got %q, %v, want status 400 with advice to use TLS", got, err)
 	}
 }

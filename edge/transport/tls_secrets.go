@@ -44,7 +44,8 @@ func handoverConfig(base *tls.Config) *tls.Config {
 // offersTLS13 ignores the version in the hello's header, which cannot select TLS 1.3 (RFC 8446 §4.2.1).
 func offersTLS13(hello *tls.ClientHelloInfo) bool {
 	const supportedVersions = 43 // the number of the extension
-	return slices.Contains(hello.Extensions, supportedVersions) && slices.Contains(hello.SupportedVersions, tls.VersionTLS13)
+	return slices.Contains(hello.Extensions, supportedVersions) &&
+		slices.Contains(hello.SupportedVersions, tls.VersionTLS13)
 }
 
 // expireTicketKeys discards the expired automatic keys that observeTickets has used. crypto/tls does so

@@ -159,7 +159,8 @@ func TestMessages_BadInput(t *testing.T) {
 			{"cut off", `{"id":1,"connect":{`, cause.BadRequest},
 			{"id out of range", `{"id":99999999999,"connect":{}}`, cause.BadRequest},
 			{"two commands", `{"id":1,"connect":{},"ping":{}}`, cause.BadRequest},
-			{"too many", "[" + strings.Repeat(`{"ping":{}},`, codec.MaxMessagesPerFrame) + `{"ping":{}}]`, cause.BadRequest},
+			{"too many",
+				"[" + strings.Repeat(`{"ping":{}},`, codec.MaxMessagesPerFrame) + `{"ping":{}}]`, cause.BadRequest},
 			{"not connect first", `{"id":1,"subscribe":{"channel":"news"}}`, cause.BadRequest},
 			{"bad token", `{"id":1,"connect":{"token":"bad"}}`, cause.Overload}, // a plain error counts as temporary
 		} {
@@ -325,7 +326,9 @@ func TestHalfOpen(t *testing.T) {
 		r := newRig(t, engine, rigOptions{
 			edge: func(c *Config) { c.CloseTimeout = 100 * time.Millisecond },
 			actors: func(c *actors.Config) {
-				c.PingInterval, c.PongTimeout, c.ConnectTimeout = 100*time.Millisecond, 50*time.Millisecond, 100*time.Millisecond
+				c.PingInterval = 100 * time.Millisecond
+				c.PongTimeout = 50 * time.Millisecond
+				c.ConnectTimeout = 100 * time.Millisecond
 			},
 		})
 		r.connected(t) // the client then neither reads nor writes
@@ -360,7 +363,8 @@ func TestDrain(t *testing.T) {
 		}
 		for _, c := range clients {
 			d := c.next().GetDisconnect()
-			if d.GetCode() != uint32(cause.Shutdown) || !d.GetReconnect() || d.GetRetryAfterMs() < 500 || d.GetRetryAfterMs() > 1500 {
+			if d.GetCode() != uint32(cause.Shutdown) || !d.GetReconnect() || d.GetRetryAfterMs() < 500 ||
+				d.GetRetryAfterMs() > 1500 {
 				t.Fatalf("got %v, want 1012, reconnect, and a delay of 500 to 1500 ms", d)
 			}
 			if got := c.closeCode(); got != cause.Shutdown {

@@ -35,11 +35,14 @@ func eachEngine(t *testing.T, f func(t *testing.T, engine string)) {
 	}
 }
 
-const upgradeHead = "Host: x\nConnection: keep-alive, Upgrade\nUpgrade: websocket\nSec-WebSocket-Version: 13\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\n"
+const upgradeHead = "Host: x\nConnection: keep-alive, Upgrade\nUpgrade: websocket\nSec-WebSocket-Version: 13\n" +
+	"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\n"
 
 func TestHandshake_Refusals(t *testing.T) {
 	eachSocket(t, func(t *testing.T, engine string) {
-		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{"https://app.example.org", "https://*.example.net"} }})
+		r := newRig(t, engine, rigOptions{
+			edge: func(c *Config) { c.Limits.Origins = []string{"https://app.example.org", "https://*.example.net"} },
+		})
 		json := "Sec-WebSocket-Protocol: hawser.v1.json\n"
 		for _, test := range []struct {
 			name, request string
@@ -48,26 +51,44 @@ func TestHandshake_Refusals(t *testing.T) {
 			{"not http", "HELO there\n\n", admission.RefuseBadRequest},
 			{"http 1.0", "GET /ws/demo HTTP/1.0\n" + upgradeHead + json + "\n", admission.RefuseBadRequest},
 			{"two hosts", "GET /ws/demo HTTP/1.1\nHost: a\n" + upgradeHead + json + "\n", admission.RefuseBadRequest},
-			{"body", "GET /ws/demo HTTP/1.1\n" + upgradeHead + json + "Content-Length: 5\n\nhello", admission.RefuseBadRequest},
-			{"huge header", "GET /ws/demo HTTP/1.1\n" + upgradeHead + "X: " + strings.Repeat("x", DefaultMaxHeaderBytes) + "\n\n", admission.RefuseHeaderTooBig},
+			{"body", "GET /ws/demo HTTP/1.1\n" + upgradeHead + json + "Content-Length: 5\n\nhello",
+				admission.RefuseBadRequest},
+			{
+				"huge header",
+				"GET /ws/demo HTTP/1.1\n" + upgradeHead + "X: " + strings.Repeat("x", DefaultMaxHeaderBytes) + "\n\n",
+				admission.RefuseHeaderTooBig,
+			},
 			{"no path", "GET /elsewhere HTTP/1.1\n" + upgradeHead + json + "\n", admission.RefuseNotFound},
 			{"post", "POST /ws/demo HTTP/1.1\n" + upgradeHead + json + "\n", admission.RefuseMethod},
 			{"no upgrade", "GET /ws/demo HTTP/1.1\nHost: x\n\n", admission.RefuseNotWebSocket},
-			{"old version", "GET /ws/demo HTTP/1.1\n" + strings.Replace(upgradeHead, "13", "8", 1) + json + "\n", admission.RefuseNotWebSocket},
-			{"short key", "GET /ws/demo HTTP/1.1\n" + strings.Replace(upgradeHead, "dGhlIHNhbXBsZSBub25jZQ==", "dGhl", 1) + json + "\n", admission.RefuseKey},
+			{"old version", "GET /ws/demo HTTP/1.1\n" + strings.Replace(upgradeHead, "13", "8", 1) + json + "\n",
+				admission.RefuseNotWebSocket},
+			{
+				"short key",
+				"GET /ws/demo HTTP/1.1\n" +
+					strings.Replace(upgradeHead, "dGhlIHNhbXBsZSBub25jZQ==", "dGhl", 1) + json + "\n",
+				admission.RefuseKey,
+			},
 			{"empty tenant", "GET /ws/ HTTP/1.1\n" + upgradeHead + json + "\n", admission.RefuseTenant},
 			{"tenant with a dot", "GET /ws/a.b HTTP/1.1\n" + upgradeHead + json + "\n", admission.RefuseTenant},
 			{"tenant with a wildcard", "GET /ws/%3E HTTP/1.1\n" + upgradeHead + json + "\n", admission.RefuseTenant},
 			{"two segments", "GET /ws/a/b HTTP/1.1\n" + upgradeHead + json + "\n", admission.RefusePath},
 			{"no subprotocol", "GET /ws/demo HTTP/1.1\n" + upgradeHead + "\n", admission.RefuseSubprotocol},
-			{"unknown subprotocol", "GET /ws/demo HTTP/1.1\n" + upgradeHead + "Sec-WebSocket-Protocol: graphql-ws\n\n", admission.RefuseSubprotocol},
-			{"foreign page, unknown subprotocol", "GET /ws/demo HTTP/1.1\n" + upgradeHead + "Sec-WebSocket-Protocol: graphql-ws\nOrigin: https://evil.example\n\n", admission.RefuseOrigin},
+			{"unknown subprotocol", "GET /ws/demo HTTP/1.1\n" + upgradeHead + "Sec-WebSocket-Protocol: graphql-ws\n\n",
+				admission.RefuseSubprotocol},
+			{
+				"foreign page, unknown subprotocol",
+				"GET /ws/demo HTTP/1.1\n" + upgradeHead +
+					"Sec-WebSocket-Protocol: graphql-ws\nOrigin: https://evil.example\n\n",
+				admission.RefuseOrigin,
+			},
 		} {
 			t.Run(test.name, func(t *testing.T) {
 				before := r.counts.refusedAs(test.want)
 				resp := r.get(test.request)
 				body, _ := io.ReadAll(resp.Body)
-				if resp.StatusCode != test.want.Status || !bytes.Contains(body, []byte(`"reason":"`+test.want.Reason+`"`)) {
+				if resp.StatusCode != test.want.Status ||
+					!bytes.Contains(body, []byte(`"reason":"`+test.want.Reason+`"`)) {
 					t.Errorf("got %s %s, want %d %s", resp.Status, body, test.want.Status, test.want.Reason)
 				}
 				if got := r.counts.refusedAs(test.want); got != before+1 {
@@ -80,20 +101,29 @@ func TestHandshake_Refusals(t *testing.T) {
 
 func TestHandshake_Accepts(t *testing.T) {
 	eachSocket(t, func(t *testing.T, engine string) {
-		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{"https://*.example.net"} }})
+		r := newRig(t, engine, rigOptions{
+			edge: func(c *Config) { c.Limits.Origins = []string{"https://*.example.net"} },
+		})
 		for _, test := range []struct{ name, header, protocol string }{
 			{"json", "Sec-WebSocket-Protocol: hawser.v1.json\n", "hawser.v1.json"},
 			{"proto", "Sec-WebSocket-Protocol: hawser.v1.proto\n", "hawser.v1.proto"},
-			{"client's order wins", "Sec-WebSocket-Protocol: other, hawser.v1.json, hawser.v1.proto\n", "hawser.v1.json"},
-			{"allowed page", "Sec-WebSocket-Protocol: hawser.v1.json\nOrigin: https://a.b.example.net\n", "hawser.v1.json"},
+			{"client's order wins",
+				"Sec-WebSocket-Protocol: other, hawser.v1.json, hawser.v1.proto\n", "hawser.v1.json"},
+			{"allowed page",
+				"Sec-WebSocket-Protocol: hawser.v1.json\nOrigin: https://a.b.example.net\n", "hawser.v1.json"},
 			{"two Connection lines", "Sec-WebSocket-Protocol: hawser.v1.json\nConnection: close\n", "hawser.v1.json"},
 			{"more to upgrade to", "Sec-WebSocket-Protocol: hawser.v1.json\nUpgrade: h2c\n", "hawser.v1.json"},
-			{"compression is declined", "Sec-WebSocket-Protocol: hawser.v1.json\nSec-WebSocket-Extensions: permessage-deflate\n", "hawser.v1.json"},
+			{
+				"compression is declined",
+				"Sec-WebSocket-Protocol: hawser.v1.json\nSec-WebSocket-Extensions: permessage-deflate\n",
+				"hawser.v1.json",
+			},
 		} {
 			t.Run(test.name, func(t *testing.T) {
 				resp := r.get("GET /ws/demo HTTP/1.1\n" + upgradeHead + test.header + "\n")
 				if resp.StatusCode != 101 || resp.Header.Get("Sec-Websocket-Protocol") != test.protocol ||
-					resp.Header.Get("Sec-Websocket-Accept") != "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=" || resp.Header.Get("Sec-Websocket-Extensions") != "" {
+					resp.Header.Get("Sec-Websocket-Accept") != "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=" ||
+					resp.Header.Get("Sec-Websocket-Extensions") != "" {
 					t.Errorf("got %s %v, want 101 with %s", resp.Status, resp.Header, test.protocol)
 				}
 			})
@@ -137,7 +167,10 @@ func TestRateLimit(t *testing.T) {
 		for _, test := range []struct {
 			op   frame.Opcode
 			dial func(*testing.T) *testClient
-		}{{frame.Ping, r.connected}, {frame.Pong, r.connected}, {frame.Text, r.connected}, {frame.Ping, r.dial}, {frame.Pong, r.dial}} {
+		}{
+			{frame.Ping, r.connected}, {frame.Pong, r.connected}, {frame.Text, r.connected},
+			{frame.Ping, r.dial}, {frame.Pong, r.dial},
+		} {
 			c := test.dial(t)
 			payload := []byte(`{"id":5,"ping":{}}`)
 			var flood []byte
@@ -164,8 +197,10 @@ func TestEarlyAndDribble(t *testing.T) {
 		}
 		defer conn.Close()
 		conn.SetDeadline(time.Now().Add(patience))
-		head := strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n")
-		all := append([]byte(head), frame.AppendMasked(nil, frame.Text, []byte(`[{"id":1,"connect":{}},{"id":2,"ping":{}}]`), [4]byte{1, 2, 3, 4})...)
+		head := strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n",
+			"\n", "\r\n")
+		all := append([]byte(head), frame.AppendMasked(nil, frame.Text,
+			[]byte(`[{"id":1,"connect":{}},{"id":2,"ping":{}}]`), [4]byte{1, 2, 3, 4})...)
 		conn.Write(all)
 		c := &testClient{t: t, conn: conn, br: bufio.NewReader(conn)}
 		if resp, err := http.ReadResponse(c.br, nil); err != nil || resp.StatusCode != 101 {
@@ -265,7 +300,9 @@ func TestTLS(t *testing.T) {
 func TestFallback_ServesPages(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) {
-			c.Fallback = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { fmt.Fprint(w, "page ", req.URL.Path) })
+			c.Fallback = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+				fmt.Fprint(w, "page ", req.URL.Path)
+			})
 		}})
 		resp := r.get("GET /some/page HTTP/1.1\nHost: x\n\n")
 		body, _ := io.ReadAll(resp.Body)

@@ -86,41 +86,126 @@ type Cause struct {
 // would break compatibility. Use the All function to get every cause.
 var Table = [...]Cause{
 	{ClientClosed, "client_closed", Client, Stop, true, "The client closed the connection normally."},
-	{ClientGone, "client_gone", Client, Retry, true, "The page was closed or the app was suspended. The client reconnects when it is active again."},
-	{ProtocolError, "protocol_error", Server, Stop, true, "The client violated RFC 6455, for example with an unmasked frame, a reserved opcode or invalid fragmentation. Fix the client."},
-	{WrongDataType, "wrong_data_type", Server, Stop, true, "The client sent a binary frame on hawser.v1.json or a text frame on hawser.v1.proto. Fix the client."},
+	{ClientGone, "client_gone", Client, Retry, true,
+		"The page was closed or the app was suspended. The client reconnects when it is active again."},
+	{
+		ProtocolError,
+		"protocol_error",
+		Server,
+		Stop,
+		true,
+		"The client violated RFC 6455, for example with an unmasked frame, " +
+			"a reserved opcode or invalid fragmentation. Fix the client.",
+	},
+	{WrongDataType, "wrong_data_type", Server, Stop, true,
+		"The client sent a binary frame on hawser.v1.json or a text frame on hawser.v1.proto. Fix the client."},
 	{NoStatus, "no_status", Client, Retry, false, "The client sent a close frame without a code."},
-	{PeerLost, "peer_lost", Network, Retry, false, "The TCP connection ended without a close frame because of a reset, a network failure or a killed process."},
+	{PeerLost, "peer_lost", Network, Retry, false,
+		"The TCP connection ended without a close frame because of a reset, a network failure or a killed process."},
 	{BadUTF8, "bad_utf8", Server, Stop, true, "A text message was not valid UTF-8. Fix the client."},
-	{TooBig, "too_big", Server, Stop, true, "A message exceeded edge.max_message_bytes. Send smaller messages or raise the limit."},
+	{TooBig, "too_big", Server, Stop, true,
+		"A message exceeded edge.max_message_bytes. Send smaller messages or raise the limit."},
 	{Internal, "internal", Server, Retry, true, "An internal server error occurred. See the node's log for details."},
 	{Shutdown, "shutdown", Server, Retry, true, "The node is shutting down. Reconnect after the suggested delay."},
-	{Overload, "overload", Server, Retry, true, "The node is overloaded or temporarily unable to authenticate the client. Reconnect after the suggested delay."},
-	{BadToken, "bad_token", Server, Token, true, "The token is missing, invalid, expired or issued for another tenant, or the backend rejected the login. Obtain new credentials."},
-	{Moved, "moved", Server, Retry, true, "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL."},
-	{BadRequest, "bad_request", Server, Stop, true, "A message could not be decoded, or the first command was not \"connect\". Fix the client."},
-	{TokenExpired, "token_expired", Server, Token, true, "The token has expired or was revoked. Refresh tokens before they expire, or reconnect with a new token."},
-	{Forbidden, "forbidden", Server, Stop, true, "The client is not allowed to connect, for example because its user is blocked."},
-	{PongTimeout, "pong_timeout", Server, Retry, true, "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network."},
+	{
+		Overload,
+		"overload",
+		Server,
+		Retry,
+		true,
+		"The node is overloaded or temporarily unable to authenticate the client. Reconnect after the suggested delay.",
+	},
+	{
+		BadToken,
+		"bad_token",
+		Server,
+		Token,
+		true,
+		"The token is missing, invalid, expired or issued for another tenant, or the backend rejected the login. " +
+			"Obtain new credentials.",
+	},
+	{
+		Moved,
+		"moved",
+		Server,
+		Retry,
+		true,
+		"The session has moved to another node. Reconnect to the URL in the disconnect message, " +
+			"or to the configured URL.",
+	},
+	{BadRequest, "bad_request", Server, Stop, true,
+		"A message could not be decoded, or the first command was not \"connect\". Fix the client."},
+	{TokenExpired, "token_expired", Server, Token, true,
+		"The token has expired or was revoked. Refresh tokens before they expire, or reconnect with a new token."},
+	{Forbidden, "forbidden", Server, Stop, true,
+		"The client is not allowed to connect, for example because its user is blocked."},
+	{
+		PongTimeout,
+		"pong_timeout",
+		Server,
+		Retry,
+		true,
+		"The client did not respond to a ping within edge.pong_timeout. It may have crashed, " +
+			"been suspended or lost its network.",
+	},
 	{Replaced, "replaced", Server, Stop, true, "A newer connection resumed the session and replaced this connection."},
 	{Kicked, "kicked", Server, Stop, true, "An operator or the backend ended the session."},
-	{SlowConsumer, "slow_consumer", Server, Retry, true, "The client read too slowly, so its send queue exceeded edge.outbox_bytes."},
-	{RateLimited, "rate_limited", Server, Retry, true, "The client kept exceeding the edge.rate_messages limit after receiving 429 errors."},
-	{SessionLimit, "session_limit", Server, Stop, true, "The user exceeded auth.max_sessions_per_user, and this was the user's oldest session. Reconnecting will end another of the user's sessions."},
-	{ConnectTimeout, "connect_timeout", Server, Retry, true, "The client did not send the \"connect\" command or complete a required login within edge.connect_timeout."},
-	{NodeLost, "node_lost", Network, Retry, false, "The node crashed, hung or lost contact with the cluster. Another node recorded the disconnect, so the connection may have lasted longer than reported."},
+	{SlowConsumer, "slow_consumer", Server, Retry, true,
+		"The client read too slowly, so its send queue exceeded edge.outbox_bytes."},
+	{RateLimited, "rate_limited", Server, Retry, true,
+		"The client kept exceeding the edge.rate_messages limit after receiving 429 errors."},
+	{
+		SessionLimit,
+		"session_limit",
+		Server,
+		Stop,
+		true,
+		"The user exceeded auth.max_sessions_per_user, and this was the user's oldest session. " +
+			"Reconnecting will end another of the user's sessions.",
+	},
+	{ConnectTimeout, "connect_timeout", Server, Retry, true,
+		"The client did not send the \"connect\" command or complete a required login within edge.connect_timeout."},
+	{
+		NodeLost,
+		"node_lost",
+		Network,
+		Retry,
+		false,
+		"The node crashed, hung or lost contact with the cluster. Another node recorded the disconnect, " +
+			"so the connection may have lasted longer than reported.",
+	},
 }
 
 // newer lists the causes that are not in Table.
 var newer = []Cause{
 	{TenantRemoved, "tenant_removed", Server, Stop, true, "An operator removed the tenant."},
-	{TenantSuspended, "tenant_suspended", Server, Retry, true, "An operator suspended the tenant. Reconnect after the suggested delay."},
-	{TenantLimit, "tenant_limit", Server, Retry, true, "The tenant has reached a limit on connections. The error names the limit. Reconnect after the suggested delay."},
-	{AuthUnavailable, "auth_unavailable", Server, Retry, false, "The client could not be authenticated because the connect hook failed or the token keys were unavailable. The client received code 1013."},
-	{MissedPublications, "missed_publications", Server, Retry, false, "A Pusher, Centrifugo or raw client was disconnected to tell it that it may have missed publications."},
+	{TenantSuspended, "tenant_suspended", Server, Retry, true,
+		"An operator suspended the tenant. Reconnect after the suggested delay."},
+	{
+		TenantLimit,
+		"tenant_limit",
+		Server,
+		Retry,
+		true,
+		"The tenant has reached a limit on connections. The error names the limit. " +
+			"Reconnect after the suggested delay.",
+	},
+	{
+		AuthUnavailable,
+		"auth_unavailable",
+		Server,
+		Retry,
+		false,
+		"The client could not be authenticated because the connect hook failed or the token keys were unavailable. " +
+			"The client received code 1013.",
+	},
+	{MissedPublications, "missed_publications", Server, Retry, false,
+		"A Pusher, Centrifugo or raw client was disconnected to tell it that it may have missed publications."},
 }
 
-var all = slices.SortedFunc(slices.Values(slices.Concat(Table[:], newer)), func(a, b Cause) int { return int(a.Code) - int(b.Code) })
+var all = slices.SortedFunc(slices.Values(slices.Concat(Table[:], newer)), func(a, b Cause) int {
+	return int(a.Code) - int(b.Code)
+})
 
 // All returns every cause, sorted by code.
 func All() []Cause { return slices.Clone(all) }

@@ -146,7 +146,8 @@ func appendRecord(dst []byte, kind byte, m proto.Message) []byte {
 	record, err := tryAppendRecord(dst, kind, m)
 	if err != nil {
 		if record, err = tryAppendRecord(dst, kind, withValidText(m)); err != nil {
-			panic("codec: cannot marshal a message with valid UTF-8: " + err.Error()) // unreachable, since the schema has no required fields
+			// Unreachable, since the schema has no required fields.
+			panic("codec: cannot marshal a message with valid UTF-8: " + err.Error())
 		}
 	}
 	return record
@@ -228,7 +229,8 @@ func decodeRecords[M proto.Message](frame []byte, kindOf func(M) byte, alloc fun
 			return nil, malformedError("record %d: invalid protobuf message", len(out))
 		}
 		if known := kindOf(m); known != TypeUnknown && known != kind {
-			return nil, malformedError("record %d: type byte 0x%02x does not match message type 0x%02x", len(out), kind, known)
+			return nil, malformedError("record %d: type byte 0x%02x does not match message type 0x%02x",
+				len(out), kind, known)
 		}
 		out = append(out, m)
 		frame = frame[1+n+int(size):]

@@ -32,7 +32,9 @@ func FuzzPlainPublish(f *testing.F) {
 			return
 		}
 		clear(input) // the result must not share the frame
-		want, err := decodeRecords(frame, clientType, func() *clientv1.ClientMessage { return new(clientv1.ClientMessage) })
+		want, err := decodeRecords(frame, clientType, func() *clientv1.ClientMessage {
+			return new(clientv1.ClientMessage)
+		})
 		if err != nil || len(want) != 1 || !proto.Equal(got[0], want[0]) {
 			t.Errorf("%x: got %v, want %v, %v", frame, got, want, err)
 		}

@@ -130,8 +130,19 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	}
 	if s := j.Subscribe; s != nil {
 		bodies++
-		m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: s.Channel, Since: s.Since.proto(), Presence: s.Presence,
-			Recover: s.Recover, Filter: s.Filter, Grant: s.Grant, Token: s.Token, Access: s.Access, Data: s.bytes()}}
+		m.Body = &clientv1.ClientMessage_Subscribe{
+			Subscribe: &clientv1.Subscribe{
+				Channel:  s.Channel,
+				Since:    s.Since.proto(),
+				Presence: s.Presence,
+				Recover:  s.Recover,
+				Filter:   s.Filter,
+				Grant:    s.Grant,
+				Token:    s.Token,
+				Access:   s.Access,
+				Data:     s.bytes(),
+			},
+		}
 	}
 	if u := j.Unsubscribe; u != nil {
 		bodies++
@@ -139,8 +150,10 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	}
 	if p := j.Publish; p != nil {
 		bodies++
-		m.Body = &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: p.Channel, Data: p.bytes(), Tags: p.Tags,
-			Event: p.Event, ExcludeSelf: p.ExcludeSelf}}
+		m.Body = &clientv1.ClientMessage_Publish{
+			Publish: &clientv1.Publish{Channel: p.Channel, Data: p.bytes(), Tags: p.Tags,
+				Event: p.Event, ExcludeSelf: p.ExcludeSelf},
+		}
 	}
 	if r := j.RPC; r != nil {
 		bodies++
@@ -164,19 +177,24 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	}
 	if h := j.History; h != nil {
 		bodies++
-		m.Body = &clientv1.ClientMessage_History{History: &clientv1.GetHistory{Channel: h.Channel, Since: h.Since.proto(), Before: h.Before.proto(),
-			Limit: h.Limit, Newest: h.Newest, Filter: h.Filter}}
+		m.Body = &clientv1.ClientMessage_History{
+			History: &clientv1.GetHistory{Channel: h.Channel, Since: h.Since.proto(), Before: h.Before.proto(),
+				Limit: h.Limit, Newest: h.Newest, Filter: h.Filter},
+		}
 	}
 	if j.Stream != nil {
 		bodies++
-		m.Body = &clientv1.ClientMessage_Stream{Stream: &clientv1.Stream{Messages: j.Stream.Messages, End: j.Stream.End}}
+		m.Body = &clientv1.ClientMessage_Stream{
+			Stream: &clientv1.Stream{Messages: j.Stream.Messages, End: j.Stream.End},
+		}
 	}
 	if j.Update != nil {
 		bodies++
 		m.Body = &clientv1.ClientMessage_Update{Update: j.Update.proto()}
 	}
 	if bodies > 1 {
-		return nil, malformedError("a single JSON object contains %d commands; send multiple commands as an array of objects", bodies)
+		return nil, malformedError(
+			"a single JSON object contains %d commands; send multiple commands as an array of objects", bodies)
 	}
 	return m, nil
 }
@@ -217,8 +235,19 @@ type jsonPublication struct {
 }
 
 func (p *jsonPublication) proto() *clientv1.Publication {
-	return &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Data: p.bytes(), Sender: p.Sender.proto(), Tags: p.Tags,
-		TimeMs: p.TimeMs, Event: p.Event, ExcludeSession: p.Exclude, FromClient: p.FromClient, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
+	return &clientv1.Publication{
+		Channel:        p.Channel,
+		Seq:            p.Seq,
+		Data:           p.bytes(),
+		Sender:         p.Sender.proto(),
+		Tags:           p.Tags,
+		TimeMs:         p.TimeMs,
+		Event:          p.Event,
+		ExcludeSession: p.Exclude,
+		FromClient:     p.FromClient,
+		Traceparent:    p.Traceparent,
+		Tracestate:     p.Tracestate,
+	}
 }
 
 type jsonServer struct {
@@ -315,16 +344,37 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 		m.Body = &clientv1.ServerMessage_Publication{Publication: j.Publication.proto()}
 	case j.Connected != nil:
 		c := j.Connected
-		m.Body = &clientv1.ServerMessage_Connected{Connected: &clientv1.Connected{Session: c.Session, ResumeToken: c.ResumeToken,
-			PingMs: c.PingMs, PongMs: c.PongMs, ResumeMs: c.ResumeMs, Node: c.Node, Resumed: c.Resumed, User: c.User, ExpiresMs: c.ExpiresMs,
-			Limits: c.Limits.proto()}}
+		m.Body = &clientv1.ServerMessage_Connected{
+			Connected: &clientv1.Connected{
+				Session:     c.Session,
+				ResumeToken: c.ResumeToken,
+				PingMs:      c.PingMs,
+				PongMs:      c.PongMs,
+				ResumeMs:    c.ResumeMs,
+				Node:        c.Node,
+				Resumed:     c.Resumed,
+				User:        c.User,
+				ExpiresMs:   c.ExpiresMs,
+				Limits:      c.Limits.proto(),
+			},
+		}
 	case j.Subscribed != nil:
-		m.Body = &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{Channel: j.Subscribed.Channel,
-			Recoverable: j.Subscribed.Recoverable, Position: j.Subscribed.Position.proto(), Recovered: j.Subscribed.Recovered, State: j.Subscribed.State, Grant: j.Subscribed.Grant}}
+		m.Body = &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{
+			Channel:     j.Subscribed.Channel,
+			Recoverable: j.Subscribed.Recoverable,
+			Position:    j.Subscribed.Position.proto(),
+			Recovered:   j.Subscribed.Recovered,
+			State:       j.Subscribed.State,
+			Grant:       j.Subscribed.Grant,
+		}}
 	case j.Unsubscribed != nil:
-		m.Body = &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{Channel: j.Unsubscribed.Channel, Error: j.Unsubscribed.Error.proto()}}
+		m.Body = &clientv1.ServerMessage_Unsubscribed{
+			Unsubscribed: &clientv1.Unsubscribed{Channel: j.Unsubscribed.Channel, Error: j.Unsubscribed.Error.proto()},
+		}
 	case j.Published != nil:
-		m.Body = &clientv1.ServerMessage_Published{Published: &clientv1.Published{Position: j.Published.Position.proto()}}
+		m.Body = &clientv1.ServerMessage_Published{
+			Published: &clientv1.Published{Position: j.Published.Position.proto()},
+		}
 	case j.RPC != nil:
 		m.Body = &clientv1.ServerMessage_Rpc{Rpc: &clientv1.RpcResult{Data: j.RPC.bytes(), More: j.RPC.More}}
 	case j.Refreshed != nil:
@@ -358,8 +408,14 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 		}
 		m.Body = &clientv1.ServerMessage_Presence{Presence: p}
 	case j.History != nil:
-		h := &clientv1.History{Channel: j.History.Channel, Position: j.History.Position.proto(), More: j.History.More, Gap: j.History.Gap,
-			Earlier: j.History.Earlier.proto(), Truncated: j.History.Truncated}
+		h := &clientv1.History{
+			Channel:   j.History.Channel,
+			Position:  j.History.Position.proto(),
+			More:      j.History.More,
+			Gap:       j.History.Gap,
+			Earlier:   j.History.Earlier.proto(),
+			Truncated: j.History.Truncated,
+		}
 		for _, publication := range j.History.Publications {
 			if publication != nil {
 				h.Publications = append(h.Publications, publication.proto())
@@ -367,19 +423,31 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 		}
 		m.Body = &clientv1.ServerMessage_History{History: h}
 	case j.Join != nil:
-		m.Body = &clientv1.ServerMessage_Join{Join: &clientv1.Join{Channel: j.Join.Channel, Member: j.Join.Member.proto()}}
+		m.Body = &clientv1.ServerMessage_Join{
+			Join: &clientv1.Join{Channel: j.Join.Channel, Member: j.Join.Member.proto()},
+		}
 	case j.Member != nil:
-		m.Body = &clientv1.ServerMessage_Member{Member: &clientv1.MemberChanged{Channel: j.Member.Channel, Member: j.Member.Member.proto()}}
+		m.Body = &clientv1.ServerMessage_Member{
+			Member: &clientv1.MemberChanged{Channel: j.Member.Channel, Member: j.Member.Member.proto()},
+		}
 	case j.Leave != nil:
-		m.Body = &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: j.Leave.Channel, Member: j.Leave.Member.proto()}}
+		m.Body = &clientv1.ServerMessage_Leave{
+			Leave: &clientv1.Leave{Channel: j.Leave.Channel, Member: j.Leave.Member.proto()},
+		}
 	case j.Degraded != nil:
-		m.Body = &clientv1.ServerMessage_Degraded{Degraded: &clientv1.Degraded{On: j.Degraded.On, Reason: j.Degraded.Reason}}
+		m.Body = &clientv1.ServerMessage_Degraded{
+			Degraded: &clientv1.Degraded{On: j.Degraded.On, Reason: j.Degraded.Reason},
+		}
 	case j.Access != nil:
-		m.Body = &clientv1.ServerMessage_Access{Access: &clientv1.Access{Channel: j.Access.Channel, ReadOnly: j.Access.ReadOnly}}
+		m.Body = &clientv1.ServerMessage_Access{
+			Access: &clientv1.Access{Channel: j.Access.Channel, ReadOnly: j.Access.ReadOnly},
+		}
 	case j.State != nil:
 		m.Body = &clientv1.ServerMessage_State{State: j.State.proto()}
 	case j.Updated != nil:
-		m.Body = &clientv1.ServerMessage_Updated{Updated: &clientv1.Updated{Position: j.Updated.Position.proto(), Numbered: j.Updated.Numbered}}
+		m.Body = &clientv1.ServerMessage_Updated{
+			Updated: &clientv1.Updated{Position: j.Updated.Position.proto(), Numbered: j.Updated.Numbered},
+		}
 	}
 }
 
@@ -405,7 +473,8 @@ func decodeJSON[M any](frame []byte, one func([]byte) (M, error)) ([]M, error) {
 	// An empty array is rejected because it would bypass the rate limit, which counts
 	// messages.
 	if len(raws) == 0 || len(raws) > MaxMessagesPerFrame {
-		return nil, malformedError("the frame contains %d messages: must contain between 1 and %d", len(raws), MaxMessagesPerFrame)
+		return nil, malformedError("the frame contains %d messages: must contain between 1 and %d",
+			len(raws), MaxMessagesPerFrame)
 	}
 	out := make([]M, 0, len(raws))
 	for i, raw := range raws {
@@ -640,8 +709,9 @@ func appendPublication(b []byte, p *clientv1.Publication, asBytes bool) []byte {
 	o.writeTags("tags", p.Tags)
 	o.writeText("traceparent", p.Traceparent)
 	o.writeText("tracestate", p.Tracestate)
-	o.writeText("exclude_session", p.ExcludeSession) // ForDelivery clears this field before a publication leaves the cluster
-	o.writeFlag("from_client", p.FromClient)         // WithoutSenderDetails clears this field
+	// ForDelivery clears this field before a publication leaves the cluster.
+	o.writeText("exclude_session", p.ExcludeSession)
+	o.writeFlag("from_client", p.FromClient) // WithoutSenderDetails clears this field
 	o.writeNumber("time_ms", p.TimeMs)
 	return append(o.b, '}')
 }

@@ -63,7 +63,8 @@ func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 // released message, and an existing backend may reject unknown fields.
 func isOptionalList(field protoreflect.FieldDescriptor) bool {
 	switch field.FullName() {
-	case "hawser.app.v1.ConnectHook.subprotocols", "hawser.app.v1.ConnectHook.client_headers", "hawser.app.v1.ConnectDecision.replies":
+	case "hawser.app.v1.ConnectHook.subprotocols", "hawser.app.v1.ConnectHook.client_headers",
+		"hawser.app.v1.ConnectDecision.replies":
 		return true
 	}
 	return false
@@ -157,8 +158,9 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 	}
 	fields := m.Descriptor().Fields()
 	var (
-		values  = make([][]byte, fields.Len()) // raw JSON values by field index; if a member is repeated, its last value is used
-		encoded []byte                         // the value of data_base64
+		// Raw JSON values by field index; if a member is repeated, its last value is used.
+		values  = make([][]byte, fields.Len())
+		encoded []byte // the value of data_base64
 		unknown []string
 	)
 	for quoted, value := range rawjson.Elements(raw) {
@@ -182,7 +184,8 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 			continue
 		}
 		if one := field.ContainingOneof(); one != nil && m.WhichOneof(one) != nil {
-			return malformedError("\"%s%s\" and \"%s%s\" cannot be used together", path, m.WhichOneof(one).Name(), path, name)
+			return malformedError("\"%s%s\" and \"%s%s\" cannot be used together",
+				path, m.WhichOneof(one).Name(), path, name)
 		}
 		if err := readField(value, m, field, name, path+name); err != nil {
 			return err

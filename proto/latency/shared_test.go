@@ -48,7 +48,8 @@ func TestSharedAgainstSorting(t *testing.T) {
 	bounds := []time.Duration{time.Millisecond / 2, all[len(all)/2], time.Minute}
 	now := a.Now() // a holds half of the durations; allow a random excess of 200 below the median
 	counts, total, whole := now.UpTo(bounds)
-	if counts[0] != 0 || counts[1] < uint64(len(all)/5) || counts[1] > uint64(len(all)/4+200) || counts[2] != total || total != uint64(len(all)/2) || whole < all[0] {
+	if counts[0] != 0 || counts[1] < uint64(len(all)/5) || counts[1] > uint64(len(all)/4+200) || counts[2] != total ||
+		total != uint64(len(all)/2) || whole < all[0] {
 		t.Errorf("seed %d: got %v of %d, %v together", seed, counts, total, whole)
 	}
 }

@@ -49,7 +49,8 @@ func redactURL(text string) string {
 func maskPort(address string) string {
 	colon := strings.LastIndexByte(address, ':')
 	port, _, _ := strings.Cut(address[colon+1:], "/")
-	if colon < 0 || strings.Contains(port, "]") || !strings.ContainsFunc(port, func(r rune) bool { return r < '0' || r > '9' }) {
+	if colon < 0 || strings.Contains(port, "]") ||
+		!strings.ContainsFunc(port, func(r rune) bool { return r < '0' || r > '9' }) {
 		return address
 	}
 	return address[:colon+1] + masked
@@ -76,7 +77,9 @@ func MayBeSecretPath(path string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(strings.FieldsFunc(path, isSeparator), func(word string) bool { return len(word) > longestWord })
+	return slices.ContainsFunc(strings.FieldsFunc(path, isSeparator), func(word string) bool {
+		return len(word) > longestWord
+	})
 }
 
 // RedactPath is like RedactURLs for one URL, but also masks its path.

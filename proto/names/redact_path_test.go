@@ -12,7 +12,8 @@ func TestSecretPaths(t *testing.T) {
 	}{
 		{"https://app.example", "https://app.example", false},
 		{"https://app.example/?key=1", "https://app.example/", false},
-		{"https://ann:password@app.example:8443/api/v2/hawser-events", "https://ann:xxxxx@app.example:8443/xxxxx", false},
+		{"https://ann:password@app.example:8443/api/v2/hawser-events",
+			"https://ann:xxxxx@app.example:8443/xxxxx", false},
 		{"https://hooks.slack.example/services/T000/B000/Xq7PzLk2", "https://hooks.slack.example/xxxxx", true},
 		{"https://zapier.example/hooks/catch/123456/abc1de/", "https://zapier.example/xxxxx", true},
 		{"https://app.example/hook/qwertzuiopasdfghjklyxcv", "https://app.example/xxxxx", true},

@@ -43,7 +43,14 @@ type request struct {
 }
 
 // call sends a request and decodes the JSON response.
-func call[T any](ctx context.Context, c *Client, method, path string, query url.Values, input any, opts []Option) (*T, error) {
+func call[T any](
+	ctx context.Context,
+	c *Client,
+	method, path string,
+	query url.Values,
+	input any,
+	opts []Option,
+) (*T, error) {
 	r := request{method: method, path: path, query: query}
 	for _, o := range opts {
 		o(&r.option)
@@ -90,7 +97,8 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 			c.preferURL(at)
 			return response, nil
 		}
-		if isResponseError(err) || !isResponseError(last) { // prefer to report an error response, which is more informative than a connection error
+		if isResponseError(err) || !isResponseError(last) {
+			// Prefer to report an error response, which is more informative than a connection error.
 			last = err
 		}
 		var hung *unresponsiveError
@@ -104,7 +112,8 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 		case try == attempts:
 			return nil, fmt.Errorf("adminclient: failed after %d attempts: %w", attempts, last)
 		case errors.As(err, &hung):
-			at, patience = hung.instead, 2*patience // double the timeout, so that the call can succeed even if all nodes are slow
+			// Double the timeout, so that the call can succeed even if all nodes are slow.
+			at, patience = hung.instead, 2*patience
 			continue
 		}
 		at = c.nextAddress(at, err)
@@ -215,8 +224,13 @@ func readError(response *http.Response) error {
 	var f api.Failure
 	if err := json.Unmarshal(text, &f); err != nil || f.Error.Reason == "" {
 		proxy := response.StatusCode == 502 || response.StatusCode == 503 || response.StatusCode == 504
-		f.Error = api.Error{Code: response.StatusCode, Reason: api.ReasonUnavailable, Temporary: proxy,
-			Message: fmt.Sprintf("response %s did not come from hawser: %s", response.Status, strings.TrimSpace(string(text[:min(len(text), 200)])))}
+		f.Error = api.Error{
+			Code:      response.StatusCode,
+			Reason:    api.ReasonUnavailable,
+			Temporary: proxy,
+			Message: fmt.Sprintf("response %s did not come from hawser: %s",
+				response.Status, strings.TrimSpace(string(text[:min(len(text), 200)]))),
+		}
 		if bytes.HasPrefix(text, []byte(plainHTTPResponse)) {
 			f.Error.Message = "this port uses TLS; change the admin URL from http:// to https://"
 		}
@@ -254,7 +268,8 @@ func isUntrustedCertificate(err error) bool {
 // leader's address, that address is preferred.
 func (c *Client) nextAddress(at string, err error) string {
 	var f *responseError
-	if errors.As(err, &f) && f.apiErr.LeaderURL != "" && f.apiErr.LeaderURL != at && c.canSendTokenTo(f.apiErr.LeaderURL) {
+	if errors.As(err, &f) && f.apiErr.LeaderURL != "" && f.apiErr.LeaderURL != at &&
+		c.canSendTokenTo(f.apiErr.LeaderURL) {
 		return strings.TrimSuffix(f.apiErr.LeaderURL, "/")
 	}
 	i := slices.Index(c.urls, at)
@@ -264,7 +279,8 @@ func (c *Client) nextAddress(at string, err error) string {
 // canSendTokenTo reports whether the token may be sent to target. Plain HTTP is allowed only if one
 // of the configured addresses already uses it.
 func (c *Client) canSendTokenTo(target string) bool {
-	return strings.HasPrefix(target, "https://") || slices.ContainsFunc(c.urls, func(u string) bool { return strings.HasPrefix(u, "http://") })
+	return strings.HasPrefix(target, "https://") ||
+		slices.ContainsFunc(c.urls, func(u string) bool { return strings.HasPrefix(u, "http://") })
 }
 
 // preferURL makes the next call start at the given address.

@@ -34,7 +34,13 @@ func (c *Client) Channels(ctx context.Context, tenant string, limit int, opts ..
 
 // TraceMessage returns the delivery status of a publication in a channel's history. The
 // publication is identified by seq, or by its Nats-Msg-Id if seq is 0.
-func (c *Client) TraceMessage(ctx context.Context, tenant, channel string, seq uint64, id string, opts ...Option) (*api.MessageTrace, error) {
+func (c *Client) TraceMessage(
+	ctx context.Context,
+	tenant, channel string,
+	seq uint64,
+	id string,
+	opts ...Option,
+) (*api.MessageTrace, error) {
 	query := url.Values{"seq": {strconv.FormatUint(seq, 10)}}
 	if seq == 0 {
 		query = url.Values{"message_id": {id}}
@@ -44,7 +50,12 @@ func (c *Client) TraceMessage(ctx context.Context, tenant, channel string, seq u
 
 // Messages returns the most recent publications in a channel's history. If limit is 0, it
 // returns up to 20 publications.
-func (c *Client) Messages(ctx context.Context, tenant, channel string, limit int, opts ...Option) (*api.Messages, error) {
+func (c *Client) Messages(
+	ctx context.Context,
+	tenant, channel string,
+	limit int,
+	opts ...Option,
+) (*api.Messages, error) {
 	query := url.Values{}
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))
@@ -54,7 +65,12 @@ func (c *Client) Messages(ctx context.Context, tenant, channel string, limit int
 
 // StateKeys returns the keys of a state channel that start with prefix. If limit is 0, it
 // returns up to 100 keys.
-func (c *Client) StateKeys(ctx context.Context, tenant, channel, prefix string, limit int, opts ...Option) (*api.StateKeys, error) {
+func (c *Client) StateKeys(
+	ctx context.Context,
+	tenant, channel, prefix string,
+	limit int,
+	opts ...Option,
+) (*api.StateKeys, error) {
 	query := url.Values{"prefix": {prefix}}
 	if limit > 0 {
 		query.Set("limit", strconv.Itoa(limit))

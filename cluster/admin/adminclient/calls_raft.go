@@ -56,7 +56,13 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader) (*api.RaftDone, 
 // modify index to exceed "from". RingUpdate tries each address once, so that a node that
 // has lost its NATS connection can find a responsive peer.
 func (c *Client) RingUpdate(ctx context.Context, from uint64, wait time.Duration) (*clusterv1.RingUpdate, error) {
-	r := request{method: get, path: "/v1/ring", query: ringQuery(from, wait), accept: "application/x-protobuf", option: options{consistency: "stale"}}
+	r := request{
+		method: get,
+		path:   "/v1/ring",
+		query:  ringQuery(from, wait),
+		accept: "application/x-protobuf",
+		option: options{consistency: "stale"},
+	}
 	var errs []error
 	for i := range c.urls {
 		at := c.urls[(int(c.next.Load())+i)%len(c.urls)]

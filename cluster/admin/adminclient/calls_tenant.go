@@ -41,7 +41,8 @@ func (c *Client) Tenants(ctx context.Context, q TenantQuery, opts ...Option) (*a
 // AddTenant registers a tenant, and fails if it exists. In this method, PutTenant and PatchTenant,
 // the settings are an api.TenantSettings or any other value that encodes as a JSON object.
 func (c *Client) AddTenant(ctx context.Context, name string, settings any, opts ...Option) (*api.TenantOutcome, error) {
-	return call[api.TenantOutcome](ctx, c, post, "/v1/tenants", nil, map[string]any{"name": name, "settings": settings}, opts)
+	return call[api.TenantOutcome](ctx, c, post, "/v1/tenants", nil,
+		map[string]any{"name": name, "settings": settings}, opts)
 }
 
 // PatchTenant changes a tenant's settings with a JSON merge patch (RFC 7396). To change an element
@@ -59,7 +60,12 @@ func (c *Client) ExportTenant(ctx context.Context, name string) ([]byte, error) 
 }
 
 func (c *Client) exportTenants(ctx context.Context, query url.Values) ([]byte, error) {
-	response, err := c.do(ctx, &request{method: post, path: "/v1/tenants-export", query: query, accept: "application/octet-stream"})
+	response, err := c.do(ctx, &request{
+		method: post,
+		path:   "/v1/tenants-export",
+		query:  query,
+		accept: "application/octet-stream",
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +80,13 @@ func (c *Client) exportTenants(ctx context.Context, query url.Values) ([]byte, e
 // ImportTenants restores the tenants from the result of ExportTenants and keeps all other tenants.
 // It is safe to repeat. The only option that applies is DryRun.
 func (c *Client) ImportTenants(ctx context.Context, export []byte, opts ...Option) (*api.TenantOutcome, error) {
-	r := request{method: post, path: "/v1/tenants-import", body: export, media: "application/octet-stream", key: rand.Text()}
+	r := request{
+		method: post,
+		path:   "/v1/tenants-import",
+		body:   export,
+		media:  "application/octet-stream",
+		key:    rand.Text(),
+	}
 	for _, o := range opts {
 		o(&r.option)
 	}
@@ -92,8 +104,14 @@ func (c *Client) ImportTenants(ctx context.Context, export []byte, opts ...Optio
 
 // RevokeTenantCredentials is like PatchTenant, but the credentials that the patch removes never become valid
 // again. If the cluster's release cannot guarantee that, they are only removed, and the result has a warning.
-func (c *Client) RevokeTenantCredentials(ctx context.Context, name string, patch any, opts ...Option) (*api.TenantOutcome, error) {
-	outcome, err := call[api.TenantOutcome](ctx, c, http.MethodPatch, tenantPath(name), url.Values{"revoke": {"1"}}, patch, opts)
+func (c *Client) RevokeTenantCredentials(
+	ctx context.Context,
+	name string,
+	patch any,
+	opts ...Option,
+) (*api.TenantOutcome, error) {
+	outcome, err := call[api.TenantOutcome](ctx, c, http.MethodPatch, tenantPath(name),
+		url.Values{"revoke": {"1"}}, patch, opts)
 	refused, isResponse := errors.AsType[*api.Error](err)
 	if !isResponse || refused.Unknown != api.UnknownOption {
 		return outcome, err
@@ -101,7 +119,8 @@ func (c *Client) RevokeTenantCredentials(ctx context.Context, name string, patch
 	outcome, err = c.PatchTenant(ctx, name, patch, opts...)
 	if err == nil {
 		outcome.Warnings = append(outcome.Warnings,
-			"the credential is removed, but a restore or an outdated file could bring it back, because a node runs an older release")
+			"the credential is removed, but a restore or an outdated file could bring it back, "+
+				"because a node runs an older release")
 	}
 	return outcome, err
 }

@@ -21,7 +21,8 @@ var ErrUpgradeLost = errors.New("the node has no record of the upgrade")
 
 // ErrNodeExited is returned by AwaitUpgrade if the admin port refuses connections. That port stays
 // open during an upgrade, so the process has exited, unless the upgrade has changed admin.listen.
-var ErrNodeExited = errors.New("the admin port is closed, so the process has exited and its connections are closed, unless admin.listen was changed")
+var ErrNodeExited = errors.New("the admin port is closed, so the process has exited and its connections are closed, " +
+	"unless admin.listen was changed")
 
 // closedGrace is how long the admin port must be closed before AwaitUpgrade gives up. It covers the
 // time that the other nodes take to learn a new admin address.

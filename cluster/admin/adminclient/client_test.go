@@ -55,7 +55,11 @@ func newClient(t *testing.T, urls ...string) *adminclient.Client {
 	t.Helper()
 	transport := &http.Transport{}
 	t.Cleanup(transport.CloseIdleConnections)
-	c, err := adminclient.New(adminclient.Config{URLs: urls, Pause: time.Millisecond, HTTP: &http.Client{Transport: transport}})
+	c, err := adminclient.New(adminclient.Config{
+		URLs:  urls,
+		Pause: time.Millisecond,
+		HTTP:  &http.Client{Transport: transport},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +87,8 @@ func TestCalls(t *testing.T) {
 	if n.Weight != 50 {
 		t.Errorf("got %+v", n)
 	}
-	if o := outcome(c.SetWeight(ctx, "n3", 60, adminclient.DryRun(), adminclient.IfMatch(n.ModifyIndex))); !o.DryRun || o.Effect == nil {
+	o := outcome(c.SetWeight(ctx, "n3", 60, adminclient.DryRun(), adminclient.IfMatch(n.ModifyIndex)))
+	if !o.DryRun || o.Effect == nil {
 		t.Errorf("dry run: got %+v", o)
 	}
 	outcome(c.StartDrain(ctx, "n3", api.StartDrain{Rate: new(uint32(10))}))
@@ -106,7 +111,8 @@ func TestCalls(t *testing.T) {
 		t.Errorf("explain: got %+v %v", e, err)
 	}
 	outcome(c.DeletePin(ctx, "acme", "s1"))
-	if sim := must[api.Simulation](t)(c.Simulate(ctx, []api.Change{{Op: "remove", Node: "n2"}})); sim.Effect.MovedPercent < 30 {
+	sim := must[api.Simulation](t)(c.Simulate(ctx, []api.Change{{Op: "remove", Node: "n2"}}))
+	if sim.Effect.MovedPercent < 30 {
 		t.Errorf("simulate: got %+v", sim)
 	}
 	cluster.SetSessions("n1", 3000)
@@ -119,8 +125,12 @@ func TestCalls(t *testing.T) {
 		t.Errorf("rebalance: got %+v", r.Rebalance)
 	}
 	created := must[api.CreatedToken](t)(c.CreateToken(ctx, api.CreateToken{Voter: true}))
-	must[api.Joined](t)(c.Join(ctx, api.Join{Token: created.Secret, Voter: true, Node: api.JoinNode{ID: "n4", Incarnation: 1, PublicURL: "ws://n4.invalid:1",
-		PeerAddr: "n4.invalid:2", AdminURL: "http://n4.invalid:3", CommandSet: 4}}))
+	must[api.Joined](t)(c.Join(ctx, api.Join{
+		Token: created.Secret,
+		Voter: true,
+		Node: api.JoinNode{ID: "n4", Incarnation: 1, PublicURL: "ws://n4.invalid:1",
+			PeerAddr: "n4.invalid:2", AdminURL: "http://n4.invalid:3", CommandSet: 4},
+	}))
 	done(c.PromoteRaftServer(ctx, api.RaftMember{ID: "n4"}))
 	done(c.DemoteRaftServer(ctx, api.RaftMember{ID: "n4"}))
 	done(c.RemoveRaftServer(ctx, api.RaftMember{ID: "n4"}))
@@ -169,7 +179,8 @@ func TestErrors(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	for _, urls := range [][]string{nil, {"n1:8090"}, {"ftp://n1"}, {"http://"}} {
-		if _, err := adminclient.New(adminclient.Config{URLs: urls}); err == nil || !strings.Contains(err.Error(), "must") {
+		_, err := adminclient.New(adminclient.Config{URLs: urls})
+		if err == nil || !strings.Contains(err.Error(), "must") {
 			t.Errorf("%q: got %v, want an error that says what is wanted", urls, err)
 		}
 	}
@@ -199,7 +210,8 @@ func TestRetries(t *testing.T) {
 	must[api.Outcome](t)(c.SetWeight(t.Context(), "n2", 50)) // attempts 1 to 3
 	before := cluster.View()
 	o := must[api.Outcome](t)(c.SetWeight(t.Context(), "n2", 70)) // attempts 4 and 5
-	if got := cluster.View().State.GetVersion() - before.State.GetVersion(); got != 1 || o.Outcome != "ok" || tries.Load() < 5 {
+	got := cluster.View().State.GetVersion() - before.State.GetVersion()
+	if got != 1 || o.Outcome != "ok" || tries.Load() < 5 {
 		t.Errorf("got %d versions and %+v in %d tries, want one change", got, o, tries.Load())
 	}
 }
@@ -224,7 +236,11 @@ func TestFollowsLeader(t *testing.T) {
 }
 
 func TestGivesUp(t *testing.T) {
-	c, err := adminclient.New(adminclient.Config{URLs: []string{"http://127.0.0.1:1"}, Attempts: 2, Pause: time.Millisecond})
+	c, err := adminclient.New(adminclient.Config{
+		URLs:     []string{"http://127.0.0.1:1"},
+		Attempts: 2,
+		Pause:    time.Millisecond,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

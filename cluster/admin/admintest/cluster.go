@@ -43,11 +43,27 @@ type Cluster struct {
 // New returns a cluster in which every node is a voter and has 1000 sessions. The first
 // node is the leader. Use SetAdminURL to give a node a working admin URL.
 func New(ids ...string) *Cluster {
-	c := &Cluster{view: ring.NewView(nil), changed: make(chan struct{}), leader: ids[0], config: 1,
-		sessions: map[string]uint32{}, done: map[string]uint64{}, troubles: map[string][]*clusterv1.Trouble{}, jitter: map[string]string{}, upgrades: map[string]upgrade{}, now: time.Now}
-	c.mustApply(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}}})
+	c := &Cluster{
+		view:     ring.NewView(nil),
+		changed:  make(chan struct{}),
+		leader:   ids[0],
+		config:   1,
+		sessions: map[string]uint32{},
+		done:     map[string]uint64{},
+		troubles: map[string][]*clusterv1.Trouble{},
+		jitter:   map[string]string{},
+		upgrades: map[string]upgrade{},
+		now:      time.Now,
+	}
+	c.mustApply(&clusterv1.Command{
+		Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}},
+	})
 	for _, id := range ids {
-		c.mustApply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: newNodeRecord(id, "http://"+id+".invalid:8090")}}})
+		c.mustApply(&clusterv1.Command{
+			Body: &clusterv1.Command_RegisterNode{
+				RegisterNode: &clusterv1.RegisterNode{Node: newNodeRecord(id, "http://"+id+".invalid:8090")},
+			},
+		})
 		c.voters = append(c.voters, placement.Server{ID: id, Addr: id, Voter: true})
 		c.sessions[id] = 1000
 	}
@@ -55,8 +71,18 @@ func New(ids ...string) *Cluster {
 }
 
 func newNodeRecord(id, adminURL string) *clusterv1.Node {
-	return &clusterv1.Node{Id: id, Incarnation: 1, PublicUrl: "ws://" + id + ".invalid:8080", PeerAddr: id + ".invalid:7946", AdminUrl: adminURL,
-		Zone: "zone-" + id, Program: "test", Weight: 100, CommandSet: ring.CommandSet, VoterEligible: true}
+	return &clusterv1.Node{
+		Id:            id,
+		Incarnation:   1,
+		PublicUrl:     "ws://" + id + ".invalid:8080",
+		PeerAddr:      id + ".invalid:7946",
+		AdminUrl:      adminURL,
+		Zone:          "zone-" + id,
+		Program:       "test",
+		Weight:        100,
+		CommandSet:    ring.CommandSet,
+		VoterEligible: true,
+	}
 }
 
 // mustApply applies a command and panics if it fails.
@@ -103,7 +129,9 @@ func (c *Cluster) setView(v *ring.View) {
 // SetAdminURL sets the URL of a node's admin API.
 func (c *Cluster) SetAdminURL(id, url string) {
 	n := newNodeRecord(id, url)
-	c.mustApply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
+	c.mustApply(&clusterv1.Command{
+		Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}},
+	})
 }
 
 // SetLeader sets the leader. An empty id leaves the cluster without a leader.
@@ -151,7 +179,9 @@ func (m *Member) restart(dry bool) error {
 		n := proto.CloneOf(m.View().Node(m.id))
 		n.Incarnation, n.Program = n.GetIncarnation()+1, "newer"
 		m.cluster.SetJitter(m.id, "")
-		m.cluster.mustApply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
+		m.cluster.mustApply(&clusterv1.Command{
+			Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}},
+		})
 	}
 	return nil
 }
@@ -187,7 +217,14 @@ func (c *Cluster) Follower(id string) *Member { return &Member{c, id, false} }
 
 // Deps returns the dependencies for the member's admin server.
 func (m *Member) Deps() admin.Deps {
-	deps := admin.Deps{Feed: m, Leader: m.Leader, Restart: m.restart, Upgrader: m, Overview: m, Forecast: exampleForecast}
+	deps := admin.Deps{
+		Feed:     m,
+		Leader:   m.Leader,
+		Restart:  m.restart,
+		Upgrader: m,
+		Overview: m,
+		Forecast: exampleForecast,
+	}
 	deps.Servers = natsServers{m.cluster}
 	clients := &m.cluster.clients
 	deps.Sessions, deps.Channels, deps.Messages, deps.Tracer = clients, clients, clients, clients
@@ -266,7 +303,9 @@ func (m *Member) putMember(member placement.Server) error {
 	if err := m.checkLeader(); err != nil {
 		return err
 	}
-	voters := slices.DeleteFunc(slices.Clone(m.cluster.voters), func(o placement.Server) bool { return o.ID == member.ID })
+	voters := slices.DeleteFunc(slices.Clone(m.cluster.voters), func(o placement.Server) bool {
+		return o.ID == member.ID
+	})
 	m.cluster.voters = append(voters, member)
 	m.cluster.config++
 	return nil
@@ -378,14 +417,34 @@ func (m *Member) Fleet() []health.Status {
 		if n == nil {
 			continue
 		}
-		h := &clusterv1.Heartbeat{ClusterId: "c1", Node: id, Incarnation: n.GetIncarnation(), Version: c.view.State.GetVersion(), RingHash: c.view.Ring.Hash(),
-			Sessions: c.sessions[id], Connections: c.sessions[id] + 3, CpuPermille: 120, LoopLagUs: 300, Ready: true, MovesDone: c.done[id],
-			Reports: true, Troubles: c.troubles[id], Settings: c.settings[id]}
+		h := &clusterv1.Heartbeat{
+			ClusterId:   "c1",
+			Node:        id,
+			Incarnation: n.GetIncarnation(),
+			Version:     c.view.State.GetVersion(),
+			RingHash:    c.view.Ring.Hash(),
+			Sessions:    c.sessions[id],
+			Connections: c.sessions[id] + 3,
+			CpuPermille: 120,
+			LoopLagUs:   300,
+			Ready:       true,
+			MovesDone:   c.done[id],
+			Reports:     true,
+			Troubles:    c.troubles[id],
+			Settings:    c.settings[id],
+		}
 		if n.GetDrain() != nil {
 			h.MovesPending = c.sessions[id]
 		}
-		all = append(all, health.Status{Node: id, Incarnation: n.GetIncarnation(), Silence: 200 * time.Millisecond, Score: float64(n.GetHealthPermille()) / 1000, Heartbeat: h,
-			Release: n.GetProgram(), ReleaseJitter: c.jitter[id]})
+		all = append(all, health.Status{
+			Node:          id,
+			Incarnation:   n.GetIncarnation(),
+			Silence:       200 * time.Millisecond,
+			Score:         float64(n.GetHealthPermille()) / 1000,
+			Heartbeat:     h,
+			Release:       n.GetProgram(),
+			ReleaseJitter: c.jitter[id],
+		})
 	}
 	return all
 }

@@ -123,7 +123,8 @@ type NodeStatus struct {
 	DifferentSettings []string `json:"different_settings,omitempty"`
 	// DiffersFrom lists the IDs of the nodes in those groups.
 	DiffersFrom []string `json:"differs_from,omitempty"`
-	// SettingsVersion is the version of the stored settings that the node uses. It is absent if the node uses its files.
+	// SettingsVersion is the version of the stored settings that the node uses. It is absent if the node
+	// uses its files.
 	SettingsVersion uint64 `json:"settings_version,omitempty"`
 	// PendingRestart lists the configuration keys that the node's last reload could not
 	// apply, because they require a restart.

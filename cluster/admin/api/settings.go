@@ -38,7 +38,8 @@ type NodeSettings struct {
 	Version uint64 `json:"version"`
 	// Problem explains why the node does not use the current version, or did not respond.
 	Problem string `json:"problem,omitempty"`
-	// Ignored lists the keys for which the node's own files had another value than the stored settings when the node last read them.
+	// Ignored lists the keys for which the node's own files had another value than the stored settings when
+	// the node last read them.
 	Ignored []string `json:"ignored,omitempty"`
 }
 

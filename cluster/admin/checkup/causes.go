@@ -10,7 +10,8 @@ import (
 	"hawser/cluster/ring"
 )
 
-// heartbeatFresh is less than the timeout of a probe, so a heartbeat of this age was sent after a probe that has timed out.
+// heartbeatFresh is less than the timeout of a probe, so a heartbeat of this age was sent after a probe
+// that has timed out.
 const heartbeatFresh = 1500 * time.Millisecond
 
 // HasFailed reports whether no node can reach n. If no node has probed n, the result follows the ring.
@@ -36,7 +37,11 @@ func (s State) quorums() []quorum {
 		return all
 	}
 	for _, stream := range s.Cluster.NATS.Streams {
-		q := quorum{name: "replicas of stream " + stream.Name, effect: "its data is unavailable", runbook: coreDownRunbook}
+		q := quorum{
+			name:    "replicas of stream " + stream.Name,
+			effect:  "its data is unavailable",
+			runbook: coreDownRunbook,
+		}
 		for _, c := range stream.Copies {
 			q.members = append(q.members, c.Server)
 		}
@@ -55,15 +60,23 @@ func (s State) findFailedNodes() (all []cause) {
 		isMember := func(n api.Node) bool { return slices.Contains(group.members, n.ID) }
 		down := filter(failed, isMember)
 		if len(down) > 0 && 2*len(down) >= len(group.members) {
-			all = append(all, s.newCause(idsOf(down), group.runbook, fmt.Sprintf("%d of %d %s are down, so %s: %s; start or reconnect them, because the cluster cannot replace them",
-				len(down), len(group.members), group.name, group.effect, s.describeFailures(down))))
+			all = append(all, s.newCause(idsOf(down), group.runbook,
+				fmt.Sprintf(
+					"%d of %d %s are down, so %s: %s; start or reconnect them, because the cluster cannot replace them",
+					len(down),
+					len(group.members),
+					group.name,
+					group.effect,
+					s.describeFailures(down),
+				)))
 			failed = slices.DeleteFunc(failed, isMember)
 		}
 	}
 	var others []api.Node
 	for _, n := range failed {
 		if n.NATSRole == api.RoleCore {
-			all = append(all, s.newCause([]string{n.ID}, coreDownRunbook, "core node "+s.describeFailure(n)+"; "+s.firstAid(n)+", "+s.describeReplacement(n)))
+			all = append(all, s.newCause([]string{n.ID}, coreDownRunbook,
+				"core node "+s.describeFailure(n)+"; "+s.firstAid(n)+", "+s.describeReplacement(n)))
 		} else {
 			others = append(others, n)
 		}
@@ -80,13 +93,18 @@ func (s State) findFailedNodes() (all []cause) {
 // mayBeIsolated reports whether the probing node has had no response at all, not even a refusal.
 func (s State) mayBeIsolated(failed []api.Node) bool {
 	hasResponded := func(n api.Node) bool { p := s.failedProbe(n.ID); return p == nil || p.Refused }
-	return len(failed) > 1 && len(failed) == len(s.Nodes.Nodes)-1 && s.Cluster.Source.Consistency == "stale" && !slices.ContainsFunc(failed, hasResponded)
+	return len(failed) > 1 && len(failed) == len(s.Nodes.Nodes)-1 && s.Cluster.Source.Consistency == "stale" &&
+		!slices.ContainsFunc(failed, hasResponded)
 }
 
 func (s State) describeIsolation(others []api.Node) cause {
 	self := s.Reachability.Node
-	c := s.newCause(nil, "cut-network", fmt.Sprintf("%s cannot reach any other node; if %s are running, repair the network of %s, and otherwise start them",
-		self, abridgeNodes(idsOf(others)), self))
+	c := s.newCause(nil, "cut-network", fmt.Sprintf(
+		"%s cannot reach any other node; if %s are running, repair the network of %s, and otherwise start them",
+		self,
+		abridgeNodes(idsOf(others)),
+		self,
+	))
 	c.isTotal, c.isVital = true, true
 	return c
 }
@@ -99,10 +117,16 @@ func (s State) describeOtherFailures(nodes []api.Node) cause {
 		runbook = "a-node-does-not-answer"
 	}
 	if len(nodes) > 1 {
-		return s.newCause(idsOf(nodes), runbook, fmt.Sprintf("%d nodes are down: %s; start or reconnect them, or run hawser node remove for those that are lost",
-			len(nodes), s.describeFailures(nodes)))
+		return s.newCause(idsOf(nodes), runbook,
+			fmt.Sprintf(
+				"%d nodes are down: %s; start or reconnect them, or run hawser node remove for those that are lost",
+				len(nodes),
+				s.describeFailures(nodes),
+			))
 	}
-	return s.newCause(idsOf(nodes), runbook, fmt.Sprintf("node %s; %s, or run hawser node remove %s if it is no longer needed", s.describeFailure(n), s.firstAid(n), n.ID))
+	return s.newCause(idsOf(nodes), runbook,
+		fmt.Sprintf("node %s; %s, or run hawser node remove %s if it is no longer needed",
+			s.describeFailure(n), s.firstAid(n), n.ID))
 }
 
 func (s State) describeFailures(nodes []api.Node) string {
@@ -138,7 +162,9 @@ func (s State) firstAid(n api.Node) string {
 
 // describeReplacement says what happens to the role of a failed core node.
 func (s State) describeReplacement(n api.Node) string {
-	isSuccessor := func(o api.Node) bool { return o.NATSRole == api.RoleClient && o.State == "active" && !s.HasFailed(o) }
+	isSuccessor := func(o api.Node) bool {
+		return o.NATSRole == api.RoleClient && o.State == "active" && !s.HasFailed(o)
+	}
 	switch {
 	case s.Cluster.Core == nil || !slices.ContainsFunc(s.Nodes.Nodes, isSuccessor):
 		return "because no other node can take its role"
@@ -156,10 +182,13 @@ func (s State) findFullDisks() (all []cause) {
 	for _, n := range s.Nodes.Nodes {
 		troubles := s.troublesOf(n)
 		i := slices.IndexFunc(troubles, func(t api.Trouble) bool { return t.Runbook == diskRunbook })
-		isStopped := slices.ContainsFunc(troubles, func(t api.Trouble) bool { return t.Runbook == notReadyRunbook && strings.Contains(t.What, "disk") })
+		isStopped := slices.ContainsFunc(troubles, func(t api.Trouble) bool {
+			return t.Runbook == notReadyRunbook && strings.Contains(t.What, "disk")
+		})
 		if i >= 0 && isStopped && !s.HasFailed(n) {
 			all = append(all, s.newCause([]string{n.ID}, diskRunbook,
-				fmt.Sprintf("%s does not serve, because %s; free some space, and the node recovers by itself", n.ID, troubles[i].What)))
+				fmt.Sprintf("%s does not serve, because %s; free some space, and the node recovers by itself",
+					n.ID, troubles[i].What)))
 		}
 	}
 	return all
@@ -180,9 +209,14 @@ func (s State) findNATSLoss() []cause {
 	case 0:
 		return nil
 	case len(s.Reachability.Reports):
-		c := s.newCause(nil, "nats-loss", "no node is connected to NATS; start or repair the NATS servers, and the nodes reconnect by themselves")
+		c := s.newCause(nil, "nats-loss",
+			"no node is connected to NATS; start or repair the NATS servers, and the nodes reconnect by themselves")
 		c.isVital = true
 		return []cause{c}
 	}
-	return []cause{s.newCause(apart, "nats-loss", fmt.Sprintf("the connection of %s to NATS is down; check the NATS servers and the network between them", abridgeNodes(apart)))}
+	return []cause{
+		s.newCause(apart, "nats-loss", fmt.Sprintf(
+			"the connection of %s to NATS is down; check the NATS servers and the network between them",
+			abridgeNodes(apart))),
+	}
 }

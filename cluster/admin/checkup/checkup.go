@@ -105,7 +105,8 @@ func (f *findings) mergeShared(runbook string) {
 }
 
 // TwoServers describes a cluster for which HasTwoServers is true.
-const TwoServers = "two nodes tolerate no failure: if either one stops, the other is not ready and has no history; add a third node or remove one"
+const TwoServers = "two nodes tolerate no failure: if either one stops, the other is not ready and has no history; " +
+	"add a third node or remove one"
 
 // HasTwoServers reports whether the cluster has exactly two nodes with embedded NATS. Such a
 // cluster fails more often than a single node, because JetStream needs both servers.
@@ -125,14 +126,21 @@ func (s State) checkCluster(all *findings) {
 	c := s.Cluster
 	switch {
 	case c.Leader == "":
-		all.add(wholeCluster, "lost-quorum", "%s has no leader because it is isolated or the quorum is lost; all findings reflect only this node's view", c.Source.Node)
+		all.add(wholeCluster, "lost-quorum",
+			"%s has no leader because it is isolated or the quorum is lost; all findings reflect only this node's view",
+			c.Source.Node)
 	case c.Source.Consistency == "stale":
-		all.add(wholeCluster, "lost-quorum", "%s did not receive a response from the leader %s; all findings reflect only this node's view", c.Source.Node, c.Leader)
+		all.add(wholeCluster, "lost-quorum",
+			"%s did not receive a response from the leader %s; all findings reflect only this node's view",
+			c.Source.Node, c.Leader)
 	case HasTwoServers(c):
 		all.add(wholeCluster, "grow-and-shrink", TwoServers)
-	case c.NATS != nil && slices.ContainsFunc(c.NATS.Streams, func(s api.NATSStream) bool { return s.Reason != "" }): // checkStreams reports the outage itself
+	case c.NATS != nil && slices.ContainsFunc(c.NATS.Streams, func(s api.NATSStream) bool { return s.Reason != "" }):
+		// checkStreams reports the outage itself.
 	case c.Survives != nil && *c.Survives == 0 && len(s.Nodes.Nodes) > 2:
-		all.add(wholeCluster, "what-survives", "the cluster cannot tolerate a node failure; losing one more node would make history unavailable or prevent ring changes")
+		all.add(wholeCluster, "what-survives",
+			"the cluster cannot tolerate a node failure; "+
+				"losing one more node would make history unavailable or prevent ring changes")
 	}
 	if c.Frozen {
 		all.add(wholeCluster, "frozen-ring", "the ring is frozen: %s", cmp.Or(c.FrozenReason, "no reason given"))
@@ -148,11 +156,17 @@ func (s State) checkStreams(all *findings) {
 	for _, server := range nats.Servers {
 		switch {
 		case s.isClientNode(server.Node):
-			all.add(server.Node, CoreRunbook, "the node is no longer a core node, but its NATS server is still a member of JetStream: %s", cmp.Or(server.Reason, "removal is pending"))
+			all.add(server.Node, CoreRunbook,
+				"the node is no longer a core node, but its NATS server is still a member of JetStream: %s",
+				cmp.Or(server.Reason, "removal is pending"))
 		case !server.Member:
-			all.add(server.Node, "remove-a-node", "the node was removed, but its NATS server is still a member of JetStream: %s", cmp.Or(server.Reason, "removal is pending"))
+			all.add(server.Node, "remove-a-node",
+				"the node was removed, but its NATS server is still a member of JetStream: %s",
+				cmp.Or(server.Reason, "removal is pending"))
 		case !server.Up:
-			all.add(server.Node, "what-survives", "the embedded NATS server is not responding; if the node is running, check that it can reach the other nodes' NATS servers and uses the same NATS credentials")
+			all.add(server.Node, "what-survives",
+				"the embedded NATS server is not responding; if the node is running, "+
+					"check that it can reach the other nodes' NATS servers and uses the same NATS credentials")
 		}
 	}
 	listed, _, omitted := AbridgeStreams(nats.Streams)
@@ -166,7 +180,8 @@ func (s State) checkStreams(all *findings) {
 		}
 	}
 	if omitted > 0 {
-		all.add(wholeCluster, "what-survives", "%d more JetStream streams of tenants are unavailable or lack replicas; hawser cluster status -o json lists them", omitted)
+		all.add(wholeCluster, "what-survives", "%d more JetStream streams of tenants are unavailable or lack "+
+			"replicas; hawser cluster status -o json lists them", omitted)
 	}
 }
 
@@ -220,7 +235,8 @@ func (s State) checkVersions(all *findings) {
 	if len(running) > 1 {
 		var parts []string
 		for _, program := range slices.Sorted(maps.Keys(running)) {
-			parts = append(parts, fmt.Sprintf("%s on %s", cmp.Or(program, "an unknown version"), strings.Join(running[program], ", ")))
+			parts = append(parts,
+				fmt.Sprintf("%s on %s", cmp.Or(program, "an unknown version"), strings.Join(running[program], ", ")))
 		}
 		all.add(wholeCluster, "rolling-upgrade", "nodes run different versions: %s", strings.Join(parts, "; "))
 	}
@@ -229,14 +245,16 @@ func (s State) checkVersions(all *findings) {
 		switch {
 		case n.Status == nil || n.Status.Reports:
 		case n.ID == s.Nodes.Source.Node: // an older responding node also omits the problems that other nodes report
-			all.add(n.ID, "rolling-upgrade", "the node runs an older version, so certificates, clocks and limits cannot be checked on any node")
+			all.add(n.ID, "rolling-upgrade",
+				"the node runs an older version, so certificates, clocks and limits cannot be checked on any node")
 			return
 		default:
 			old = append(old, n.ID)
 		}
 	}
 	for _, id := range old {
-		all.add(id, "rolling-upgrade", "the node runs an older version, so its certificates, clock and limits cannot be checked")
+		all.add(id, "rolling-upgrade",
+			"the node runs an older version, so its certificates, clock and limits cannot be checked")
 	}
 }
 
@@ -246,7 +264,8 @@ func (s State) checkNode(n api.Node, all *findings) {
 	case "active":
 	case "down":
 		if s.isReached(n.ID) {
-			add("a-node-was-evicted", "the node is running, but has not rejoined the cluster since its eviction: %s", cmp.Or(n.Reason, "no reason given"))
+			add("a-node-was-evicted", "the node is running, but has not rejoined the cluster since its eviction: %s",
+				cmp.Or(n.Reason, "no reason given"))
 		} else {
 			add("a-node-was-evicted", "the node is down: %s", cmp.Or(n.Reason, "no reason given"))
 		}
@@ -254,33 +273,40 @@ func (s State) checkNode(n api.Node, all *findings) {
 	case "draining":
 		reason := cmp.Or(n.Reason, "no reason given")
 		if st := n.Status; st != nil && st.Sessions == 0 && st.Connections == 0 && st.MovesPending == 0 {
-			add("a-drain-does-not-end", "the node has finished draining (%s); restart it, or run hawser node undrain %s", reason, n.ID)
+			add("a-drain-does-not-end",
+				"the node has finished draining (%s); restart it, or run hawser node undrain %s", reason, n.ID)
 		} else {
 			add("a-drain-does-not-end", "the node is draining and does not accept new sessions: %s", reason)
 		}
 	case "left":
 		if s.isReached(n.ID) {
-			add("a-node-has-stopped", "the node is running, but is not in the cluster; its /readyz endpoint gives the reason")
+			add("a-node-has-stopped",
+				"the node is running, but is not in the cluster; its /readyz endpoint gives the reason")
 			return
 		}
-		add("a-node-has-stopped", "the node has stopped and has not rejoined the cluster; check its log and restart it, or run hawser node remove %s if it is no longer needed", n.ID)
+		add("a-node-has-stopped", "the node has stopped and has not rejoined the cluster; "+
+			"check its log and restart it, or run hawser node remove %s if it is no longer needed", n.ID)
 	default:
 		add("remove-a-node", "the node is in the %q state and does not accept sessions", n.State)
 	}
 	s.checkRaftMember(n.ID, all)
 	if n.HealthPermille < 1000 {
-		add(unhealthyRunbook, "the node is unhealthy, so its weight is reduced to %d%%: %s", n.HealthPermille/10, cmp.Or(n.HealthReason, n.Reason, "the leader did not report a reason"))
+		add(unhealthyRunbook, "the node is unhealthy, so its weight is reduced to %d%%: %s",
+			n.HealthPermille/10, cmp.Or(n.HealthReason, n.Reason, "the leader did not report a reason"))
 	}
 	status, observer := n.Status, s.Nodes.Source
 	isSilent := status == nil || time.Duration(status.HeartbeatAgeMS)*time.Millisecond > heartbeatLate
 	lacksLeaderView := s.Cluster.Leader == "" || observer.Consistency == "stale"
 	switch {
 	case status == nil && lacksLeaderView: // most nodes receive no heartbeats
-	case status == nil && reportOf(s.Reachability, n.ID) != nil: // the node or the leader is new, and the node reports its own problems
+	case status == nil && reportOf(s.Reachability, n.ID) != nil:
+		// The node or the leader is new, and the node reports its own problems.
 	case isSilent && s.isReached(n.ID):
 		add("nats-loss", "the node is running, but its heartbeats do not reach %s through NATS", observer.Node)
 	case isSilent:
-		add("nats-loss", "%s is not receiving heartbeats from this node; the node, NATS or the network between them has failed", observer.Node)
+		add("nats-loss",
+			"%s is not receiving heartbeats from this node; the node, NATS or the network between them has failed",
+			observer.Node)
 		return
 	case status.Suspect != "" && s.isReached(n.ID):
 		add("nats-loss", "the node is running, but its heartbeats are late: %s", status.Suspect)
@@ -299,12 +325,14 @@ func (s State) checkNode(n api.Node, all *findings) {
 
 // checkRaftMember reports a voter that is unhealthy, and any member that does not catch up.
 func (s State) checkRaftMember(id string, all *findings) {
-	isKnown := slices.ContainsFunc(s.Voters.Servers, func(v api.RaftServer) bool { return v.Healthy }) // only a leader knows, after its first check
+	// Only a leader knows, after its first check.
+	isKnown := slices.ContainsFunc(s.Voters.Servers, func(v api.RaftServer) bool { return v.Healthy })
 	for _, v := range s.Voters.Servers {
 		switch {
 		case v.ID != id:
 		case v.Behind > 0:
-			all.add(id, behindRunbook, "the node's Raft log stays %d entries behind the leader %s; check the node's disk and the bandwidth between them", v.Behind, s.Cluster.Leader)
+			all.add(id, behindRunbook, "the node's Raft log stays %d entries behind the leader %s; "+
+				"check the node's disk and the bandwidth between them", v.Behind, s.Cluster.Leader)
 		case v.Voter && !v.Healthy && isKnown:
 			all.add(id, "leadership-flaps", "this voter is lagging or not responding to the leader")
 		}

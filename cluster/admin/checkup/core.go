@@ -17,7 +17,8 @@ const maxMeshNodes = 5
 
 // CoreNodes returns the nodes that run a clustered NATS server, including those that are down.
 func (s State) CoreNodes() (cores []api.Node) {
-	reportsRoles := slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.NATSRole != "" }) // older releases do not
+	// Older releases do not.
+	reportsRoles := slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.NATSRole != "" })
 	for _, n := range s.Nodes.Nodes {
 		isImplicitCore := !reportsRoles && s.Server(n.ID) != nil
 		if n.NATSRole == api.RoleCore || isImplicitCore {
@@ -90,7 +91,9 @@ func (s State) pendingServerChange(cores []api.Node) string {
 func (s State) wantedCoreNodes() int { return min(int(s.Cluster.Core.Size), len(s.Nodes.Nodes)) }
 
 func (s State) isClientNode(id string) bool {
-	return slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.ID == id && n.NATSRole == api.RoleClient })
+	return slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool {
+		return n.ID == id && n.NATSRole == api.RoleClient
+	})
 }
 
 func isRunning(n api.Node) bool { return n.State != "down" && n.State != "left" }
@@ -119,10 +122,13 @@ func (s State) Advice() []api.Finding {
 	all, cores := new(findings), s.CoreNodes()
 	switch {
 	case s.Cluster.Core == nil && len(cores) > maxMeshNodes:
-		all.add(wholeCluster, CoreRunbook, "%d nodes run NATS servers, and each one processes every subscription; to gain capacity, run hawser cluster core 3", len(cores))
+		all.add(wholeCluster, CoreRunbook, "%d nodes run NATS servers, and each one processes every subscription; "+
+			"to gain capacity, run hawser cluster core 3", len(cores))
 	case s.Cluster.Core == nil:
 	case len(cores) > s.wantedCoreNodes():
-		all.add(wholeCluster, CoreRunbook, "the cluster has %d core nodes instead of %d; the leader demotes one at a time", len(cores), s.wantedCoreNodes())
+		all.add(wholeCluster, CoreRunbook,
+			"the cluster has %d core nodes instead of %d; the leader demotes one at a time",
+			len(cores), s.wantedCoreNodes())
 	default:
 		s.checkCoreZones(cores, all)
 		s.checkVoters(cores, all)
@@ -133,11 +139,15 @@ func (s State) Advice() []api.Finding {
 // checkVoters explains the risk if the voters differ from the core nodes and the leader is not going to change them.
 func (s State) checkVoters(cores []api.Node, all *findings) {
 	voters, ids := s.voterIDs(), idsOf(cores)
-	if s.PendingRoleChange() != "" || len(voters) == 0 || s.Voters.Source.Consistency == "stale" || slices.ContainsFunc(cores, s.HasFailed) {
+	if s.PendingRoleChange() != "" || len(voters) == 0 || s.Voters.Source.Consistency == "stale" ||
+		slices.ContainsFunc(cores, s.HasFailed) {
 		return
 	}
-	if len(voters) < len(cores)-1 || slices.ContainsFunc(voters, s.isClientNode) { // an even number of core nodes has one voter less
-		all.add(wholeCluster, CoreRunbook, "the Raft voters (%s) differ from the core nodes (%s), so the cluster needs a majority of both sets, and cannot start with only one of them",
+	if len(voters) < len(cores)-1 || slices.ContainsFunc(voters, s.isClientNode) {
+		// An even number of core nodes has one voter less.
+		all.add(wholeCluster, CoreRunbook,
+			"the Raft voters (%s) differ from the core nodes (%s), so the cluster needs a majority of both sets, "+
+				"and cannot start with only one of them",
 			strings.Join(voters, ", "), strings.Join(ids, ", "))
 	}
 }
@@ -156,7 +166,9 @@ func (s State) checkCoreZones(cores []api.Node, all *findings) {
 	}
 	for _, n := range s.Nodes.Nodes {
 		if n.NATSRole == api.RoleClient && isRunning(n) && n.Zone != "" && perZone[n.Zone]+1 < perZone[fullest] {
-			all.add(wholeCluster, CoreRunbook, "the core nodes are not spread over the zones: zone %s has %d, and zone %s has %d", fullest, perZone[fullest], n.Zone, perZone[n.Zone])
+			all.add(wholeCluster, CoreRunbook,
+				"the core nodes are not spread over the zones: zone %s has %d, and zone %s has %d",
+				fullest, perZone[fullest], n.Zone, perZone[n.Zone])
 			return
 		}
 	}

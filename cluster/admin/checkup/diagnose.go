@@ -22,13 +22,20 @@ type cause struct {
 var anyFaultSymptoms = []string{"what-survives", "a-pool-has-no-nodes", "a-node-does-not-answer", unhealthyRunbook,
 	"clients-are-lost", "messages-were-lost", "traffic-is-unusual"}
 
-// vitalSymptoms lists the sections whose findings a fault causes on the affected nodes. A vital fault can cause them on any node.
-var vitalSymptoms = []string{"lost-quorum", "nats-loss", "leadership-flaps", behindRunbook, CoreRunbook, notReadyRunbook,
+// vitalSymptoms lists the sections whose findings a fault causes on the affected nodes. A vital fault can
+// cause them on any node.
+var vitalSymptoms = []string{
+	"lost-quorum", "nats-loss", "leadership-flaps", behindRunbook, CoreRunbook, notReadyRunbook,
 	"a-node-was-evicted", "a-node-has-stopped", "grow-and-shrink", "api-calls-fail", "tenant-storage",
-	"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", LinkRunbook}
+	"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", LinkRunbook,
+}
 
 // regionSymptoms lists the sections whose findings a broken link to another region causes.
-var regionSymptoms = []string{"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", "api-calls-fail"}
+var regionSymptoms = []string{
+	"shared-channels-are-unavailable",
+	"the-postgresql-outbox-lags-or-fails",
+	"api-calls-fail",
+}
 
 // Diagnose returns the causes with their consequences, followed by the problems that no cause explains.
 // The arguments are further findings of the caller.
@@ -39,7 +46,8 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 	causes = append(causes, s.findFullDisks()...)
 	causes = append(causes, s.findBrokenLinks(all, causes)...)
 	causes = append(causes, s.findNATSLoss()...)
-	causes = slices.Concat(filter(causes, func(c cause) bool { return c.isVital }), filter(causes, func(c cause) bool { return !c.isVital }))
+	causes = slices.Concat(filter(causes, func(c cause) bool { return c.isVital }),
+		filter(causes, func(c cause) bool { return !c.isVital }))
 	var unexplained []api.Finding
 	var recovering []string
 	for _, f := range all {
@@ -57,13 +65,19 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 	report := &api.Checkup{Findings: []api.Finding{}, Unsure: s.Unsure(), Advice: s.Advice()}
 	for _, c := range causes {
 		c.Consequences = append(c.Consequences, c.restated...)
-		report.Findings = append(report.Findings, api.Finding{Where: c.Where, What: c.What, Runbook: c.Runbook, Cause: &c.Cause})
+		report.Findings = append(report.Findings, api.Finding{
+			Where:   c.Where,
+			What:    c.What,
+			Runbook: c.Runbook,
+			Cause:   &c.Cause,
+		})
 	}
 	report.Findings = append(report.Findings, foldUnderRegionLink(unexplained)...)
 	report.OK = len(report.Findings) == 0
 	if len(recovering) > 0 {
 		(*findings)(&report.Advice).add(wholeCluster, unhealthyRunbook,
-			"the fault on %s has ended; the cluster is gradually restoring the reduced weight", abridgeNodes(recovering))
+			"the fault on %s has ended; the cluster is gradually restoring the reduced weight",
+			abridgeNodes(recovering))
 	}
 	return report
 }
@@ -149,7 +163,13 @@ func idsOf(nodes []api.Node) (ids []string) {
 
 // newCause returns a cause that is located on its node, or in the cluster if it has several nodes.
 func (s State) newCause(nodes []string, runbook, what string) cause {
-	c := cause{Cause: api.Cause{Nodes: nodes}, Where: wholeCluster, What: what, Runbook: runbook, isVital: slices.ContainsFunc(nodes, s.isVital)}
+	c := cause{
+		Cause:   api.Cause{Nodes: nodes},
+		Where:   wholeCluster,
+		What:    what,
+		Runbook: runbook,
+		isVital: slices.ContainsFunc(nodes, s.isVital),
+	}
 	if len(nodes) == 1 {
 		c.Where = nodes[0]
 	}

@@ -15,8 +15,16 @@ func probed() State {
 	s.Reachability = &api.Reachability{Node: "n1"}
 	for _, n := range s.Nodes.Nodes {
 		others := slices.DeleteFunc(idsOf(s.Nodes.Nodes), func(id string) bool { return id == n.ID })
-		s.Reachability.Reports = append(s.Reachability.Reports, api.NodeReport{ID: n.ID, Reached: others, NATSConnected: true})
-		s.Voters.Servers = append(s.Voters.Servers, api.RaftServer{ID: n.ID, Voter: n.NATSRole == api.RoleCore, Healthy: true})
+		s.Reachability.Reports = append(s.Reachability.Reports, api.NodeReport{
+			ID:            n.ID,
+			Reached:       others,
+			NATSConnected: true,
+		})
+		s.Voters.Servers = append(s.Voters.Servers, api.RaftServer{
+			ID:      n.ID,
+			Voter:   n.NATSRole == api.RoleCore,
+			Healthy: true,
+		})
 	}
 	return s
 }
@@ -30,7 +38,9 @@ func (s State) cut(from, to string, refused bool) {
 
 func (s State) fail(refused bool, ids ...string) {
 	for _, id := range ids {
-		s.Reachability.Reports = slices.DeleteFunc(s.Reachability.Reports, func(r api.NodeReport) bool { return r.ID == id })
+		s.Reachability.Reports = slices.DeleteFunc(s.Reachability.Reports, func(r api.NodeReport) bool {
+			return r.ID == id
+		})
 		for _, n := range s.Nodes.Nodes {
 			s.cut(n.ID, id, refused)
 		}
@@ -70,7 +80,9 @@ func TestDiagnose(t *testing.T) {
 				s.node("n4").Status.HeartbeatAgeMS, s.node("n5").Status = 20_000, nil
 				s.complain("n5", notReadyRunbook, "the node is not ready")
 			},
-			want: []string{"cluster: 2 of 3 core nodes are down, so no node is ready: n2 has stopped, n3 has stopped; start"},
+			want: []string{
+				"cluster: 2 of 3 core nodes are down, so no node is ready: n2 has stopped, n3 has stopped; start",
+			},
 		},
 		"two voters that are not core nodes": {
 			fault: func(s State) {
@@ -86,7 +98,11 @@ func TestDiagnose(t *testing.T) {
 		"a stream has lost its majority": {
 			fault: func(s State) {
 				s.fail(true, "n2")
-				s.Cluster.NATS.Streams = []api.NATSStream{{Name: "S", Reason: "no leader", Copies: []api.StreamCopy{{Server: "n1"}, {Server: "n2"}}}}
+				s.Cluster.NATS.Streams = []api.NATSStream{{
+					Name:   "S",
+					Reason: "no leader",
+					Copies: []api.StreamCopy{{Server: "n1"}, {Server: "n2"}},
+				}}
 			},
 			want: []string{"n2: 1 of 2 replicas of stream S are down, so its data is unavailable"},
 		},
@@ -129,7 +145,9 @@ func TestDiagnose(t *testing.T) {
 				reportOf(s.Reachability, "n4").CoreNode = "n3"
 				s.node("n2").HealthPermille, s.Voters.Servers[3].Behind = 750, 3
 			},
-			want: []string{"cluster: the link between n2 and n4 is broken; repair the network between them; n4 uses core node n3"},
+			want: []string{
+				"cluster: the link between n2 and n4 is broken; repair the network between them; n4 uses core node n3",
+			},
 		},
 		"several links of one node": {
 			fault: func(s State) {

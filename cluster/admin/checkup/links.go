@@ -23,7 +23,10 @@ func reportOf(r *api.Reachability, id string) *api.NodeReport {
 
 // isReached reports whether a node has reported, or has responded to any probe.
 func isReached(r *api.Reachability, id string) bool {
-	return r != nil && slices.ContainsFunc(r.Reports, func(n api.NodeReport) bool { return n.ID == id || slices.Contains(n.Reached, id) })
+	return r != nil &&
+		slices.ContainsFunc(r.Reports, func(n api.NodeReport) bool {
+			return n.ID == id || slices.Contains(n.Reached, id)
+		})
 }
 
 func (s State) isReached(id string) bool { return isReached(s.Reachability, id) }
@@ -48,7 +51,8 @@ func BrokenLinks(r *api.Reachability) (links [][2]string) {
 	}
 	for _, from := range r.Reports {
 		for _, to := range from.Unreachable {
-			if link := [2]string{min(from.ID, to.Node), max(from.ID, to.Node)}; isReached(r, to.Node) && !slices.Contains(links, link) {
+			link := [2]string{min(from.ID, to.Node), max(from.ID, to.Node)}
+			if isReached(r, to.Node) && !slices.Contains(links, link) {
 				links = append(links, link)
 			}
 		}
@@ -66,9 +70,12 @@ func (s State) findBrokenLinks(found []api.Finding, earlier []cause) (all []caus
 	}
 	for _, f := range found {
 		ends := s.nodesIn(f.What)
-		isExplained := slices.ContainsFunc(slices.Concat(earlier, all), func(c cause) bool { return c.explainsLink(ends) })
+		isExplained := slices.ContainsFunc(slices.Concat(earlier, all), func(c cause) bool {
+			return c.explainsLink(ends)
+		})
 		if f.Runbook == NodeLinkRunbook && !isExplained {
-			all = append(all, s.newCause(ends, NodeLinkRunbook, f.What+"; check the NATS routes between them, which can need 90 seconds to resume after a repair"))
+			all = append(all, s.newCause(ends, NodeLinkRunbook,
+				f.What+"; check the NATS routes between them, which can need 90 seconds to resume after a repair"))
 		}
 	}
 	return all
@@ -80,14 +87,18 @@ func busiestEnd(links [][2]string) (node string, others []string) {
 	for _, l := range links {
 		ends[l[0]], ends[l[1]] = append(ends[l[0]], l[1]), append(ends[l[1]], l[0])
 	}
-	node = slices.MaxFunc(slices.Sorted(maps.Keys(ends)), func(a, b string) int { return cmp.Compare(len(ends[a]), len(ends[b])) })
+	node = slices.MaxFunc(slices.Sorted(maps.Keys(ends)), func(a, b string) int {
+		return cmp.Compare(len(ends[a]), len(ends[b]))
+	})
 	return node, slices.Sorted(slices.Values(ends[node]))
 }
 
 func (s State) describeLinks(node string, others []string) cause {
 	nodes := append([]string{node}, others...)
 	if len(others) > 1 {
-		return s.newCause(nodes, NodeLinkRunbook, fmt.Sprintf("the links between %s and %s are broken; check the network and the load of %s", node, abridgeNodes(others), node))
+		return s.newCause(nodes, NodeLinkRunbook,
+			fmt.Sprintf("the links between %s and %s are broken; check the network and the load of %s",
+				node, abridgeNodes(others), node))
 	}
 	what := fmt.Sprintf("the link between %s and %s is broken; repair the network between them", node, others[0])
 	for _, id := range nodes {

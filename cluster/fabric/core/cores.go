@@ -184,9 +184,12 @@ func (m *Manager) HandOffClients(ctx context.Context) {
 	m.cfg.Peers.Wake()
 	ctx, cancel := context.WithTimeout(ctx, handOffTimeout)
 	defer cancel()
-	_ = ticks.Await(ctx, rolePoll, func() bool { return host.Nodes() == 0 || m.findOpenCore(m.cfg.Peers.State()) == "" })
+	_ = ticks.Await(ctx, rolePoll, func() bool {
+		return host.Nodes() == 0 || m.findOpenCore(m.cfg.Peers.State()) == ""
+	})
 	if remaining := host.Nodes(); remaining > 0 && ctx.Err() != nil {
-		m.cfg.Logger.Warn("some nodes have not moved to another core node, and will have to reconnect to NATS", "nodes", remaining)
+		m.cfg.Logger.Warn("some nodes have not moved to another core node, and will have to reconnect to NATS",
+			"nodes", remaining)
 	}
 }
 
@@ -255,7 +258,8 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 		w.moveAt = time.Now().Add(time.Second)
 		return
 	}
-	w.cfg.Logger.Info("moved the NATS connections to another core node", "node", w.endpoint.Node, "from", current, "core", target)
+	w.cfg.Logger.Info("moved the NATS connections to another core node",
+		"node", w.endpoint.Node, "from", current, "core", target)
 }
 
 // move moves the links to the target. It gives up if the current core node fails meanwhile, because the
@@ -295,5 +299,6 @@ func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now tim
 	if front := w.front.Load(); front != nil {
 		front.Release() // the backends would otherwise wait for the failed node until their pings time out
 	}
-	w.cfg.Logger.Warn("switching to another core node because the current one has failed or is unreachable", "node", w.endpoint.Node, "from", w.core, "core", w.uplink.Core())
+	w.cfg.Logger.Warn("switching to another core node because the current one has failed or is unreachable",
+		"node", w.endpoint.Node, "from", w.core, "core", w.uplink.Core())
 }

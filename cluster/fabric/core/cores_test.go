@@ -36,7 +36,11 @@ func TestClientReturnsOnlyAfterItHasRecovered(t *testing.T) {
 	problem := errors.New("overloaded")
 	m := &Manager{
 		endpoint: &bus.Endpoint{Node: "self"},
-		cfg:      Config{Peers: twoCores{}, Ready: func() error { return problem }, Logger: slog.New(slog.DiscardHandler)},
+		cfg: Config{
+			Peers:  twoCores{},
+			Ready:  func() error { return problem },
+			Logger: slog.New(slog.DiscardHandler),
+		},
 		uplink: uplink.New(uplink.Config{
 			Cores: func() []string { return []string{"b"} },
 			Dial: func(context.Context, string) (net.Conn, error) {

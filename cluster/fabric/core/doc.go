@@ -2,7 +2,8 @@
 // client, which reaches the server of a core node through package uplink.
 //
 // Invariant: a link is connected only to a server whose node accepts publications, apart from the node's own. A planned
-// change of the server or of the role loses no message. After a failure, the links reconnect and package live fetches what they have missed.
+// change of the server or of the role loses no message. After a failure, the links reconnect and package
+// live fetches what they have missed.
 //
 //   - role.go starts and stops the server, and changes the role at run time.
 //   - cores.go keeps a client on the best core node, and serves the clients of a core node.

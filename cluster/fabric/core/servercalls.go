@@ -43,24 +43,42 @@ type replicaMove struct{ Stream, From, To string }
 type none = struct{}
 
 var (
-	groupCall = serverCall[none, *embedded.Group]{"/nats/group", func(_ context.Context, m *Manager, _ none) (*embedded.Group, error) {
-		return ServerOf(m).Group(m.otherCores()), nil
-	}}
-	removeCall = serverCall[serverRemoval, none]{"/nats/remove", func(ctx context.Context, m *Manager, r serverRemoval) (none, error) {
-		return none{}, ServerOf(m).RemoveServer(ctx, m.endpoint.Control.Connection, r.Node, r.How)
-	}}
-	moveCall = serverCall[replicaMove, none]{"/nats/move", func(ctx context.Context, m *Manager, r replicaMove) (none, error) {
-		return none{}, ServerOf(m).MoveReplica(ctx, r.Stream, r.From, r.To)
-	}}
-	cancelMoveCall = serverCall[string, none]{"/nats/cancel-move", func(ctx context.Context, m *Manager, stream string) (none, error) {
-		return none{}, ServerOf(m).CancelMove(ctx, stream)
-	}}
-	storedCall = serverCall[string, map[string]uint64]{"/nats/stored", func(ctx context.Context, m *Manager, node string) (map[string]uint64, error) {
-		return ServerOf(m).StoredThrough(ctx, node)
-	}}
-	reservationsCall = serverCall[none, embedded.Reservations]{"/nats/reservations", func(_ context.Context, m *Manager, _ none) (embedded.Reservations, error) {
-		return ServerOf(m).Reservations(), nil
-	}}
+	groupCall = serverCall[none, *embedded.Group]{
+		"/nats/group",
+		func(_ context.Context, m *Manager, _ none) (*embedded.Group, error) {
+			return ServerOf(m).Group(m.otherCores()), nil
+		},
+	}
+	removeCall = serverCall[serverRemoval, none]{
+		"/nats/remove",
+		func(ctx context.Context, m *Manager, r serverRemoval) (none, error) {
+			return none{}, ServerOf(m).RemoveServer(ctx, m.endpoint.Control.Connection, r.Node, r.How)
+		},
+	}
+	moveCall = serverCall[replicaMove, none]{
+		"/nats/move",
+		func(ctx context.Context, m *Manager, r replicaMove) (none, error) {
+			return none{}, ServerOf(m).MoveReplica(ctx, r.Stream, r.From, r.To)
+		},
+	}
+	cancelMoveCall = serverCall[string, none]{
+		"/nats/cancel-move",
+		func(ctx context.Context, m *Manager, stream string) (none, error) {
+			return none{}, ServerOf(m).CancelMove(ctx, stream)
+		},
+	}
+	storedCall = serverCall[string, map[string]uint64]{
+		"/nats/stored",
+		func(ctx context.Context, m *Manager, node string) (map[string]uint64, error) {
+			return ServerOf(m).StoredThrough(ctx, node)
+		},
+	}
+	reservationsCall = serverCall[none, embedded.Reservations]{
+		"/nats/reservations",
+		func(_ context.Context, m *Manager, _ none) (embedded.Reservations, error) {
+			return ServerOf(m).Reservations(), nil
+		},
+	}
 )
 
 func (m *Manager) serveServerCalls(cluster Cluster) {
@@ -100,11 +118,16 @@ func (c serverCall[Q, A]) call(ctx context.Context, m *Manager, request Q, avoid
 		return c.run(ctx, m, request)
 	}
 	cluster, linked := m.cluster.Load(), m.cfg.Peers.State().Cores
-	candidates := slices.DeleteFunc(slices.Clone(m.otherCores()), func(node string) bool { _, isLinked := linked[node]; return !isLinked })
+	candidates := slices.DeleteFunc(slices.Clone(m.otherCores()), func(node string) bool {
+		_, isLinked := linked[node]
+		return !isLinked
+	})
 	if len(candidates) == 0 {
 		return value, errors.New("fabric: no core node is reachable")
 	}
-	core := candidates[max(0, slices.IndexFunc(candidates, func(node string) bool { return node != avoided && !linked[node].TurnsAway }))]
+	core := candidates[max(0, slices.IndexFunc(candidates, func(node string) bool {
+		return node != avoided && !linked[node].TurnsAway
+	}))]
 	r, err := c.method().Call(ctx, (*cluster).CallPeer, core, request)
 	switch {
 	case err != nil:

@@ -23,7 +23,10 @@ const companionInterval = ticks.Step
 
 // companionLoop runs the companion server whenever a Raft group is waiting for it.
 func (e *Server) companionLoop(ctx context.Context) {
-	stuck := e.log.New(conditions.Kind{Began: "embedded NATS server has no peers and cannot elect a JetStream leader", Over: "embedded NATS server is running without peers"})
+	stuck := e.log.New(conditions.Kind{
+		Began: "embedded NATS server has no peers and cannot elect a JetStream leader",
+		Over:  "embedded NATS server is running without peers",
+	})
 	for range ticks.Each(ctx, companionInterval) {
 		if !e.running.Load() || e.server.NumRoutes() > 0 {
 			continue // usually the server has peers
@@ -42,7 +45,8 @@ func (e *Server) companionLoop(ctx context.Context) {
 // not the leader.
 func (e *Server) waitingGroups() (waiting []server.RaftNode) {
 	for _, g := range raftGroups(e.server) {
-		if g.QuorumNeeded() == 1 && g.State() != server.Closed && !g.Leader() && slices.Contains(g.PeerNames(), g.ID()) {
+		if g.QuorumNeeded() == 1 && g.State() != server.Closed && !g.Leader() &&
+			slices.Contains(g.PeerNames(), g.ID()) {
 			waiting = append(waiting, g)
 		}
 	}
@@ -105,9 +109,17 @@ func (e *Server) startCompanion() (*server.Server, error) {
 	}
 	s, err := server.NewServer(&server.Options{
 		ServerName: own.ServerName + "-companion", NoSigs: true, NoLog: true,
-		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: denyAll{}, // a client listener is required before routes can start
-		Cluster: server.ClusterOpts{Name: own.Cluster.Name, Host: "127.0.0.1", Port: server.RANDOM_PORT,
-			Username: own.Cluster.Username, Password: own.Cluster.Password, TLSConfig: own.Cluster.TLSConfig, TLSTimeout: own.Cluster.TLSTimeout},
+		// A client listener is required before routes can start.
+		Host: "127.0.0.1", Port: server.RANDOM_PORT, CustomClientAuthentication: denyAll{},
+		Cluster: server.ClusterOpts{
+			Name:       own.Cluster.Name,
+			Host:       "127.0.0.1",
+			Port:       server.RANDOM_PORT,
+			Username:   own.Cluster.Username,
+			Password:   own.Cluster.Password,
+			TLSConfig:  own.Cluster.TLSConfig,
+			TLSTimeout: own.Cluster.TLSTimeout,
+		},
 		Routes: []*url.URL{route},
 	})
 	if err != nil {

@@ -106,7 +106,10 @@ type StreamReader interface {
 // diskLoop stops JetStream while the disk is full, and restarts JetStream when space is
 // available again. It runs until ctx is canceled.
 func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
-	e.disk.stuck = e.log.New(conditions.Kind{Began: "embedded NATS server cannot restart JetStream", Over: "embedded NATS server restarted JetStream"})
+	e.disk.stuck = e.log.New(conditions.Kind{
+		Began: "embedded NATS server cannot restart JetStream",
+		Over:  "embedded NATS server restarted JetStream",
+	})
 	for now := range ticks.Each(ctx, diskEvery) {
 		e.checkDisk(now, reader)
 	}

@@ -20,7 +20,8 @@ func (e *Server) discardSuspectIndexes() {
 	files, _ := fs.Glob(os.DirFS(e.store.dir), indexFiles) // the pattern is valid
 	for _, file := range files {
 		if err := os.Remove(filepath.Join(e.store.dir, file)); err != nil {
-			e.log.Warn("cannot remove a stream's index after a failed write; stop the node and remove the file", "err", err)
+			e.log.Warn("cannot remove a stream's index after a failed write; stop the node and remove the file",
+				"err", err)
 		}
 	}
 }

@@ -27,7 +27,8 @@ func TestFirstElectionWithoutThirdServer(t *testing.T) {
 		servers = append(servers, e)
 	}
 	request := func(name string) (subject string, body []byte) {
-		return "$JS.API.STREAM.CREATE." + name, fmt.Appendf(nil, `{"name":%q,"storage":"memory","num_replicas":3}`, name)
+		return "$JS.API.STREAM.CREATE." + name,
+			fmt.Appendf(nil, `{"name":%q,"storage":"memory","num_replicas":3}`, name)
 	}
 	testkit.Eventually(t, "all servers accept streams", func() bool {
 		subject, body := request("S")
@@ -46,7 +47,9 @@ func TestFirstElectionWithoutThirdServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	testkit.Eventually(t, "the groups have started", func() bool { return len(raftGroups(servers[1].server)) == count+2 })
+	testkit.Eventually(t, "the groups have started", func() bool {
+		return len(raftGroups(servers[1].server)) == count+2
+	})
 	groups := raftGroups(servers[1].server)
 	for _, g := range groups {
 		setInitializing(g, false) // as if the server had been catching up

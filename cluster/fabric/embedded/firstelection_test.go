@@ -17,7 +17,8 @@ func TestIsFirstGroup(t *testing.T) {
 		"a new stream":           {-time.Hour, time.Second, server.ClusterInfo{}, true},
 		"a restarted server":     {time.Second, 2 * time.Second, server.ClusterInfo{}, false},
 		"a group that was reset": {-time.Hour, time.Minute, server.ClusterInfo{}, false},
-		"an added replica":       {-time.Hour, time.Second, server.ClusterInfo{Desired: new(server.DesiredClusterInfo)}, false},
+		"an added replica": {-time.Hour, time.Second,
+			server.ClusterInfo{Desired: new(server.DesiredClusterInfo)}, false},
 	} {
 		s := server.StreamDetail{Created: created, Cluster: &c.cluster}
 		if got := isFirstGroup(s, created.Add(c.jetStream), created.Add(c.group)); got != c.want {

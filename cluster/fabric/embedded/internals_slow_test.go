@@ -39,7 +39,9 @@ func startTrio(t *testing.T) *trio {
 		c.start(i)
 	}
 	testkit.Eventually(t, "all servers have joined", func() bool {
-		return !slices.ContainsFunc(c.servers[:], func(e *Server) bool { return len(raftGroups(e.server)[metaGroup].PeerNames()) != 3 })
+		return !slices.ContainsFunc(c.servers[:], func(e *Server) bool {
+			return len(raftGroups(e.server)[metaGroup].PeerNames()) != 3
+		})
 	})
 	return c
 }
@@ -49,7 +51,8 @@ func (c *trio) start(i int) { c.servers[i], c.js[i] = startWithClient(c.t, c.opt
 // createStream creates stream S with three replicas, and returns the name of its Raft group.
 func (c *trio) createStream(storage jetstream.StorageType) (group string) {
 	testkit.Eventually(c.t, "the stream is created", func() bool {
-		ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Second) // a request during an election gets no response
+		// A request during an election gets no response.
+		ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Second)
 		defer cancel()
 		s, err := c.js[0].CreateStream(ctx, jetstream.StreamConfig{Name: "S", Storage: storage, Replicas: 3})
 		if err == nil {
@@ -89,7 +92,9 @@ func TestCampaignMovesLeader(t *testing.T) {
 	leads := func(e *Server) bool { return e.server.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, "S") }
 	testkit.Eventually(t, "the stream has a leader", func() bool { return slices.ContainsFunc(c.servers[:], leads) })
 	follower := slices.IndexFunc(c.servers[:], func(e *Server) bool { return !leads(e) })
-	campaignUntil(t, c.group(follower, name), "the follower leads the stream", func() bool { return leads(c.servers[follower]) })
+	campaignUntil(t, c.group(follower, name), "the follower leads the stream", func() bool {
+		return leads(c.servers[follower])
+	})
 }
 
 // TestInitializingCountsEmptyVotes verifies that two of three servers with empty logs elect a leader
@@ -110,7 +115,9 @@ func TestInitializingCountsEmptyVotes(t *testing.T) {
 
 	setInitializing(candidate, true)
 	term := max(candidate.Term(), voter.Term())
-	campaignUntil(t, candidate, "three elections have begun", func() bool { return voter.Term() >= term+3 || hasLeader() })
+	campaignUntil(t, candidate, "three elections have begun", func() bool {
+		return voter.Term() >= term+3 || hasLeader()
+	})
 	if hasLeader() {
 		t.Fatal("the vote of a server that has lost its log was counted")
 	}
@@ -157,9 +164,11 @@ func TestRaftLogIsMeasured(t *testing.T) {
 	for _, e := range c.servers {
 		w := storageWatch{ownerOf: func(string) string { return "" }}
 		testkit.Eventually(t, "both copies of a message are measured", func() bool {
-			_, err := c.js[0].Publish(t.Context(), "S", make([]byte, messageBytes)) // a snapshot can empty the log at any time
+			// A snapshot can empty the log at any time.
+			_, err := c.js[0].Publish(t.Context(), "S", make([]byte, messageBytes))
 			e.checkStorage(&w, time.Now())
-			return err == nil && len(w.last.Streams) == 1 && min(w.last.Streams[0].FileBytes, w.last.Streams[0].LogBytes) > messageBytes
+			return err == nil && len(w.last.Streams) == 1 &&
+				min(w.last.Streams[0].FileBytes, w.last.Streams[0].LogBytes) > messageBytes
 		})
 		if got := w.last.Streams[0].Replicas; got != 3 {
 			t.Errorf("got %d replicas, want 3", got)

@@ -24,7 +24,8 @@ func findSublistLayout() (sublistLayout, error) {
 	list, _ := reflect.TypeFor[server.Account]().FieldByName("sl")
 	plain, hasPlain := reflect.TypeFor[server.SublistResult]().FieldByName("psubs")
 	queue, _ := reflect.TypeFor[server.SublistResult]().FieldByName("qsubs")
-	if list.Type != reflect.TypeFor[*server.Sublist]() || !hasPlain || plain.Type.String() != "[]*server.subscription" || queue.Type != reflect.SliceOf(plain.Type) {
+	if list.Type != reflect.TypeFor[*server.Sublist]() || !hasPlain ||
+		plain.Type.String() != "[]*server.subscription" || queue.Type != reflect.SliceOf(plain.Type) {
 		return sublistLayout{}, errLayout
 	}
 	group, _ := plain.Type.Elem().Elem().FieldByName("queue")
@@ -45,14 +46,18 @@ func (e *Server) HasSubscribers(subject, exceptGroup string) bool {
 	if e == nil || !e.running.Load() {
 		return false
 	}
-	list := (*server.Sublist)(reflect.ValueOf(e.server.GlobalAccount()).Elem().FieldByIndex(sublistFields.list).UnsafePointer())
+	list := (*server.Sublist)(
+		reflect.ValueOf(e.server.GlobalAccount()).Elem().FieldByIndex(sublistFields.list).UnsafePointer(),
+	)
 	result := reflect.ValueOf(list.Match(subject)).Elem() // nats-server never modifies a result
 	if result.FieldByIndex(sublistFields.plain).Len() > 0 {
 		return true
 	}
 	groups := result.FieldByIndex(sublistFields.queue)
 	for i := range groups.Len() {
-		if members := groups.Index(i); members.Len() > 0 && string(members.Index(0).Elem().FieldByIndex(sublistFields.group).Bytes()) != exceptGroup {
+		members := groups.Index(i)
+		if members.Len() > 0 &&
+			string(members.Index(0).Elem().FieldByIndex(sublistFields.group).Bytes()) != exceptGroup {
 			return true
 		}
 	}

@@ -25,7 +25,8 @@ import (
 
 func TestCheckInternals(t *testing.T) {
 	real := reflect.TypeFor[server.Server]()
-	if err := errors.Join(checkInternals(server.VERSION, real), checkAccountInternals(reflect.TypeFor[server.Account]())); err != nil {
+	err := errors.Join(checkInternals(server.VERSION, real), checkAccountInternals(reflect.TypeFor[server.Account]()))
+	if err != nil {
 		t.Errorf("the version in go.mod: %v", err)
 	}
 	field := func(name string, typ reflect.Type) reflect.StructField {
@@ -39,8 +40,9 @@ func TestCheckInternals(t *testing.T) {
 		})
 	}
 	for name, c := range map[string]struct{ got, want error }{
-		"the same fields":        {checkInternals(server.VERSION, withLock(reflect.TypeFor[sync.RWMutex]())), nil},
-		"a field of a new type":  {checkInternals(server.VERSION, withLock(reflect.TypeFor[sync.Mutex]())), errInternals},
+		"the same fields": {checkInternals(server.VERSION, withLock(reflect.TypeFor[sync.RWMutex]())), nil},
+		"a field of a new type": {checkInternals(server.VERSION, withLock(reflect.TypeFor[sync.Mutex]())),
+			errInternals},
 		"another release series": {checkInternals("2.150.0", real), errInternals},
 		"a group without a list": {checkGroupInternals(&struct{ sync.RWMutex }{}), errInternals},
 		"another account":        {checkAccountInternals(real), errFileStore},
@@ -104,7 +106,10 @@ func TestClosedPortIsQuiet(t *testing.T) {
 
 // standaloneOptions returns the options of a server that never starts a periodic sync during a test.
 func standaloneOptions(t *testing.T) Options {
-	return Options{NodeID: "n1", Config: Config{Listen: "127.0.0.1:0", JetStream: true, StoreDir: t.TempDir(), SyncInterval: 24 * time.Hour}}
+	return Options{
+		NodeID: "n1",
+		Config: Config{Listen: "127.0.0.1:0", JetStream: true, StoreDir: t.TempDir(), SyncInterval: 24 * time.Hour},
+	}
 }
 
 // sizeOfFiles returns the size of all files below dir, whatever their names.
@@ -124,11 +129,19 @@ func sizeOfFiles(dir string) (total int64) {
 // records in all. It returns the number of messages that remain.
 func writeDeadRecords(t *testing.T, js jetstream.JetStream, name string) (messages uint64) {
 	t.Helper()
-	must(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Subjects: []string{name + ".*"}, AllowRollup: true}))
+	must(js.CreateStream(t.Context(), jetstream.StreamConfig{
+		Name:        name,
+		Subjects:    []string{name + ".*"},
+		AllowRollup: true,
+	}))
 	const count = 48
 	for i := range count {
 		must(js.Publish(testkit.Context(t), fmt.Sprint(name, ".", i), nil))
-		m := &nats.Msg{Subject: name + ".busy", Header: nats.Header{jetstream.MsgRollup: {jetstream.MsgRollupSubject}}, Data: make([]byte, mib/2)}
+		m := &nats.Msg{
+			Subject: name + ".busy",
+			Header:  nats.Header{jetstream.MsgRollup: {jetstream.MsgRollupSubject}},
+			Data:    make([]byte, mib/2),
+		}
 		must(js.PublishMsg(testkit.Context(t), m))
 	}
 	return count + 1
@@ -172,7 +185,8 @@ func TestStreamsWithoutFileStore(t *testing.T) {
 	fillStream(t, js, "FILE", jetstream.FileStorage)
 	wantNone := func(stream string) {
 		t.Helper()
-		if files, err := findFileStore(e.server.GlobalAccount(), stream); err != nil || files.store != nil || files.isSyncing() {
+		files, err := findFileStore(e.server.GlobalAccount(), stream)
+		if err != nil || files.store != nil || files.isSyncing() {
 			t.Errorf("%s: got a store or the error %v, want neither", stream, err)
 		}
 	}

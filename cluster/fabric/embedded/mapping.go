@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Map makes the server rewrite the subjects that its own clients publish on. Both subjects must have the same wildcards.
-// The first mapping that matches a subject applies. A mapping with a new source is added at the end, and
-// one with a known source is replaced in place.
+// Map makes the server rewrite the subjects that its own clients publish on. Both subjects must have the
+// same wildcards. The first mapping that matches a subject applies. A mapping with a new source is added at
+// the end, and one with a known source is replaced in place.
 func (e *Server) Map(from, to string) error {
 	tokens := strings.Split(to, ".")
 	wildcards := 0

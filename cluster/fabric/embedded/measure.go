@@ -25,11 +25,18 @@ const (
 
 // fileStreams returns the streams that the server stores on disk, sorted by name.
 func fileStreams(s *server.Server) ([]server.StreamDetail, error) {
-	account, err := s.JszAccount(&server.JSzOptions{Account: server.DEFAULT_GLOBAL_ACCOUNT, Streams: true, Config: true, RaftGroups: true})
+	account, err := s.JszAccount(&server.JSzOptions{
+		Account:    server.DEFAULT_GLOBAL_ACCOUNT,
+		Streams:    true,
+		Config:     true,
+		RaftGroups: true,
+	})
 	if err != nil {
 		return nil, err
 	}
-	all := slices.DeleteFunc(account.Streams, func(s server.StreamDetail) bool { return s.Config.Storage != server.FileStorage })
+	all := slices.DeleteFunc(account.Streams, func(s server.StreamDetail) bool {
+		return s.Config.Storage != server.FileStorage
+	})
 	slices.SortFunc(all, func(a, b server.StreamDetail) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }

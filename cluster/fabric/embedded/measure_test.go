@@ -22,7 +22,8 @@ func TestStorageIsMeasuredAndCompacted(t *testing.T) {
 	if !e.checkStorage(&w, time.Now()) || w.last.Err != nil || len(w.last.Streams) != 1 {
 		t.Fatalf("got %+v, want one stream", w.last)
 	}
-	if f := w.last.Streams[0]; f.Owner != "owner of S" || f.FileBytes != int64(files) || f.StoredBytes != int64(stored) || f.LogBytes != 0 {
+	f := w.last.Streams[0]
+	if f.Owner != "owner of S" || f.FileBytes != int64(files) || f.StoredBytes != int64(stored) || f.LogBytes != 0 {
 		t.Errorf("got %+v, want %d bytes of files with %d bytes of messages", f, files, stored)
 	}
 	testkit.Eventually(t, "the compaction is measured", func() bool {

@@ -55,7 +55,8 @@ func (e *Server) Readmit(r *Readmitter, nodes []string, now time.Time) {
 		case slices.Contains(members, peer):
 		case now.Sub(former.lastMember) > removalMemory:
 			delete(r.seen, peer)
-		case !slices.ContainsFunc(nodes, func(id string) bool { up, _ := e.servers.IsUp(id); return up && PeerID(id) == peer }):
+		case !slices.ContainsFunc(nodes,
+			func(id string) bool { up, _ := e.servers.IsUp(id); return up && PeerID(id) == peer }):
 			former.backSince = time.Time{}
 		case former.backSince.IsZero():
 			former.backSince = now

@@ -13,7 +13,8 @@ import (
 )
 
 func TestReleaseClients(t *testing.T) {
-	e, err := Start(t.Context(), Options{NodeID: "n1", Config: Config{Listen: testkit.Host(t) + ":0"}}, conditions.NewLog(slog.New(slog.DiscardHandler)))
+	e, err := Start(t.Context(), Options{NodeID: "n1", Config: Config{Listen: testkit.Host(t) + ":0"}},
+		conditions.NewLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)
 	}

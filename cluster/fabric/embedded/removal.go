@@ -126,10 +126,16 @@ func (x *removal) run(ctx context.Context) (err error) {
 		}
 	}
 	if x.up && len(held) > 0 {
-		if err := x.requestLeader(ctx, apiServerEvacuate, map[string]string{"peer": x.node, "peer_id": x.peer}); err != nil {
+		err := x.requestLeader(ctx, apiServerEvacuate, map[string]string{"peer": x.node, "peer_id": x.peer})
+		if err != nil {
 			return err
 		}
-		return &RemovalBlockedError{InProgress: true, Reason: fmt.Sprintf("the NATS server on %s is moving its replicas of these streams to other servers: %s", x.node, strings.Join(held, ", "))}
+		return &RemovalBlockedError{
+			InProgress: true,
+			Reason: fmt.Sprintf(
+				"the NATS server on %s is moving its replicas of these streams to other servers: %s",
+				x.node, strings.Join(held, ", ")),
+		}
 	}
 	if x.Prepare {
 		return nil
@@ -138,7 +144,10 @@ func (x *removal) run(ctx context.Context) (err error) {
 		if err := x.requestLeader(ctx, apiMetaStepDown, nil); err != nil {
 			return err
 		}
-		return &RemovalBlockedError{InProgress: true, Reason: fmt.Sprintf("the NATS server on %s is the JetStream leader and is stepping down", x.node)}
+		return &RemovalBlockedError{
+			InProgress: true,
+			Reason:     fmt.Sprintf("the NATS server on %s is the JetStream leader and is stepping down", x.node),
+		}
 	}
 	return x.requestLeader(ctx, apiServerRemove, map[string]string{"peer": x.node, "peer_id": x.peer})
 }
@@ -147,8 +156,11 @@ func (x *removal) run(ctx context.Context) (err error) {
 func (x *removal) checkSafe(streams []listedStream) error {
 	left := len(x.group.Servers) - 1
 	if x.up && x.group.Up()-1 < left/2+1 {
-		return &RemovalBlockedError{Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers are up; start the offline servers, or first remove any that are permanently lost",
-			x.node, x.group.Up()-1, left)}
+		return &RemovalBlockedError{
+			Reason: fmt.Sprintf("the NATS server on %s is needed for quorum because only %d of the %d other servers "+
+				"are up; start the offline servers, or first remove any that are permanently lost",
+				x.node, x.group.Up()-1, left),
+		}
 	}
 	if x.Abandon || x.up { // the replicas of a running server are moved before the server is removed
 		return nil
@@ -162,8 +174,12 @@ func (x *removal) checkSafe(streams []listedStream) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("the NATS server on %s stores publications that are not available on any running server (streams: %s); start %[1]s or another server that stores a replica",
-		x.node, strings.Join(lost, ", "))}
+	return &RemovalBlockedError{
+		LosesData: true,
+		Reason: fmt.Sprintf("the NATS server on %s stores publications that are not available on any running server "+
+			"(streams: %s); start %[1]s or another server that stores a replica",
+			x.node, strings.Join(lost, ", ")),
+	}
 }
 
 // forceElection makes the running servers elect a leader when exactly half of all servers
@@ -177,7 +193,11 @@ func (x *removal) forceElection(ctx context.Context) error {
 	}
 	enough := all - all/2
 	if up < enough && !x.Abandon {
-		return &RemovalBlockedError{LosesData: true, Reason: fmt.Sprintf("only %d of %d NATS servers are up, and the offline servers may store the only copies of some publications; start more servers", up, all)}
+		return &RemovalBlockedError{
+			LosesData: true,
+			Reason: fmt.Sprintf("only %d of %d NATS servers are up, and the offline servers may store the only "+
+				"copies of some publications; start more servers", up, all),
+		}
 	}
 	if x.DryRun || x.Prepare {
 		return nil
@@ -195,7 +215,10 @@ func (x *removal) forceElection(ctx context.Context) error {
 			return fmt.Errorf("fabric: cannot force a NATS leader election: %w", err)
 		}
 	}
-	return &RemovalBlockedError{InProgress: true, Reason: fmt.Sprintf("%d of %d NATS servers are electing a leader without the offline servers", up, all)}
+	return &RemovalBlockedError{
+		InProgress: true,
+		Reason:     fmt.Sprintf("%d of %d NATS servers are electing a leader without the offline servers", up, all),
+	}
 }
 
 // requestLeader sends a request to the JetStream leader.
@@ -268,7 +291,13 @@ func (x *removal) listStreams(ctx context.Context) (all []listedStream, err erro
 		all = append(all, page.Streams...)
 		for _, name := range page.Missing { // include the streams whose replicas are all down
 			if !slices.ContainsFunc(all, func(s listedStream) bool { return s.Config.Name == name }) {
-				return nil, &RemovalBlockedError{InProgress: true, Unresponsive: true, Reason: fmt.Sprintf("stream %s is not responding, so its only copy may be on %s or on a node that is down", name, x.node)}
+				return nil, &RemovalBlockedError{
+					InProgress:   true,
+					Unresponsive: true,
+					Reason: fmt.Sprintf(
+						"stream %s is not responding, so its only copy may be on %s or on a node that is down",
+						name, x.node),
+				}
 			}
 		}
 		if len(page.Streams) == 0 || len(all) >= page.Total {

@@ -75,7 +75,8 @@ type Options struct {
 // the server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
-	if err := cmp.Or(checkInternals(server.VERSION, reflect.TypeFor[server.Server]()), errSublistFields); err != nil && e.clustered {
+	err := cmp.Or(checkInternals(server.VERSION, reflect.TypeFor[server.Server]()), errSublistFields)
+	if err != nil && e.clustered {
 		return nil, err
 	}
 	e.SetAccepting(!cfg.HoldsBackends)
@@ -169,7 +170,9 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 		return s, fmt.Errorf("fabric: embedded NATS did not start listening within %v", wait)
 	}
 	if e.cfg.JetStream && !s.JetStreamEnabled() {
-		return s, errors.New("fabric: embedded NATS started without JetStream; see the preceding log messages for the cause")
+		return s, errors.New(
+			"fabric: embedded NATS started without JetStream; see the preceding log messages for the cause",
+		)
 	}
 	if e.clustered {
 		if meta := raftGroups(s)[metaGroup]; meta != nil {
@@ -232,7 +235,12 @@ func addCluster(options *server.Options, cfg Options) error {
 		user, password = cluster.Name, cfg.Token // routes do not support tokens
 	}
 	options.Cluster = server.ClusterOpts{
-		Name: cluster.Name, Host: host, Port: freePort(port), Advertise: cluster.Advertise, Username: user, Password: password,
+		Name:      cluster.Name,
+		Host:      host,
+		Port:      freePort(port),
+		Advertise: cluster.Advertise,
+		Username:  user,
+		Password:  password,
 		// Most routes are discovered through another server. By default, nats-server
 		// retries such a route only once after it breaks.
 		ConnectRetries: math.MaxInt32,
@@ -241,7 +249,8 @@ func addCluster(options *server.Options, cfg Options) error {
 	for _, route := range cluster.Routes {
 		u, err := url.Parse(route)
 		if err != nil || u.Host == "" {
-			return fmt.Errorf("fabric: Embedded.Cluster.Routes %q: must have the form nats://host:port", names.Clip(route))
+			return fmt.Errorf("fabric: Embedded.Cluster.Routes %q: must have the form nats://host:port",
+				names.Clip(route))
 		}
 		if options.Cluster.Username != "" && u.User == nil {
 			u.User = url.UserPassword(user, password)
@@ -267,9 +276,12 @@ func startError(cfg Config, fatal string) error {
 	case fatal == "":
 		return nil
 	case strings.HasPrefix(fatal, "Error listening on port"):
-		return fmt.Errorf("fabric: cannot listen on %s for NATS clients (%s); change nats.listen, or set nats.url to use a NATS server that is already running at that address", cfg.Listen, fatal)
+		return fmt.Errorf("fabric: cannot listen on %s for NATS clients (%s); change nats.listen, "+
+			"or set nats.url to use a NATS server that is already running at that address", cfg.Listen, fatal)
 	case strings.HasPrefix(fatal, "Error listening on router port"):
-		return fmt.Errorf("fabric: cannot listen on %s for connections from other NATS servers (%s); change nats.cluster_listen", cfg.Cluster.Listen, fatal)
+		return fmt.Errorf(
+			"fabric: cannot listen on %s for connections from other NATS servers (%s); change nats.cluster_listen",
+			cfg.Cluster.Listen, fatal)
 	}
 	return fmt.Errorf("fabric: embedded NATS failed to start: %s", fatal)
 }
@@ -376,9 +388,12 @@ func (e *Server) checkHealth(now time.Time) error {
 		}
 		return ErrDiskFull
 	case !e.server.JetStreamEnabled():
-		return errors.New("embedded NATS: JetStream has stopped, usually because of a full or failing disk; see the log for the cause")
+		return errors.New("embedded NATS: JetStream has stopped, usually because of a full or failing disk; " +
+			"see the log for the cause")
 	case e.clustered && !e.hadLeaderRecently(now) && !e.canReachQuorum(now):
-		return errors.New("embedded NATS: no JetStream leader yet; check that a majority of the cluster's nodes are running")
+		return errors.New(
+			"embedded NATS: no JetStream leader yet; check that a majority of the cluster's nodes are running",
+		)
 	}
 	return nil
 }
@@ -436,8 +451,8 @@ func (e *Server) IsAlone(subject string) bool {
 	return interests <= 1 && e.IsSole() // IsSole is slow, and another node normally subscribes
 }
 
-// Interest counts the subscriptions that match a subject. Those that another server has with the same subject count as one.
-// It returns 0 unless the server is running in a cluster.
+// Interest counts the subscriptions that match a subject. Those that another server has with the same
+// subject count as one. It returns 0 unless the server is running in a cluster.
 func (e *Server) Interest(subject string) int {
 	if e == nil || !e.running.Load() || !e.clustered {
 		return 0

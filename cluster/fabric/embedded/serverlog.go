@@ -42,9 +42,12 @@ var harmless = regexp.MustCompile(strings.Join([]string{
 	`^Waiting for routing to be established`,
 	`^JetStream (has not established contact|is not current) with (a|the) meta leader`,
 	`^JetStream (is still recovering meta layer|meta layer is not running)`,
-	`^Plaintext passwords detected`,                                                                 // the passwords exist only in this process's memory
-	`^TLS certificate chain and hostname of solicited routes will not be verified`,                  // TLS.Routes verifies them
-	`TLS route handshake error: .*(EOF|connection reset by peer|use of closed network connection)$`, // a port check, or a server is stopping
+	// The passwords exist only in this process's memory.
+	`^Plaintext passwords detected`,
+	// TLS.Routes verifies them.
+	`^TLS certificate chain and hostname of solicited routes will not be verified`,
+	// A port check, or a server is stopping.
+	`TLS route handshake error: .*(EOF|connection reset by peer|use of closed network connection)$`,
 	`^Metalayer blocking snapshot`,
 	`^JetStream (initiating|timeout waiting for) meta leader transfer`,
 	`^Did not receive signal for successful shutdown`,
@@ -111,7 +114,8 @@ const routeRejectedMessage = "authentication between NATS cluster peers failed; 
 var routeWithoutTLS = regexp.MustCompile(`TLS route handshake error: .*first record does not look like a TLS handshake`)
 
 const (
-	routeWithoutTLSMessage = "rejected a NATS route without TLS; this is expected while other nodes still run with nats.tls set to accept, " +
+	routeWithoutTLSMessage = "rejected a NATS route without TLS; " +
+		"this is expected while other nodes still run with nats.tls set to accept, " +
 		"but a node with nats.tls set to off cannot exchange messages with this node"
 	routeTLSFailedMessage = "the TLS handshake of a NATS route failed"
 )

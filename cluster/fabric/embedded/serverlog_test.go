@@ -30,7 +30,8 @@ func TestServerLog(t *testing.T) {
 	} {
 		l.Warnf("%s", line)
 	}
-	l.Errorf("%s", "127.0.0.1:6222 - rid:8 - Error flushing: writev tcp 127.0.0.1:50166->127.0.0.1:6222: writev: broken pipe")
+	l.Errorf("%s",
+		"127.0.0.1:6222 - rid:8 - Error flushing: writev tcp 127.0.0.1:50166->127.0.0.1:6222: writev: broken pipe")
 	l.Noticef("Server is ready")
 	if text.Len() > 0 {
 		t.Errorf("got %s, want nothing at info", &text)
@@ -80,7 +81,8 @@ func TestRouteToNobody(t *testing.T) {
 		l := &serverLog{log: conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil)))}
 		away := func(route string, d time.Duration) {
 			for attempt := range int(4 * d / time.Second) {
-				l.Errorf("Error trying to connect to route (attempt %v): %v", attempt, "dial tcp "+route+": connect: connection refused")
+				l.Errorf("Error trying to connect to route (attempt %v): %v",
+					attempt, "dial tcp "+route+": connect: connection refused")
 				<-time.After(time.Second / 4)
 			}
 		}
@@ -114,13 +116,17 @@ func TestUnreachableRouteAdvice(t *testing.T) {
 			}
 			for range 60 {
 				for _, host := range []string{"10.0.0.2", "10.0.0.4"} {
-					l.Errorf("Error trying to connect to route (attempt 1): dial tcp %s:6222: connect: connection refused", host)
+					l.Errorf(
+						"Error trying to connect to route (attempt 1): dial tcp %s:6222: connect: connection refused",
+						host)
 				}
 				<-time.After(time.Second)
 			}
 			<-time.After(time.Minute)
 		})
-		if got := text.String(); !strings.Contains(got, "10.0.0.2") || strings.Contains(got, "10.0.0.4") || strings.Contains(got, "nats.routes") != isConfigured {
+		got := text.String()
+		if !strings.Contains(got, "10.0.0.2") || strings.Contains(got, "10.0.0.4") ||
+			strings.Contains(got, "nats.routes") != isConfigured {
 			t.Errorf("with configured routes %v: got %s", isConfigured, got)
 		}
 	}

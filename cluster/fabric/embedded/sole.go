@@ -42,8 +42,11 @@ func (e *Server) found(ctx context.Context) error {
 		return nil
 	}
 	if from := awaitRouteAttempt(ctx, e.cfg.Network, e.cfg.Cluster.Listen); from != "" {
-		return fmt.Errorf("fabric: this node is about to create a new cluster, but a NATS server on %s is connecting to it, so a cluster already exists. "+
-			"If this node has lost its data, remove it with \"hawser node remove\" and add it again with a join token. Otherwise, stop the node on %[1]s first", from)
+		return fmt.Errorf("fabric: this node is about to create a new cluster, "+
+			"but a NATS server on %s is connecting to it, so a cluster already exists. "+
+			"If this node has lost its data, remove it with \"hawser node remove\" and add it again with a join "+
+			"token. Otherwise, stop the node on %[1]s first",
+			from)
 	}
 	return e.store.setFirstMember(e.cfg.name())
 }
@@ -97,7 +100,8 @@ func (e *Server) Follow(member string) error {
 }
 
 // errNoRoutes is returned if a server that must join other servers does not know any of them.
-var errNoRoutes = errors.New("no other node has a NATS route address; set nats.cluster_listen on every node, and set cluster.advertise if that is a wildcard address")
+var errNoRoutes = errors.New("no other node has a NATS route address; set nats.cluster_listen on every node, " +
+	"and set cluster.advertise if that is a wildcard address")
 
 // ensureRoute adds a route to the server's own address if there is no other route, because
 // nats-server requires at least one. It detects such a route and closes it.

@@ -41,7 +41,8 @@ func TestJoinersDoNotElect(t *testing.T) {
 		if err := e.Admit(t.Context(), []string{route}); err != nil {
 			t.Fatal(err)
 		}
-		if peers := strings.Join(raftGroups(e.server)[metaGroup].PeerNames(), " "); !strings.Contains(peers, PeerID("n1")) || e.IsSole() {
+		peers := strings.Join(raftGroups(e.server)[metaGroup].PeerNames(), " ")
+		if !strings.Contains(peers, PeerID("n1")) || e.IsSole() {
 			t.Errorf("%s starts with the members %q, want n1 among them", id, peers)
 		}
 	}

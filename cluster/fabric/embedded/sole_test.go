@@ -19,8 +19,11 @@ var quietLog = conditions.NewLog(slog.New(slog.DiscardHandler))
 
 // soleOptions returns the options of a node that is alone and can be joined.
 func soleOptions(dir string) Options {
-	return Options{NodeID: "n1", Config: Config{Listen: "127.0.0.1:0", JetStream: true, StoreDir: dir, SyncInterval: time.Minute, Alone: true,
-		Cluster: Cluster{Name: "c", Listen: "127.0.0.1:0"}}}
+	return Options{
+		NodeID: "n1",
+		Config: Config{Listen: "127.0.0.1:0", JetStream: true, StoreDir: dir, SyncInterval: time.Minute, Alone: true,
+			Cluster: Cluster{Name: "c", Listen: "127.0.0.1:0"}},
+	}
 }
 
 // startWithClient starts a server and connects to its JetStream API.
@@ -49,7 +52,12 @@ func fillStream(t *testing.T, js jetstream.JetStream, name string, storage jetst
 	var s jetstream.Stream
 	testkit.Eventually(t, "stream "+name+" is created", func() bool {
 		var err error
-		s, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Storage: storage, DenyDelete: true, DenyPurge: true})
+		s, err = js.CreateStream(t.Context(), jetstream.StreamConfig{
+			Name:       name,
+			Storage:    storage,
+			DenyDelete: true,
+			DenyPurge:  true,
+		})
 		return err == nil
 	})
 	for _, text := range []string{"1", "2", "3"} {
@@ -69,10 +77,13 @@ func wantStream(t *testing.T, js jetstream.JetStream, name string, created time.
 		t.Fatalf("stream %s: %v", name, err)
 	}
 	if info := s.CachedInfo(); info.State.Msgs != 3 || !streams.Created(info).Equal(created) {
-		t.Errorf("stream %s has %d messages and was created at %v; want 3 and %v", name, info.State.Msgs, streams.Created(info), created)
+		t.Errorf("stream %s has %d messages and was created at %v; want 3 and %v",
+			name, info.State.Msgs, streams.Created(info), created)
 	}
-	if ack, err := js.Publish(testkit.Context(t), name, []byte("3"), jetstream.WithMsgID("3")); err != nil || !ack.Duplicate || ack.Sequence != 3 {
-		t.Errorf("stream %s acknowledged a repeated message with %+v, %v; want a duplicate of message 3", name, ack, err)
+	if ack, err := js.Publish(testkit.Context(t), name, []byte("3"),
+		jetstream.WithMsgID("3")); err != nil || !ack.Duplicate || ack.Sequence != 3 {
+		t.Errorf("stream %s acknowledged a repeated message with %+v, %v; want a duplicate of message 3",
+			name, ack, err)
 	}
 }
 
@@ -84,7 +95,8 @@ func TestSoleServer(t *testing.T) {
 	if !e.IsSole() || !e.server.JetStreamIsLeader() {
 		t.Fatal("a new server that is alone is not the sole leader of JetStream")
 	}
-	file, memory := fillStream(t, js, "HW_FILE", jetstream.FileStorage), fillStream(t, js, "HW_MEMORY", jetstream.MemoryStorage)
+	file := fillStream(t, js, "HW_FILE", jetstream.FileStorage)
+	memory := fillStream(t, js, "HW_MEMORY", jetstream.MemoryStorage)
 	if err := e.CheckPause(); err != nil {
 		t.Fatal(err)
 	}
@@ -111,8 +123,15 @@ func TestSoleServer(t *testing.T) {
 // second cluster while a server of its old cluster connects to it.
 func TestLostStoreDoesNotFoundAgain(t *testing.T) {
 	address := testkit.Host(t) + ":6222"
-	startWithClient(t, Options{NodeID: "n2", Config: Config{Listen: "127.0.0.1:0", Cluster: Cluster{Name: "c", Listen: "127.0.0.1:0", Routes: []string{"nats://" + address}}}})
-	testkit.Eventually(t, "the first node refuses to start", func() bool { // on a busy machine, the other server may retry too late
+	startWithClient(t, Options{
+		NodeID: "n2",
+		Config: Config{
+			Listen:  "127.0.0.1:0",
+			Cluster: Cluster{Name: "c", Listen: "127.0.0.1:0", Routes: []string{"nats://" + address}},
+		},
+	})
+	// On a busy machine, the other server may retry too late.
+	testkit.Eventually(t, "the first node refuses to start", func() bool {
 		cfg := soleOptions(t.TempDir())
 		cfg.Cluster.Listen = address
 		e, err := Start(t.Context(), cfg, quietLog)
@@ -136,14 +155,16 @@ func TestConvertStore(t *testing.T) {
 	if m, err := consumer.Next(); err != nil || m.DoubleAck(t.Context()) != nil {
 		t.Fatalf("cannot consume the first message: %v", err)
 	}
-	if _, err := Start(t.Context(), cfg, quietLog); err == nil || !strings.Contains(err.Error(), "in use by another process") {
+	if _, err := Start(t.Context(), cfg, quietLog); err == nil ||
+		!strings.Contains(err.Error(), "in use by another process") {
 		t.Fatalf("while the standalone server runs: got %v, want a refusal", err)
 	}
 	e.Close()
 
 	joining := cfg
 	joining.Alone = false
-	if _, err := Start(t.Context(), joining, quietLog); err == nil || !strings.Contains(err.Error(), "nats.accept_fresh_store") {
+	if _, err := Start(t.Context(), joining, quietLog); err == nil ||
+		!strings.Contains(err.Error(), "nats.accept_fresh_store") {
 		t.Fatalf("on a node that joins another cluster: got %v, want a refusal", err)
 	}
 
@@ -155,7 +176,8 @@ func TestConvertStore(t *testing.T) {
 	if err := os.WriteFile(target, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Start(t.Context(), cfg, quietLog); err == nil || !strings.Contains(err.Error(), "the store is unchanged") {
+	if _, err := Start(t.Context(), cfg, quietLog); err == nil ||
+		!strings.Contains(err.Error(), "the store is unchanged") {
 		t.Fatalf("got %v, want a failed conversion", err)
 	}
 	e, js = startWithClient(t, old)
@@ -166,14 +188,21 @@ func TestConvertStore(t *testing.T) {
 	}
 
 	// The next attempt stops just after that step.
-	c := conversion{cfg: cfg, log: quietLog, from: filepath.Join(cfg.StoreDir, dirStandalone), to: target, staging: filepath.Join(cfg.StoreDir, dirStaging)}
+	c := conversion{
+		cfg:     cfg,
+		log:     quietLog,
+		from:    filepath.Join(cfg.StoreDir, dirStandalone),
+		to:      target,
+		staging: filepath.Join(cfg.StoreDir, dirStaging),
+	}
 	if err := c.run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
 		e, js = startWithClient(t, cfg)
 		wantStream(t, js, "S", created)
-		if consumer, err = js.Consumer(testkit.Context(t), "S", "reader"); err != nil || consumer.CachedInfo().AckFloor.Stream != 1 {
+		consumer, err = js.Consumer(testkit.Context(t), "S", "reader")
+		if err != nil || consumer.CachedInfo().AckFloor.Stream != 1 {
 			t.Fatalf("the consumer has lost its position: %v", err)
 		}
 		e.Close()

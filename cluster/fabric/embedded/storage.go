@@ -42,7 +42,11 @@ type watchedStream struct {
 // StorageLoop measures and compacts the streams until ctx is canceled, and passes each result to
 // report. It is separate from diskLoop because a measurement waits while a file is being synced.
 // The ownerOf function returns the value of Footprint.Owner.
-func (e *Server) StorageLoop(ctx context.Context, ownerOf func(stream string) string, report func(*Storage, time.Time)) {
+func (e *Server) StorageLoop(
+	ctx context.Context,
+	ownerOf func(stream string) string,
+	report func(*Storage, time.Time),
+) {
 	if e == nil || e.store == nil {
 		return
 	}

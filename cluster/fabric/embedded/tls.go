@@ -55,8 +55,11 @@ func (e *Server) openGates(ctx context.Context, options *server.Options) error {
 		}
 		e.gates.routes = gate.NewRoutes(socket, cfg.TLS.Routes, e.log)
 		options.Cluster.Host, options.Cluster.Port = loopback, server.RANDOM_PORT
-		options.Cluster.Advertise = cmp.Or(cfg.Cluster.Advertise, reachableAddress(e.gates.routes.Addr(), cfg.Advertise))
-		options.CustomRouterAuthentication = routeAuthentication{e.gates.routes, options.Cluster.Username, options.Cluster.Password}
+		options.Cluster.Advertise = cmp.Or(cfg.Cluster.Advertise,
+			reachableAddress(e.gates.routes.Addr(), cfg.Advertise))
+		options.CustomRouterAuthentication = routeAuthentication{
+			e.gates.routes, options.Cluster.Username, options.Cluster.Password,
+		}
 	}
 	return nil
 }

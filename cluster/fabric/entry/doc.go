@@ -1,18 +1,20 @@
 // Package entry receives what backends publish on NATS, and passes each message to package live or to its stream.
 // Backends therefore need not know which channels have history.
 //
-// Invariant: each message is handled by at most one node, in the order of its connection. That node is the one whose server
-// the backend uses, so the failure of another node cannot affect it.
+// Invariant: each message is handled by at most one node, in the order of its connection. That node is the
+// one whose server the backend uses, so the failure of another node cannot affect it.
 //
 // # The path of a message
 //
-//  1. The embedded server maps the message's subject to one that only its own node subscribes to (mapping.go). It makes an
-//     exception for the messages that need no node, because the additional hop costs more than the rest of their path.
+//  1. The embedded server maps the message's subject to one that only its own node subscribes to
+//     (mapping.go). It makes an exception for the messages that need no node, because the additional hop
+//     costs more than the rest of their path.
 //  2. The node reads it from a connection that slows the backends down instead of dropping messages (port.go).
 //  3. The channel's class decides where it goes (route.go).
 //
-// No mapping applies on external NATS, on a server of release 0.4.0, or to a message that JetStream itself republishes. One
-// forwarding node subscribes to those of these messages that need help, and applies step 3 to them (forwarder.go).
+// No mapping applies on external NATS, on a server of release 0.4.0, or to a message that JetStream itself
+// republishes. One forwarding node subscribes to those of these messages that need help, and applies step 3
+// to them (forwarder.go).
 //
 // A stray is a publication on hw.fire for a channel with history, or on hw.pub for a channel without.
 //

@@ -44,8 +44,9 @@ const (
 	routesWait = 2 * time.Second
 )
 
-// A forwarder holds the state for the messages that no server has mapped. A single node handles all of them, which preserves
-// each publisher's order. It routes the strays and the publications for indirect streams, and passes messages on to other regions.
+// A forwarder holds the state for the messages that no server has mapped. A single node handles all of
+// them, which preserves each publisher's order. It routes the strays and the publications for indirect
+// streams, and passes messages on to other regions.
 type forwarder struct {
 	// Immutable after New.
 	kick    chan struct{}  // wakes ForwardLoop; capacity 1, never closed
@@ -83,7 +84,8 @@ func (r *Router) Open(ctx context.Context) error {
 	return errors.Join(r.listenForForwarder(), r.updateForwarding(ctx, time.Now()))
 }
 
-// ForwardLoop handles the unmapped messages until ctx is done. It starts and stops the forwarding according to Config.Forward.
+// ForwardLoop handles the unmapped messages until ctx is done. It starts and stops the forwarding according
+// to Config.Forward.
 func (r *Router) ForwardLoop(ctx context.Context) {
 	s, ticker := &r.forwarder, ticks.New(strayCheck)
 	defer ticker.Stop()
@@ -105,7 +107,8 @@ func (r *Router) ForwardLoop(ctx context.Context) {
 		case <-s.kick:
 		}
 		if err := r.updateForwarding(ctx, time.Now()); err != nil {
-			r.endpoint.Log.Warn("cannot subscribe to misdirected publications; any that are sent to the wrong NATS subject for their channel will be lost", "err", err)
+			r.endpoint.Log.Warn("cannot subscribe to misdirected publications; any that are sent to the wrong NATS subject for their channel will be lost",
+				"err", err)
 		}
 		s.isActive.Store(len(s.subs) > 0)
 		s.rounds.Add(1)
@@ -224,17 +227,19 @@ func (r *Router) listenForForwarder() error {
 	if err != nil {
 		return err
 	}
-	s.stopOffer, err = r.endpoint.Nodes.Listen(subjectSubstitute, ForwarderQueue, func(_ string, _ []byte, reply func([]byte)) {
-		s.isSubstitute.Store(true)
-		wakeup.Send(s.kick)
-		reply(nil)
-	})
+	s.stopOffer, err = r.endpoint.Nodes.Listen(subjectSubstitute, ForwarderQueue,
+		func(_ string, _ []byte, reply func([]byte)) {
+			s.isSubstitute.Store(true)
+			wakeup.Send(s.kick)
+			reply(nil)
+		})
 	return err
 }
 
-// HandOver asks another node to take over message forwarding, and waits until that node is forwarding. Call it before an
-// in-place upgrade, because an upgrade does not change which node the ring selects. The substitute stops forwarding
-// when the upgraded node announces that it has resumed. If this node is not forwarding, no substitute is requested.
+// HandOver asks another node to take over message forwarding, and waits until that node is forwarding. Call
+// it before an in-place upgrade, because an upgrade does not change which node the ring selects. The
+// substitute stops forwarding when the upgraded node announces that it has resumed. If this node is not
+// forwarding, no substitute is requested.
 func (r *Router) HandOver(ctx context.Context) (hasSubstitute bool, err error) {
 	s := &r.forwarder
 	if s.stopOffer == nil {
@@ -244,7 +249,8 @@ func (r *Router) HandOver(ctx context.Context) (hasSubstitute bool, err error) {
 	defer cancel()
 	s.stopOffer()
 	s.isPausing.Store(true)
-	if err := r.awaitUpdate(ctx); err != nil || !s.isActive.Load() { // a later announcement of this node would stop the substitute
+	if err := r.awaitUpdate(ctx); err != nil || !s.isActive.Load() {
+		// A later announcement of this node would stop the substitute.
 		return false, err
 	}
 	_, err = r.endpoint.Nodes.Ask(ctx, subjectSubstitute, nil)
@@ -273,7 +279,8 @@ func (r *Router) AwaitRoutes(ctx context.Context) {
 	defer cancel()
 	r.forwarder.outdated.Store(true)
 	if err := r.awaitUpdate(limited); err != nil && ctx.Err() == nil {
-		r.endpoint.Log.Warn("misdirected publications may be lost, because this node was too busy to subscribe to them in time", "err", err)
+		r.endpoint.Log.Warn("misdirected publications may be lost, because this node was too busy to subscribe to them in time",
+			"err", err)
 	}
 	_ = r.endpoint.Sync(limited, r.endpoint.Lanes[0].Link) // a node that does not answer is reported as a broken link
 }

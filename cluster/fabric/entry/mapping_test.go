@@ -47,8 +47,14 @@ func newTestRouter(t *testing.T, classes history.Classes, server Server) *Router
 		Endpoint: e,
 		Rules:    rules.New(t.Context(), rules.Config{Endpoint: e, Initial: rules.Rules{Classes: classes}}),
 		Live:     live.New(t.Context(), live.Config{Endpoint: e}),
-		History:  history.New(history.Config{Prefix: "hw", Classes: classes, FetchRate: 1, IsLeader: func() bool { return true }, Now: time.Now}, node),
-		Server:   server,
+		History: history.New(history.Config{
+			Prefix:    "hw",
+			Classes:   classes,
+			FetchRate: 1,
+			IsLeader:  func() bool { return true },
+			Now:       time.Now,
+		}, node),
+		Server: server,
 	})
 }
 
@@ -119,7 +125,8 @@ func TestMappingsFollowClasses(t *testing.T) {
 				needsMapping := subject != destination || wasMapped[subject]
 				lacksMapping := needsMapping && !isMapped
 				if err != nil || lacksMapping {
-					t.Fatalf("%v: %s does not reach the port through %v, and its destination is %s; error %v", classes, subject, r.mappings.installed, destination, err)
+					t.Fatalf("%v: %s does not reach the port through %v, and its destination is %s; error %v",
+						classes, subject, r.mappings.installed, destination, err)
 				}
 				wasMapped[subject] = isMapped
 			})
@@ -134,12 +141,18 @@ func TestMappingsFollowClasses(t *testing.T) {
 
 func TestRegularTrafficSkipsThePort(t *testing.T) {
 	server := &fakeServer{to: map[string]string{}}
-	r := newTestRouter(t, history.Classes{classOf("chat.typing", false), classOf("chat.>", true), classOf(">", false)}, server)
+	r := newTestRouter(t,
+		history.Classes{classOf("chat.typing", false), classOf("chat.>", true), classOf(">", false)}, server)
 	if err := r.installMappings(testPort); err != nil {
 		t.Fatal(err)
 	}
 	for _, hasPeers := range []bool{false, true} {
-		for subject, want := range map[string]bool{"hw.pub.t.chat.1": false, "hw.pub.t.chat.typing": true, "hw.fire.t.news": hasPeers, "hw.user.t.ann": hasPeers} {
+		for subject, want := range map[string]bool{
+			"hw.pub.t.chat.1":      false,
+			"hw.pub.t.chat.typing": true,
+			"hw.fire.t.news":       hasPeers,
+			"hw.user.t.ann":        hasPeers,
+		} {
 			if server.isMapped(subject) != want {
 				t.Errorf("%s with peers %v: got mapped %v", subject, hasPeers, !want)
 			}

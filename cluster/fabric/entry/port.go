@@ -23,7 +23,8 @@ const (
 	catchUpPoll = 20 * time.Millisecond
 	// rulesWait limits how long it then waits for them to take effect.
 	rulesWait = 2 * time.Second
-	// drainWait limits how long a node whose server stops waits for progress with the messages that have entered through it.
+	// drainWait limits how long a node whose server stops waits for progress with the messages that have
+	// entered through it.
 	drainWait = 2 * time.Second
 )
 
@@ -56,7 +57,8 @@ func (r *Router) Serve(ctx context.Context) error {
 		return err
 	}
 	due := time.Now().Add(rulesWait)
-	if err := ticks.Await(ctx, catchUpPoll, func() bool { return !r.cfg.Rules.IsOutdated() || time.Now().After(due) }); err != nil {
+	err := ticks.Await(ctx, catchUpPoll, func() bool { return !r.cfg.Rules.IsOutdated() || time.Now().After(due) })
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -133,7 +135,8 @@ func (r *Router) Drain(ctx context.Context) error {
 	if p := r.port.Load(); p != nil {
 		err = flushQueue(flush, p.link, p.queue, p.flushed)
 	}
-	err = errors.Join(err, flushQueue(flush, r.endpoint.Lanes[0].Link, r.forwarder.in, r.forwarder.flushed), r.endpoint.Control.Flush(flush))
+	err = errors.Join(err, flushQueue(flush, r.endpoint.Lanes[0].Link, r.forwarder.in, r.forwarder.flushed),
+		r.endpoint.Control.Flush(flush))
 	if r.cfg.History.HasTenants() {
 		err = errors.Join(err, r.cfg.Writer.Drain(ctx, drainWait))
 	}

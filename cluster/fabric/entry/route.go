@@ -52,7 +52,14 @@ func (r *Router) enter(m *nats.Msg) {
 	case kind == bus.KindUser, kind == bus.KindSession, kind == bus.KindFire && !r.needsRoute(channel):
 		err = r.cfg.Live.Enter(m)
 	case kind == bus.KindFire || kind == bus.KindPub:
-		r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub, isMapped: true, hasEntered: true})
+		r.accept(publication{
+			Msg:        m,
+			tenant:     tenant,
+			channel:    channel,
+			isPub:      kind == bus.KindPub,
+			isMapped:   true,
+			hasEntered: true,
+		})
 	case r.hasListeners(m.Subject): // the subject is not valid, but that is for its subscribers to decide
 		err = r.endpoint.Publisher.Write(m)
 	default:
@@ -60,7 +67,8 @@ func (r *Router) enter(m *nats.Msg) {
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, nats.ErrMaxPayload) || errors.Is(err, nats.ErrBadSubject): // one backend's mistake is no gap for all tenants
+	case errors.Is(err, nats.ErrMaxPayload) || errors.Is(err, nats.ErrBadSubject):
+		// One backend's mistake is no gap for all tenants.
 		r.endpoint.Log.Warn("dropping a backend's message that cannot be published again", "err", err)
 	default:
 		r.reportLoss()
@@ -87,8 +95,10 @@ func (r *Router) hasListeners(subject string) bool {
 func (r *Router) accept(p publication) {
 	book := r.cfg.Rules
 	switch {
-	case history.IsMarker(p.Header, p.Data) && !p.isMapped: // it is meant only for the stream that listens on its subject
-	case r.cfg.History.HasTenants() && r.cfg.Writer.Sheds(p.tenant): // all tenants share one queue, so this must be quick
+	case history.IsMarker(p.Header, p.Data) && !p.isMapped:
+		// It is meant only for the stream that listens on its subject.
+	case r.cfg.History.HasTenants() && r.cfg.Writer.Sheds(p.tenant):
+		// All tenants share one queue, so this must be quick.
 		r.refuse(p.tenant, p.Reply, status.ErrOutboxFull)
 	case !book.MustHold(p.channel):
 		r.route(p)
@@ -128,7 +138,8 @@ func (r *Router) route(p publication) {
 		r.check(p, r.endpoint.Publisher.Write(p.Msg))
 		return
 	case class.IsState():
-		r.endpoint.Log.Warn("publication dropped because its channel is a state channel; use the API method update", "tenant", p.tenant, "channel", p.channel)
+		r.endpoint.Log.Warn("publication dropped because its channel is a state channel; use the API method update",
+			"tenant", p.tenant, "channel", p.channel)
 		r.respond(p, noPublications)
 		return
 	case class.IsDiverted() && r.divert(p):
@@ -136,7 +147,8 @@ func (r *Router) route(p publication) {
 	case p.isRegular(stream):
 		return // the forwarding node's subscriptions cannot exclude all regular traffic
 	}
-	if bus.IsInbox(p.Reply) || book.IsOutdated() { // without a response, delivery to some subscribers is better than none
+	if bus.IsInbox(p.Reply) || book.IsOutdated() {
+		// Without a response, delivery to some subscribers is better than none.
 		if err := book.Check(p.channel); err != nil {
 			r.refuse(p.tenant, p.Reply, err)
 			return
@@ -146,7 +158,8 @@ func (r *Router) route(p publication) {
 	maps.Copy(header, p.Header)
 	if isStray {
 		if p.Header[headerForwarded] != nil {
-			r.endpoint.Log.Error("publication lost because nodes disagree on whether history is enabled for its channel; use the same channel rules on all nodes", "tenant", p.tenant, "channel", p.channel)
+			r.endpoint.Log.Error("publication lost because nodes disagree on whether history is enabled for its channel; use the same channel rules on all nodes",
+				"tenant", p.tenant, "channel", p.channel)
 			return
 		}
 		header[headerForwarded] = []string{"1"}
@@ -168,13 +181,15 @@ func (r *Router) route(p publication) {
 	}
 }
 
-// store passes a publication to its stream, which acknowledges it. With tenants, this node passes the acknowledgement on.
+// store passes a publication to its stream, which acknowledges it. With tenants, this node passes the
+// acknowledgement on.
 func (r *Router) store(p publication, s *history.Stream, header nats.Header) {
 	o := bus.Outgoing{Subject: r.subjects.Pub + p.tenant + "." + names.Subject(p.channel), Header: header, Data: p.Data}
 	hasTenants, destination := r.cfg.History.HasTenants(), s.PublishSubject(o.Subject)
 	isRerouted := hasTenants || destination != p.Subject
 	needsCopy := isRerouted && r.needsCopy(p)
-	if needsCopy && header.Get(jetstream.MsgIDHeader) == "" { // the manual promises that the copy of a stored publication has an ID
+	if needsCopy && header.Get(jetstream.MsgIDHeader) == "" {
+		// The manual promises that the copy of a stored publication has an ID.
 		header.Set(jetstream.MsgIDHeader, nuid.Next())
 	}
 	if hasTenants {
@@ -242,17 +257,20 @@ func (r *Router) deliver(p publication, header nats.Header) {
 	if duplicate != nil {
 		_ = r.endpoint.Publisher.Write(duplicate) // the publisher counts a failure
 	}
-	if p.isMapped || p.wasHeld || !r.cfg.History.HasDirectStream(p.channel) { // otherwise, the stream of a later class has responded
+	if p.isMapped || p.wasHeld || !r.cfg.History.HasDirectStream(p.channel) {
+		// Otherwise, the stream of a later class has responded.
 		r.respond(p, writes.AckNotStored)
 	}
 }
 
-// check reports whether a publication has been passed on. After a temporary error, the backend gets no response, so that it retries.
+// check reports whether a publication has been passed on. After a temporary error, the backend gets no
+// response, so that it retries.
 func (r *Router) check(p publication, err error) bool {
 	if errors.Is(err, nats.ErrMaxPayload) { // the added header does not fit
 		r.refuse(p.tenant, p.Reply, status.OfPublish(err))
 	} else if err != nil {
-		r.endpoint.Log.Warn("publication lost while forwarding it to the correct subject", "tenant", p.tenant, "channel", p.channel, "err", err)
+		r.endpoint.Log.Warn("publication lost while forwarding it to the correct subject",
+			"tenant", p.tenant, "channel", p.channel, "err", err)
 	}
 	return err == nil
 }
@@ -262,7 +280,8 @@ func (r *Router) needsCopy(p publication) bool {
 	return p.hasEntered && p.isPub && r.hasListeners(p.Subject)
 }
 
-// copyOf returns a publication for the subscribers of its original subject. It has no reply subject, so only hawser responds.
+// copyOf returns a publication for the subscribers of its original subject. It has no reply subject, so
+// only hawser responds.
 func copyOf(p publication, header nats.Header) *nats.Msg {
 	c := &nats.Msg{Subject: p.Subject, Header: nats.Header{}, Data: p.Data}
 	maps.Copy(c.Header, header)
@@ -276,10 +295,11 @@ func (r *Router) divert(p publication) bool {
 		return false
 	}
 	needsCopy, duplicate := r.needsCopy(p), copyOf(p, p.Header)
-	isTaken := r.cfg.Divert(p.tenant, p.channel, RawPublication{Header: p.Header, Data: p.Data}, func(ack []byte, err error) {
-		why, _ := errors.AsType[*status.Error](err)
-		r.acknowledge(p, ack, why)
-	})
+	isTaken := r.cfg.Divert(p.tenant, p.channel, RawPublication{Header: p.Header, Data: p.Data},
+		func(ack []byte, err error) {
+			why, _ := errors.AsType[*status.Error](err)
+			r.acknowledge(p, ack, why)
+		})
 	if isTaken && needsCopy {
 		_ = r.endpoint.Publisher.Write(duplicate) // the publisher counts a failure
 	}
@@ -289,7 +309,8 @@ func (r *Router) divert(p publication) bool {
 // respond writes the response behind the publication, so the server has received both or neither.
 func (r *Router) respond(p publication, response string) {
 	if bus.IsInbox(p.Reply) {
-		_ = r.endpoint.Publisher.Write(&nats.Msg{Subject: p.Reply, Data: []byte(response)}) // otherwise the backend retries
+		// Otherwise the backend retries.
+		_ = r.endpoint.Publisher.Write(&nats.Msg{Subject: p.Reply, Data: []byte(response)})
 	}
 }
 

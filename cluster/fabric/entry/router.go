@@ -88,8 +88,8 @@ func New(cfg Config) *Router {
 	return r
 }
 
-// Reroute makes the mappings and the forwarding node's subscriptions follow the current classes and streams. If isSettled
-// is true, the subscriptions for earlier classes end. It does not block.
+// Reroute makes the mappings and the forwarding node's subscriptions follow the current classes and
+// streams. If isSettled is true, the subscriptions for earlier classes end. It does not block.
 func (r *Router) Reroute(isSettled bool) {
 	if err := r.updateMappings(); err != nil {
 		r.endpoint.Log.Error("cannot update the subject mappings", "err", err)
@@ -115,7 +115,8 @@ func (r *Router) refuse(tenant, reply string, err *status.Error) {
 	if bus.IsInbox(reply) && r.refusals.Allow() {
 		r.endpoint.Respond(reply, refusalOf(err))
 	}
-	if now := time.Since(r.endpoint.Start); now >= time.Duration(r.warnFrom.Load()) { // even a suppressed log message is too slow for a flood
+	if now := time.Since(r.endpoint.Start); now >= time.Duration(r.warnFrom.Load()) {
+		// Even a suppressed log message is too slow for a flood.
 		r.warnFrom.Store(int64(now + time.Second))
 		r.droppedFor.Store(new(tenant))
 		r.endpoint.Log.Warn("dropping publications of a backend", "tenant", tenant, "err", err)
@@ -128,6 +129,7 @@ func refusalOf(err *status.Error) string {
 	if err == status.ErrOutboxFull {
 		code = http.StatusTooManyRequests
 	}
-	text, _ := json.Marshal(map[string]any{"error": map[string]any{"code": code, "description": err.Message}}) // cannot fail
+	// Cannot fail.
+	text, _ := json.Marshal(map[string]any{"error": map[string]any{"code": code, "description": err.Message}})
 	return string(text)
 }

@@ -19,7 +19,8 @@ func (r *Router) straySubjects() (subjects []string) {
 	if r.cfg.Rules.IsChanging() { // another node may install its new mappings first
 		subjects = append(subjects, r.straySubjectsOf(r.cfg.Rules.Target().Classes)...)
 	}
-	mayLackMapping := r.cfg.History.HasTenants() || r.cfg.Rules.Differ() || r.cfg.Rules.IsHolding() // on the server of any node
+	// On the server of any node.
+	mayLackMapping := r.cfg.History.HasTenants() || r.cfg.Rules.Differ() || r.cfg.Rules.IsHolding()
 	for _, s := range r.cfg.History.All() {
 		// A direct stream would store a forwarded publication a second time.
 		if !s.Class().IsHistory() || !s.IsIndirect() {
@@ -47,7 +48,8 @@ func (r *Router) straySubjectsOf(classes history.Classes) (subjects []string) {
 			subjects = append(subjects, fire) // for live.Delivery.PassToRegions
 		}
 		if class.PubOnly {
-			if !embedded || !slices.ContainsFunc(classes, isPlainCatchAll) { // otherwise, these publications arrive as that class's strays
+			if !embedded || !slices.ContainsFunc(classes, isPlainCatchAll) {
+				// Otherwise, these publications arrive as that class's strays.
 				subjects = append(subjects, pub)
 			}
 			continue

@@ -38,12 +38,14 @@ func (r *Router) sampleUnforwarded() {
 		subject := <-u.offered
 		// Replace an existing subscription to this subject, which is lost if the node switches to another
 		// core node. If there is none and the sample is full, remove the oldest subscription.
-		if i := slices.IndexFunc(u.subs, func(s *nats.Subscription) bool { return s.Subject == subject }); i >= 0 || len(u.subs) == maxSamples {
+		i := slices.IndexFunc(u.subs, func(s *nats.Subscription) bool { return s.Subject == subject })
+		if i >= 0 || len(u.subs) == maxSamples {
 			i = max(i, 0)
 			r.endpoint.Lanes[0].Forget(u.subs[i])
 			u.subs = slices.Delete(u.subs, i, i+1)
 		}
-		if sub, err := r.endpoint.Lanes[0].Link.Connection.ChanSubscribe(subject, u.in); err == nil { // fails only if the link is closed
+		if sub, err := r.endpoint.Lanes[0].Link.Connection.ChanSubscribe(subject, u.in); err == nil {
+			// Fails only if the link is closed.
 			_ = sub.AutoUnsubscribe(1)
 			u.subs = append(u.subs, sub)
 		}
@@ -54,7 +56,9 @@ func (r *Router) sampleUnforwarded() {
 func (r *Router) reportUnforwarded(m *nats.Msg) {
 	r.endpoint.Lanes[0].Forget(m.Sub)
 	_, tenant, channel := r.subjects.Parse(m.Subject)
-	isForwarded := slices.ContainsFunc(r.forwarder.subjects, func(filter string) bool { return names.Overlap(filter, m.Subject) })
+	isForwarded := slices.ContainsFunc(r.forwarder.subjects, func(filter string) bool {
+		return names.Overlap(filter, m.Subject)
+	})
 	if r.cfg.Rules.ClassOf(channel).PubOnly && !isForwarded {
 		r.endpoint.Log.Warn("publication dropped because a backend sent it to the wrong NATS subject for a Pusher cache channel",
 			"subject", m.Subject, "correct_subject", r.subjects.Pub+tenant+"."+names.Subject(channel))

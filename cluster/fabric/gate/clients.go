@@ -79,7 +79,12 @@ func NewClients(socket net.Listener, cfg ClientConfig, log *conditions.Log) *Cli
 	if cfg.Tenants == nil {
 		cfg.Tenants = tenants.NewRegistry()
 	}
-	return &Clients{listener: newListener(socket), cfg: cfg, log: log, byTenant: make(map[string]map[*tenantConn]struct{})}
+	return &Clients{
+		listener: newListener(socket),
+		cfg:      cfg,
+		log:      log,
+		byTenant: make(map[string]map[*tenantConn]struct{}),
+	}
 }
 
 // Serve starts to pass connections on to the server's client listener. The server may be on another node.
@@ -90,7 +95,11 @@ func (g *Clients) Serve(dial Dialer) {
 
 // Stats returns the gate's counters.
 func (g *Clients) Stats() Stats {
-	s := Stats{Plaintext: int(g.plaintext.Load()), RefusedLogins: g.refusedLogins.Load(), RefusedOperations: g.refusedOperations.Load()}
+	s := Stats{
+		Plaintext:         int(g.plaintext.Load()),
+		RefusedLogins:     g.refusedLogins.Load(),
+		RefusedOperations: g.refusedOperations.Load(),
+	}
 	g.tenantsMu.Lock()
 	defer g.tenantsMu.Unlock()
 	for _, conns := range g.byTenant {
@@ -209,7 +218,8 @@ type connectOptions struct {
 // parseTenantLogin reports whether line is a CONNECT with a tenant's password, valid or not.
 func parseTenantLogin(line []byte) (o connectOptions, ok bool) {
 	const verb = "CONNECT"
-	if len(line) < len(verb) || !bytes.EqualFold(line[:len(verb)], []byte(verb)) || json.Unmarshal(line[len(verb):], &o) != nil {
+	if len(line) < len(verb) || !bytes.EqualFold(line[:len(verb)], []byte(verb)) ||
+		json.Unmarshal(line[len(verb):], &o) != nil {
 		return o, false
 	}
 	return o, strings.HasPrefix(o.Password, tenants.NATSPasswordPrefix)

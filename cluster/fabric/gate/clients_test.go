@@ -55,21 +55,35 @@ func newFixture(t *testing.T, requireTLS bool) *fixture {
 	}
 	f.secure = nats.RootCAs(caFile)
 	s := natstest.RunServer(t, server.RANDOM_PORT, func(o *server.Options) {
-		o.Username, o.Password, o.AuthTimeout, o.JetStream, o.StoreDir = "operator", "secret", testkit.Patience.Seconds(), true, t.TempDir()
+		o.Username = "operator"
+		o.Password = "secret"
+		o.AuthTimeout = testkit.Patience.Seconds()
+		o.JetStream = true
+		o.StoreDir = t.TempDir()
 	})
 	f.gate = NewClients(must(net.Listen("tcp", "127.0.0.1:0")), ClientConfig{
-		TLS: &tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair(pair.Cert, pair.Key))}}, RequireTLS: requireTLS,
-		Prefix: "hw", Tenants: f.registry, IsLoading: f.isLoading.Load, User: "operator", Password: "secret",
+		TLS:        &tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair(pair.Cert, pair.Key))}},
+		RequireTLS: requireTLS,
+		Prefix:     "hw",
+		Tenants:    f.registry,
+		IsLoading:  f.isLoading.Load,
+		User:       "operator",
+		Password:   "secret",
 		Admit: func(string) error {
 			if f.overLimit.Load() {
 				return errors.New("limit of 5 messages per second")
 			}
 			return nil
-		}}, conditions.NewLog(nil))
+		},
+	}, conditions.NewLog(nil))
 	f.gate.Serve(Network{}.Dialer(s.Addr().String()))
 	t.Cleanup(f.gate.Close)
 	f.operator = f.connect("operator").Conn
-	must(must(f.operator.JetStream(nats.MaxWait(testkit.Patience))).AddStream(&nats.StreamConfig{Name: "S", Subjects: []string{"hw.pub.>"}, AllowRollup: true}))
+	must(must(f.operator.JetStream(nats.MaxWait(testkit.Patience))).AddStream(&nats.StreamConfig{
+		Name:        "S",
+		Subjects:    []string{"hw.pub.>"},
+		AllowRollup: true,
+	}))
 	return f
 }
 
@@ -88,7 +102,8 @@ type backend struct {
 
 func (f *fixture) dial(user, password string) (backend, error) {
 	errs := make(chan error, 16)
-	nc, err := nats.Connect(f.gate.Addr().String(), f.secure, nats.UserInfo(user, password), nats.NoReconnect(), nats.Timeout(testkit.Patience),
+	nc, err := nats.Connect(f.gate.Addr().String(), f.secure, nats.UserInfo(user, password), nats.NoReconnect(),
+		nats.Timeout(testkit.Patience),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { errs <- err }))
 	if err == nil {
 		f.t.Cleanup(nc.Close)
@@ -105,13 +120,15 @@ func (f *fixture) raw(user string) (net.Conn, *bufio.Reader) {
 	conn.SetDeadline(time.Now().Add(testkit.Patience))
 	r := bufio.NewReader(conn)
 	must(r.ReadString('\n'))
-	fmt.Fprintf(conn, "CONNECT {\"verbose\":false,\"headers\":true,\"user\":%q,\"pass\":%q}\r\n", user, f.passwords[user])
+	fmt.Fprintf(conn, "CONNECT {\"verbose\":false,\"headers\":true,\"user\":%q,\"pass\":%q}\r\n",
+		user, f.passwords[user])
 	return conn, r
 }
 
 func (b backend) wantRefusal(t *testing.T, what, text string) {
 	t.Helper()
-	if err := natstest.Take(t, "the refusal of "+what, b.errs); !errors.Is(err, nats.ErrPermissionViolation) || !strings.Contains(err.Error(), text) {
+	err := natstest.Take(t, "the refusal of "+what, b.errs)
+	if !errors.Is(err, nats.ErrPermissionViolation) || !strings.Contains(err.Error(), text) {
 		t.Errorf("%s: got %v, want a permissions violation with %q", what, err, text)
 	}
 }
@@ -126,19 +143,28 @@ func TestTenantWorksInItsOwnSubjects(t *testing.T) {
 		subject   string
 		duplicate bool
 	}{{a, "hw.pub.a.chat", false}, {b, "hw.pub.b.chat", false}, {a, "hw.pub.a.chat", true}} {
-		ack, err := must(step.from.JetStream(nats.MaxWait(testkit.Patience))).Publish(step.subject, []byte("x"), nats.MsgId("1"))
+		ack, err := must(step.from.JetStream(nats.MaxWait(testkit.Patience))).
+			Publish(step.subject, []byte("x"), nats.MsgId("1"))
 		if err != nil || ack.Duplicate != step.duplicate {
 			t.Errorf("publication %d: got %+v, %v; want duplicate %v", i, ack, err, step.duplicate)
 		}
 	}
 
 	must(a.QueueSubscribe("hw.rpc.a.>", "workers", func(m *nats.Msg) {
-		m.RespondMsg(&nats.Msg{Data: m.Data, Header: nats.Header{"Nats-Service-Error-Code": {"418"}, "Echo": m.Header["Hw-User"]}})
+		m.RespondMsg(&nats.Msg{
+			Data:   m.Data,
+			Header: nats.Header{"Nats-Service-Error-Code": {"418"}, "Echo": m.Header["Hw-User"]},
+		})
 	}))
 	natstest.Flush(t, a.Conn)
 	large := strings.Repeat("0123456789", 50_000)
-	response, err := f.operator.RequestMsg(&nats.Msg{Subject: "hw.rpc.a.shop.buy", Data: []byte(large), Header: nats.Header{"Hw-User": {"ann"}}}, testkit.Patience)
-	if err != nil || string(response.Data) != large || response.Header.Get("Echo") != "ann" || response.Header.Get("Nats-Service-Error-Code") != "418" {
+	response, err := f.operator.RequestMsg(&nats.Msg{
+		Subject: "hw.rpc.a.shop.buy",
+		Data:    []byte(large),
+		Header:  nats.Header{"Hw-User": {"ann"}},
+	}, testkit.Patience)
+	if err != nil || string(response.Data) != large || response.Header.Get("Echo") != "ann" ||
+		response.Header.Get("Nats-Service-Error-Code") != "418" {
 		t.Errorf("the RPC did not return its payload and headers: %v", err)
 	}
 	if _, err := a.Request("hw.app.a.publish", nil, testkit.Patience); !errors.Is(err, nats.ErrNoResponders) {
@@ -146,7 +172,8 @@ func TestTenantWorksInItsOwnSubjects(t *testing.T) {
 	}
 
 	f.overLimit.Store(true)
-	if _, err := must(a.JetStream(nats.MaxWait(testkit.Patience))).Publish("hw.pub.a.chat", nil); err == nil || !strings.Contains(err.Error(), "limit of 5") {
+	if _, err := must(a.JetStream(nats.MaxWait(testkit.Patience))).Publish("hw.pub.a.chat", nil); err == nil ||
+		!strings.Contains(err.Error(), "limit of 5") {
 		t.Errorf("a publication over the limit: got %v", err)
 	}
 	// The first asynchronous error must be for this publication, because the request has had its response.
@@ -160,9 +187,12 @@ func TestTenantCannotLeaveItsSubjects(t *testing.T) {
 	everything := must(f.operator.SubscribeSync(">"))
 	natstest.Flush(t, f.operator)
 
-	foreign := []string{">", "*.*.*.*", "hw.>", "hw.fire.*.x", "hw.fire.b.x", "hw.fire.ab.x", "hw.fire.a", "other.fire.a.x", "_hw.>", "_hw.fire.a.x",
-		"$JS.API.STREAM.LIST", "$JS.>", "$SYS.REQ.SERVER.PING", "_R_.x", "_INBOX_other.x"}
-	for _, subject := range append(foreign, "hw.live.a.x", "hw.in.a.x", "hw.rpc.a.x.y", "hw.event.a.session.closed", "_INBOX.n1.x") {
+	foreign := []string{
+		">", "*.*.*.*", "hw.>", "hw.fire.*.x", "hw.fire.b.x", "hw.fire.ab.x", "hw.fire.a", "other.fire.a.x",
+		"_hw.>", "_hw.fire.a.x", "$JS.API.STREAM.LIST", "$JS.>", "$SYS.REQ.SERVER.PING", "_R_.x", "_INBOX_other.x",
+	}
+	for _, subject := range append(foreign, "hw.live.a.x", "hw.in.a.x", "hw.rpc.a.x.y",
+		"hw.event.a.session.closed", "_INBOX.n1.x") {
 		a.Publish(subject, []byte("x"))
 		a.wantRefusal(t, "publishing to "+subject, "not available")
 	}
@@ -174,8 +204,10 @@ func TestTenantCannotLeaveItsSubjects(t *testing.T) {
 		a.PublishRequest("hw.pub.a.x", reply, nil)
 		a.wantRefusal(t, "the reply subject "+reply, "reply subject")
 	}
-	for _, name := range []string{"Nats-Rollup", "nats-rollup", "Nats-TTL", "Nats-Trace-Dest", "Nats-Expected-Last-Subject-Sequence-Subject",
-		"Nats-Expected-Last-Sequence", "Nats-Schedule-Target", "Nats-Batch-Id", "Hw-Purge"} {
+	for _, name := range []string{
+		"Nats-Rollup", "nats-rollup", "Nats-TTL", "Nats-Trace-Dest", "Nats-Expected-Last-Subject-Sequence-Subject",
+		"Nats-Expected-Last-Sequence", "Nats-Schedule-Target", "Nats-Batch-Id", "Hw-Purge",
+	} {
 		a.PublishMsg(&nats.Msg{Subject: "hw.pub.a.x", Header: nats.Header{name: {"all"}}})
 		a.wantRefusal(t, "the header "+name, name)
 	}

@@ -20,12 +20,20 @@ import (
 const HeaderStamp = "Hw-Stamp"
 
 // Checkpoint implements Fabric.Checkpoint for the channel that is stored under the given subject in s.
-func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
+func (h *History) Checkpoint(
+	ctx context.Context,
+	s *Stream,
+	subject string,
+	since *clientv1.Position,
+) (*clusterv1.Checkpoint, error) {
 	end, err := awaitRead(ctx, h, func(done func(End, *status.Error)) { h.Reader.Last(s, subject, done) })
 	if err != nil {
 		return nil, err
 	}
-	c := &clusterv1.Checkpoint{Position: &clientv1.Position{Incarnation: end.Epoch, Seq: end.Seq}, Retained: uint32(s.Class().HistoryMessages)}
+	c := &clusterv1.Checkpoint{
+		Position: &clientv1.Position{Incarnation: end.Epoch, Seq: end.Seq},
+		Retained: uint32(s.Class().HistoryMessages),
+	}
 	c.ReachMs = streams.DuplicateWindow.Milliseconds()
 	if age := s.Class().MaxAge(); age > 0 {
 		c.ReachMs = min(c.ReachMs, age.Milliseconds())
@@ -42,7 +50,12 @@ func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, sin
 	var hasPublications bool
 	for c.Position.Seq < end.Seq {
 		page, err := awaitRead(ctx, h, func(done func([]streams.Message, *status.Error)) {
-			q := streams.Query{Seq: c.Position.Seq + 1, NextFor: subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
+			q := streams.Query{
+				Seq:      c.Position.Seq + 1,
+				NextFor:  subject,
+				Batch:    streams.PageMessages,
+				MaxBytes: streams.PageBytes,
+			}
 			h.Reader.getWithParser(s, q,
 				func(header nats.Header, m *streams.Message) {
 					recordStamp(c.Progress, header.Get(HeaderStamp))
@@ -60,7 +73,8 @@ func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, sin
 			oldest = max(oldest, time.Since(stored))
 		}
 		c.Position.Seq, count = page[len(page)-1].Seq, count+len(page)
-		hasPublications = hasPublications || slices.ContainsFunc(page, func(m streams.Message) bool { return !m.Marker })
+		hasPublications = hasPublications ||
+			slices.ContainsFunc(page, func(m streams.Message) bool { return !m.Marker })
 	}
 	if hasPublications {
 		c.OldestAgeMs = max(oldest.Milliseconds(), 1)

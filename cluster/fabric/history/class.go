@@ -121,7 +121,8 @@ func (c Class) validate() error {
 // checkConflict returns an error if two classes with streams cannot coexist.
 func (c Class) checkConflict(other Class) error {
 	if c.streamToken() == other.streamToken() {
-		return fmt.Errorf("patterns %q and %q both produce the stream name %q; give one of them an explicit name", other.Pattern, c.Pattern, c.streamToken())
+		return fmt.Errorf("patterns %q and %q both produce the stream name %q; give one of them an explicit name",
+			other.Pattern, c.Pattern, c.streamToken())
 	}
 	return nil
 }
@@ -161,10 +162,14 @@ func (c Class) StreamName(prefix string) string { return streams.Prefix(prefix) 
 func (c Class) applyTo(have jetstream.StreamConfig, prefix, intake string) jetstream.StreamConfig {
 	want := have
 	filter, _ := c.SubjectFilter()
-	want.Subjects = []string{prefix + ".pub.*." + filter} // an earlier subject transform remains for the replicas that are behind
+	// An earlier subject transform remains for the replicas that are behind.
+	want.Subjects = []string{prefix + ".pub.*." + filter}
 	if intake != "" {
 		want.Subjects = []string{intake + ">"}
-		want.SubjectTransform = &jetstream.SubjectTransformConfig{Source: want.Subjects[0], Destination: prefix + ".pub.>"}
+		want.SubjectTransform = &jetstream.SubjectTransformConfig{
+			Source:      want.Subjects[0],
+			Destination: prefix + ".pub.>",
+		}
 	}
 	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardOld
 	want.MaxMsgs = -1

@@ -144,7 +144,8 @@ func (m storedMessage) isMarker() bool {
 // getFromLeader returns one message. Its sequence number is 0 if the message or the stream does not exist.
 func (h *History) getFromLeader(ctx context.Context, stream string, q leaderQuery) (storedMessage, error) {
 	request, _ := json.Marshal(q) // a leaderQuery can always be encoded
-	reply, err := h.Link.Connection.RequestWithContext(ctx, streams.APIPrefix(h.cfg.JetStreamDomain)+"STREAM.MSG.GET."+stream, request)
+	reply, err := h.Link.Connection.RequestWithContext(ctx,
+		streams.APIPrefix(h.cfg.JetStreamDomain)+"STREAM.MSG.GET."+stream, request)
 	if err != nil {
 		return storedMessage{}, err
 	}

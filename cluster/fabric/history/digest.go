@@ -132,7 +132,8 @@ func (q *digestRead) readEntries() {
 // requestPage requests a page that overlaps the known entries by one.
 func (q *digestRead) requestPage() {
 	r := q.reader
-	body, _ := json.Marshal(digestRequest{q.stream.Name, q.digest.end(), q.check.State.LastSeq}) // encoding strings and numbers cannot fail
+	// Encoding strings and numbers cannot fail.
+	body, _ := json.Marshal(digestRequest{q.stream.Name, q.digest.end(), q.check.State.LastSeq})
 	r.queue = append(r.queue, &get{stream: q.stream, subject: r.index.digest, plain: body, done: q.handlePage})
 }
 
@@ -153,7 +154,8 @@ func (q *digestRead) handlePage(a streams.Response) {
 	case ok && first == d.end()+1 && len(entries) > 0 && d.end()+uint64(len(entries)) <= q.check.State.LastSeq:
 		d.entries = append(d.entries, entries...)
 		q.readEntries()
-	case ok && first <= d.end()+1 && q.reader.Now().Before(q.deadline): // the leader node may still receive the messages
+	case ok && first <= d.end()+1 && q.reader.Now().Before(q.deadline):
+		// The leader node may still receive the messages.
 		q.reader.After(LastRetry, q.requestPage)
 	default:
 		q.startOver()
@@ -225,7 +227,8 @@ func (q *digestRead) readMessage(seq uint64, fn func(*streams.Message)) {
 }
 
 // failIfUnanswered ends the read if NATS is down or a request has timed out, and reports whether it did. The caller
-// then keeps its cursor. An incomplete digest would make it check every channel, which an overloaded cluster cannot afford.
+// then keeps its cursor. An incomplete digest would make it check every channel, which an overloaded
+// cluster cannot afford.
 func (q *digestRead) failIfUnanswered(err *status.Error) bool {
 	isUnanswered := err == status.ErrDown || err == status.ErrStopping || err == status.ErrReadTimeout
 	if isUnanswered {

@@ -79,7 +79,8 @@ func (s *Stream) applyFence(want jetstream.StreamConfig) jetstream.StreamConfig 
 	if text == want.Metadata[metadataFenced] {
 		return want
 	}
-	if want = withMetadata(want, metadataFenced, text); text == "" {
+	want = withMetadata(want, metadataFenced, text)
+	if text == "" {
 		delete(want.Metadata, metadataFenced)
 	}
 	return want
@@ -94,7 +95,8 @@ func (s *Stream) recordFence(asked time.Time, text string) {
 		now := time.Now()
 		next.since = splitFenceKeys(text)
 		for key := range next.since {
-			if next.since[key] = now; last != nil && !last.since[key].IsZero() {
+			next.since[key] = now
+			if last != nil && !last.since[key].IsZero() {
 				next.since[key] = last.since[key]
 			}
 		}

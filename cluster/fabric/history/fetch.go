@@ -43,13 +43,14 @@ type FetchRequest struct {
 
 // FetchResult is the result of a FetchRequest.
 type FetchResult struct {
-	Pubs      []*clientv1.Publication // shared; must not be modified
-	Messages  []streams.Message       // the stored message for each element of Pubs; shared
-	Recovered bool                    // true if Pubs has no gaps and extends to the end of the channel, or at least to FetchRequest.Splice
-	Trimmed   bool                    // true if recovery failed but Pubs contains everything that the stream retains
-	Rewound   bool                    // true if the stream now stores a different message at FetchRequest.Since
-	Short     bool                    // true if the result ends before FetchRequest.Target
-	Err       *status.Error           // if set, the other fields are meaningless
+	Pubs     []*clientv1.Publication // shared; must not be modified
+	Messages []streams.Message       // the stored message for each element of Pubs; shared
+	// True if Pubs has no gaps and extends to the end of the channel, or at least to FetchRequest.Splice.
+	Recovered bool
+	Trimmed   bool          // true if recovery failed but Pubs contains everything that the stream retains
+	Rewound   bool          // true if the stream now stores a different message at FetchRequest.Since
+	Short     bool          // true if the result ends before FetchRequest.Target
+	Err       *status.Error // if set, the other fields are meaningless
 }
 
 // finish calls q.Done, unless it has been called already.
@@ -118,7 +119,9 @@ func (r *Reader) startRound(f *fetch) {
 // collectRound moves the pending requests into a new round.
 func (f *fetch) collectRound() {
 	f.round, f.waiting = f.waiting, nil
-	f.queuedAt = slices.MinFunc(f.round, func(a, b *FetchRequest) int { return a.queuedAt.Compare(b.queuedAt) }).queuedAt
+	f.queuedAt = slices.MinFunc(f.round, func(a, b *FetchRequest) int {
+		return a.queuedAt.Compare(b.queuedAt)
+	}).queuedAt
 	slices.SortStableFunc(f.round, func(a, b *FetchRequest) int { return cmp.Compare(a.Since, b.Since) })
 }
 
@@ -160,7 +163,12 @@ func (f *fetch) reset(seq uint64) {
 
 // readPage requests the next page, which overlaps the previous page by one message.
 func (f *fetch) readPage() {
-	request := streams.Query{Seq: max(1, f.nextPageSeq()), NextFor: f.subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
+	request := streams.Query{
+		Seq:      max(1, f.nextPageSeq()),
+		NextFor:  f.subject,
+		Batch:    streams.PageMessages,
+		MaxBytes: streams.PageBytes,
+	}
 	if f.unlimited {
 		request.MaxBytes = 0
 	}
@@ -322,16 +330,17 @@ func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, s
 		q.finish(a)
 		return
 	}
-	f.reader.proveNoGap(f.stream, f.subject, point, a.Messages, len(a.Pubs), func(proven bool, unread uint64, err *status.Error) {
-		if unread > 0 && !q.repeated {
-			q.Target, q.repeated = max(q.Target, unread), true
-			f.reader.Fetch(q)
-			return
-		}
-		same := f.isSameEpoch()
-		a.Recovered, a.Trimmed, a.Err = proven && same, !proven && same && err == nil, err
-		q.finish(a)
-	})
+	f.reader.proveNoGap(f.stream, f.subject, point, a.Messages, len(a.Pubs),
+		func(proven bool, unread uint64, err *status.Error) {
+			if unread > 0 && !q.repeated {
+				q.Target, q.repeated = max(q.Target, unread), true
+				f.reader.Fetch(q)
+				return
+			}
+			same := f.isSameEpoch()
+			a.Recovered, a.Trimmed, a.Err = proven && same, !proven && same && err == nil, err
+			q.finish(a)
+		})
 }
 
 // isSameEpoch reports whether the stream's epoch is unchanged since the round started.

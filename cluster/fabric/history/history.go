@@ -37,8 +37,9 @@ type History struct {
 	table   atomic.Pointer[classTable] // replaced by SetClasses
 	tenants tenantStreams
 
-	Pending        atomic.Int64   // number of pending reads
-	Refused, Pages atomic.Uint64  // number of reads rejected by the Config.PendingFetches limit; number of accepted page requests
+	Pending atomic.Int64 // number of pending reads
+	// Number of reads rejected by the Config.PendingFetches limit; number of accepted page requests.
+	Refused, Pages atomic.Uint64
 	loops          sync.WaitGroup // tracks readLoop, indexLoop, tenantLoop and every streamLoop
 }
 
@@ -75,7 +76,9 @@ type Node struct {
 // New returns a History for cfg, or nil if history is disabled for all classes and cannot be enabled.
 func New(cfg Config, f Node) *History {
 	h := &History{max: int64(cfg.PendingFetches), cfg: cfg, node: f}
-	h.tenants.registry, h.tenants.open, h.tenants.kick = cmp.Or(cfg.Tenants, tenants.NewRegistry()), map[tenantKey]*Stream{}, make(chan struct{}, 1)
+	h.tenants.registry = cmp.Or(cfg.Tenants, tenants.NewRegistry())
+	h.tenants.open = map[tenantKey]*Stream{}
+	h.tenants.kick = make(chan struct{}, 1)
 	h.tenants.seen.Store(hasAny(h.tenants.registry.Current()))
 	if cfg.IsVersioned == nil && !slices.ContainsFunc(cfg.Classes, Class.HasStream) {
 		return nil

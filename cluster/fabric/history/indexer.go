@@ -108,7 +108,8 @@ func newIndexer(h *History) *indexer {
 		history: h,
 		store:   newIndexStream(h),
 		failing: h.node.Log.New(conditions.Kind{
-			Began: "cannot update the history index; clients of quiet channels may be told of gaps although they have missed nothing",
+			Began: "cannot update the history index; " +
+				"clients of quiet channels may be told of gaps although they have missed nothing",
 			Over:  "the history index is being updated again",
 			Grace: 3 * conditions.DefaultGrace,
 			Quiet: 2 * maxIndexBackoff,
@@ -140,7 +141,8 @@ func (h *History) IndexState(isUp func(server string) (up, known bool)) StreamSt
 	}
 	state, age := h.indexer.store.report()
 	found := state.Replicas
-	if state.Replicas = found.WithLiveness(isUp); state.Err == nil && state.Replicas.IsWorse(found, age) {
+	state.Replicas = found.WithLiveness(isUp)
+	if state.Err == nil && state.Replicas.IsWorse(found, age) {
 		h.indexer.requestReview()
 	}
 	return state
@@ -166,7 +168,11 @@ func (x *indexer) follow(s *Stream) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if known := x.streams[s.Name]; known == nil || known.stream != s {
-		x.streams[s.Name] = &indexedStream{stream: s, tally: index.NewTally(s.Class().HistoryMessages), since: time.Now()}
+		x.streams[s.Name] = &indexedStream{
+			stream: s,
+			tally:  index.NewTally(s.Class().HistoryMessages),
+			since:  time.Now(),
+		}
 	}
 	if x.subscriptions != nil {
 		return
@@ -333,7 +339,8 @@ func (e *indexedStream) isDue(now time.Time, large int) bool {
 	if s.Class().MaxAge() > 0 {
 		every = min(every, s.Class().MaxAge()/4)
 	}
-	if !current && info.LastSeq > 0 && (len(e.tally.Runs) == 0 || e.tally.Runs[0].First > 1) && now.Sub(e.since) >= takeoverDelay {
+	if !current && info.LastSeq > 0 && (len(e.tally.Runs) == 0 || e.tally.Runs[0].First > 1) &&
+		now.Sub(e.since) >= takeoverDelay {
 		// The stream has messages that this node has not seen, and that may not be in the index.
 		if info.Msgs < info.LastSeq || now.Sub(info.FirstTime) >= every || int64(info.Bytes) >= capacity/4 {
 			return true

@@ -114,7 +114,11 @@ func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
 		if u.unfinished {
 			return nil
 		}
-		query := streams.Query{Seq: u.head.Through + 1, Batch: int(min(end-u.head.Through, sweepPage)), MaxBytes: streams.PageBytes}
+		query := streams.Query{
+			Seq:      u.head.Through + 1,
+			Batch:    int(min(end-u.head.Through, sweepPage)),
+			MaxBytes: streams.PageBytes,
+		}
 		reading, cancel := context.WithTimeout(ctx, streams.ReadTimeout)
 		page := streams.Read(reading, u.store.history.Link.Connection, subject, query)
 		cancel()
@@ -181,7 +185,8 @@ func (u *indexUpdate) explainMissing(ctx context.Context) error {
 // writeBuckets adds the tally to the buckets.
 func (u *indexUpdate) writeBuckets(ctx context.Context) error {
 	limits := index.Limits{
-		Bytes:    int(min(indexBudget(u.stream.MaxBytes())/index.Buckets, u.store.history.Link.Connection.MaxPayload()/2)),
+		Bytes: int(min(indexBudget(u.stream.MaxBytes())/index.Buckets,
+			u.store.history.Link.Connection.MaxPayload()/2)),
 		Oldest:   u.info.State.FirstSeq,
 		Retained: int(u.info.Config.MaxMsgsPerSubject),
 	}
@@ -194,7 +199,12 @@ func (u *indexUpdate) writeBuckets(ctx context.Context) error {
 	return nil
 }
 
-func (u *indexUpdate) writeBatch(ctx context.Context, numbers []int, added map[int]map[index.Key]index.Spans, limits index.Limits) error {
+func (u *indexUpdate) writeBatch(
+	ctx context.Context,
+	numbers []int,
+	added map[int]map[index.Key]index.Spans,
+	limits index.Limits,
+) error {
 	subjects := make([]string, len(numbers))
 	for i, n := range numbers {
 		subjects[i] = u.store.bucket(u.epoch, n)

@@ -54,7 +54,8 @@ func (s *Stream) sharedSubjects(tenant string) string {
 // applyInheritance completes the configuration of a tenant's stream.
 func (s *Stream) applyInheritance(have, want jetstream.StreamConfig) jetstream.StreamConfig {
 	o := s.own
-	if recorded, _ := strconv.ParseInt(have.Metadata[metadataShared], 10, 64); o.newest > recorded && !o.mirroring && s.Class().IsHistory() {
+	recorded, _ := strconv.ParseInt(have.Metadata[metadataShared], 10, 64)
+	if o.newest > recorded && !o.mirroring && s.Class().IsHistory() {
 		want = withNewEpoch(withMetadata(want, metadataShared, strconv.FormatInt(o.newest, 10)))
 	}
 	switch {
@@ -66,7 +67,10 @@ func (s *Stream) applyInheritance(have, want jetstream.StreamConfig) jetstream.S
 				External: &jetstream.ExternalStream{APIPrefix: o.history.mirrorAPI()}}
 			if s.Class().IsState() {
 				want.Mirror.FilterSubject = ""
-				want.Mirror.SubjectTransforms = []jetstream.SubjectTransformConfig{{Source: from, Destination: s.intake + o.tenant + ".>"}}
+				want.Mirror.SubjectTransforms = []jetstream.SubjectTransformConfig{{
+					Source:      from,
+					Destination: s.intake + o.tenant + ".>",
+				}}
 			}
 		}
 	case have.Mirror != nil:
@@ -84,7 +88,8 @@ func (h *History) mirrorAPI() string { return "_" + h.cfg.Prefix + ".tenants.api
 // relayMirrorRequest passes a mirror's request for a consumer on to the JetStream API.
 func (h *History) relayMirrorRequest(m *nats.Msg) {
 	subject := streams.APIPrefix(h.cfg.JetStreamDomain) + strings.TrimPrefix(m.Subject, h.mirrorAPI()+".")
-	_ = h.Link.Connection.PublishMsg(&nats.Msg{Subject: subject, Reply: m.Reply, Header: m.Header, Data: m.Data}) // the mirror retries
+	// The mirror retries.
+	_ = h.Link.Connection.PublishMsg(&nats.Msg{Subject: subject, Reply: m.Reply, Header: m.Header, Data: m.Data})
 }
 
 // reconcileInheriting reconciles a tenant's stream on the leader node.
@@ -93,17 +98,20 @@ func (s *Stream) reconcileInheriting(ctx context.Context, suspect bool) (*jetstr
 	if !o.settled {
 		var err error
 		if promoting, err = s.awaitMirror(ctx); err != nil {
-			return nil, fmt.Errorf("stream %s: copying the tenant's earlier %s: %w", s.Name, s.Class().contents(), streams.ExplainError(err))
+			return nil, fmt.Errorf("stream %s: copying the tenant's earlier %s: %w",
+				s.Name, s.Class().contents(), streams.ExplainError(err))
 		}
 	} else if s.Class().IsHistory() && s.isLateCheckDue(suspect) {
 		brief, cancel := context.WithTimeout(ctx, lateCheckTimeout)
-		_, _ = s.lookAtShared(brief) // a failure of the shared stream must not affect the tenant, and a later check looks again
+		// A failure of the shared stream must not affect the tenant, and a later check looks again.
+		_, _ = s.lookAtShared(brief)
 		cancel()
 	}
 	info, err := s.keeper.Reconcile(ctx, s.now())
 	o.settled = o.settled || err == nil
 	if err == nil && promoting {
-		s.log.Info("copied the earlier "+s.Class().contents()+" of a newly registered tenant to its own stream", "tenant", o.tenant, "stream", s.Name, "bytes", info.State.Bytes)
+		s.log.Info("copied the earlier "+s.Class().contents()+" of a newly registered tenant to its own stream",
+			"tenant", o.tenant, "stream", s.Name, "bytes", info.State.Bytes)
 		_ = o.history.purgeSharedState(ctx, s.shared, o.tenant) // after a failure, the records remain until they expire
 	}
 	return info, err

@@ -9,8 +9,9 @@ import (
 
 // Limits for looking up the last message of channels.
 const (
-	lastBatch      = 1000                   // subjects per request; nats-server allows 1024
-	lastBatchBytes = 128 << 10              // bytes of subjects per request; stays below the default max_payload even if JSON escapes every byte
+	lastBatch = 1000 // subjects per request; nats-server allows 1024
+	// Bytes of subjects per request; stays below the default max_payload even if JSON escapes every byte.
+	lastBatchBytes = 128 << 10
 	LastRetry      = 250 * time.Millisecond // pause after a failed request
 	lastTimeout    = 5 * time.Second        // total time allowed for retries
 )

@@ -99,5 +99,6 @@ func (h *History) IsExcluded(channel string) bool {
 		return false
 	}
 	found := s.layout.Load()
-	return found != nil && slices.ContainsFunc(found.excluded, func(pattern string) bool { return names.Match(pattern, channel) })
+	return found != nil &&
+		slices.ContainsFunc(found.excluded, func(pattern string) bool { return names.Match(pattern, channel) })
 }

@@ -43,13 +43,14 @@ func (r *Reader) skipMarkers(s *Stream, subject string, m streams.Message, withi
 		done(m)
 		return
 	}
-	r.queueGet(s, streams.Query{Seq: m.Seq + uint64(m.Following), NextFor: subject, Batch: 1}, func(a streams.Response) {
-		if len(a.Messages) == 0 || !a.Messages[0].Marker {
-			done(m)
-			return
-		}
-		r.skipMarkers(s, subject, a.Messages[0], within, done)
-	})
+	r.queueGet(s, streams.Query{Seq: m.Seq + uint64(m.Following), NextFor: subject, Batch: 1},
+		func(a streams.Response) {
+			if len(a.Messages) == 0 || !a.Messages[0].Marker {
+				done(m)
+				return
+			}
+			r.skipMarkers(s, subject, a.Messages[0], within, done)
+		})
 }
 
 // Oldest calls done with the sequence number of a channel's oldest message, or with 0 if the

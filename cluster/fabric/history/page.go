@@ -68,11 +68,24 @@ type pageQuery struct {
 
 func pageQueryOf(subject, channel string, q *clientv1.GetHistory) pageQuery {
 	if before := q.GetBefore(); before != nil && q.GetSince() == nil {
-		return pageQuery{subject: subject, channel: channel, epoch: before.GetIncarnation(), newest: true, before: max(1, before.GetSeq()),
-			limit: max(1, int(q.GetLimit()))}
+		return pageQuery{
+			subject: subject,
+			channel: channel,
+			epoch:   before.GetIncarnation(),
+			newest:  true,
+			before:  max(1, before.GetSeq()),
+			limit:   max(1, int(q.GetLimit())),
+		}
 	}
-	return pageQuery{subject: subject, channel: channel, epoch: q.GetSince().GetIncarnation(), since: q.GetSince().GetSeq(),
-		after: q.GetSince() != nil, newest: q.GetNewest() && q.GetSince() == nil, limit: max(1, int(q.GetLimit()))}
+	return pageQuery{
+		subject: subject,
+		channel: channel,
+		epoch:   q.GetSince().GetIncarnation(),
+		since:   q.GetSince().GetSeq(),
+		after:   q.GetSince() != nil,
+		newest:  q.GetNewest() && q.GetSince() == nil,
+		limit:   max(1, int(q.GetLimit())),
+	}
 }
 
 // pages tracks the queued and running reads of history pages. It is owned by readLoop. Page
@@ -179,7 +192,12 @@ func (p *page) readFrom(seq, anchor uint64) {
 }
 
 func (p *page) read() {
-	request := streams.Query{Seq: max(1, p.cursor), NextFor: p.query.subject, Batch: streams.PageMessages, MaxBytes: 2 * pageBytes}
+	request := streams.Query{
+		Seq:      max(1, p.cursor),
+		NextFor:  p.query.subject,
+		Batch:    streams.PageMessages,
+		MaxBytes: 2 * pageBytes,
+	}
 	if p.unlimited {
 		request.Batch, request.MaxBytes = 2, 0
 	}
@@ -217,23 +235,25 @@ func (p *page) handleResponse(a streams.Response) {
 // lagging replica briefly looks like a stream that has lost its latest messages.
 func (p *page) proveNoGap(a streams.Response) {
 	count := len(a.Messages) + int(a.Pending)
-	p.reader.proveNoGap(p.stream, p.query.subject, p.query.since, a.Messages, count, func(proven bool, _ uint64, err *status.Error) {
-		switch {
-		case err == status.ErrStopping: // this may run on another goroutine, so leave it to pages.fail to end the read
-		case err != nil:
-			p.retryStep(err, p.read)
-		case proven:
-			p.addMessages(a.Messages, a.Pending)
-		case p.attempts < fetchTries-1:
-			p.retryStep(nil, p.read)
-		case len(a.Messages) > 0:
-			p.gap = true
-			p.addMessages(a.Messages, a.Pending)
-		default: // query.since is past the end, or all later messages are gone
-			p.gap = true
-			p.readFrom(1, 0)
-		}
-	})
+	p.reader.proveNoGap(p.stream, p.query.subject, p.query.since, a.Messages, count,
+		func(proven bool, _ uint64, err *status.Error) {
+			switch {
+			case err == status.ErrStopping:
+				// This may run on another goroutine, so leave it to pages.fail to end the read.
+			case err != nil:
+				p.retryStep(err, p.read)
+			case proven:
+				p.addMessages(a.Messages, a.Pending)
+			case p.attempts < fetchTries-1:
+				p.retryStep(nil, p.read)
+			case len(a.Messages) > 0:
+				p.gap = true
+				p.addMessages(a.Messages, a.Pending)
+			default: // query.since is past the end, or all later messages are gone
+				p.gap = true
+				p.readFrom(1, 0)
+			}
+		})
 }
 
 // addMessages adds as many messages to the page as fit. It continues reading until the page
@@ -269,13 +289,14 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 // readAfter continues reading at the last of the given messages. If that message is a purge
 // marker, the read jumps over most of the markers that follow.
 func (p *page) readAfter(messages []streams.Message) {
-	p.reader.skipMarkers(p.stream, p.query.subject, messages[len(messages)-1], streams.PageMessages, func(m streams.Message) {
-		p.cursor = m.Seq
-		if m.Marker {
-			p.marker = m.Seq
-		}
-		p.read()
-	})
+	p.reader.skipMarkers(p.stream, p.query.subject, messages[len(messages)-1], streams.PageMessages,
+		func(m streams.Message) {
+			p.cursor = m.Seq
+			if m.Marker {
+				p.marker = m.Seq
+			}
+			p.read()
+		})
 }
 
 // isPastBound reports whether a message is excluded by query.before.
@@ -367,7 +388,10 @@ func (p *page) respondAt(seq uint64) {
 	h := &clientv1.History{Channel: p.query.channel, More: p.more, Gap: p.gap,
 		Position: &clientv1.Position{Incarnation: p.stream.ChannelEpoch(p.epoch, p.query.channel), Seq: seq}}
 	if p.hasEarlier() {
-		h.Earlier = &clientv1.Position{Incarnation: p.stream.ChannelEpoch(p.epoch, p.query.channel), Seq: p.messages[0].Seq}
+		h.Earlier = &clientv1.Position{
+			Incarnation: p.stream.ChannelEpoch(p.epoch, p.query.channel),
+			Seq:         p.messages[0].Seq,
+		}
 	}
 	for _, m := range p.messages {
 		h.Publications = append(h.Publications, m.Publication(p.query.channel))

@@ -24,7 +24,8 @@ var hedgeBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: math.MaxInt
 // replicated and has failed, it can be expected to elect a leader, or the node to change its NATS server. Repeat then
 // schedules the next attempt and returns true.
 //
-// After one read has waited in vain, reads are not repeated until one succeeds, so that a lasting failure is reported at once.
+// After one read has waited in vain, reads are not repeated until one succeeds, so that a lasting failure
+// is reported at once.
 func (r *Reader) Repeat(s *Stream, began time.Time, err *status.Error, attempt func(), fail func(*status.Error)) bool {
 	switch {
 	case err == nil:
@@ -45,11 +46,13 @@ func (r *Reader) Repeat(s *Stream, began time.Time, err *status.Error, attempt f
 }
 
 func isOutage(err *status.Error) bool {
-	return slices.Contains([]*status.Error{status.ErrDown, status.ErrNoStream, status.ErrUnusable, status.ErrReadTimeout, status.ErrReadBroken}, err)
+	return slices.Contains([]*status.Error{
+		status.ErrDown, status.ErrNoStream, status.ErrUnusable, status.ErrReadTimeout, status.ErrReadBroken,
+	}, err)
 }
 
-// hedge sends copies of a request until a response begins or the request times out. NATS chooses a replica at random, so
-// a copy is likely to reach one that responds. The first response is used.
+// hedge sends copies of a request until a response begins or the request times out. NATS chooses a replica
+// at random, so a copy is likely to reach one that responds. The first response is used.
 func (r *Reader) hedge(g *get, wait time.Duration) {
 	r.After(wait, func() {
 		if g.ended || g.isAnswered {

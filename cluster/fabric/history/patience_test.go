@@ -21,7 +21,12 @@ func startReader(t *testing.T) *Reader {
 }
 
 // readDuring makes a read whose attempts fail with cause for the given time, and returns its result.
-func readDuring(r *Reader, s *Stream, outage time.Duration, cause *status.Error) (err *status.Error, took time.Duration) {
+func readDuring(
+	r *Reader,
+	s *Stream,
+	outage time.Duration,
+	cause *status.Error,
+) (err *status.Error, took time.Duration) {
 	began, result := time.Now(), make(chan *status.Error, 1)
 	finish := func(err *status.Error) { result <- err }
 	var attempt func()

@@ -35,7 +35,14 @@ type proof struct {
 }
 
 // proveNoGap starts a proof. The messages are the first of the count messages after the position.
-func (r *Reader) proveNoGap(s *Stream, subject string, position uint64, messages []streams.Message, count int, done func(bool, uint64, *status.Error)) {
+func (r *Reader) proveNoGap(
+	s *Stream,
+	subject string,
+	position uint64,
+	messages []streams.Message,
+	count int,
+	done func(bool, uint64, *status.Error),
+) {
 	p := &proof{reader: r, stream: s, subject: subject, position: position, count: count, done: done}
 	if len(messages) > 0 {
 		p.next = messages[0]

@@ -97,12 +97,13 @@ type get struct {
 func newReader(cfg Config, l *bus.Link) *Reader {
 	now := cfg.Now
 	r := &Reader{
-		link:           l,
-		prefix:         streams.APIPrefix(cfg.JetStreamDomain),
-		Now:            now,
-		replies:        make(chan *nats.Msg, replyBacklog),
-		kick:           make(chan struct{}, 1),
-		limiter:        rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // allow a burst of 100ms worth of requests
+		link:    l,
+		prefix:  streams.APIPrefix(cfg.JetStreamDomain),
+		Now:     now,
+		replies: make(chan *nats.Msg, replyBacklog),
+		kick:    make(chan struct{}, 1),
+		// Allow a burst of 100ms worth of requests.
+		limiter:        rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)),
 		limit:          cfg.currentLimit,
 		SweepThreshold: defaultSweepThreshold,
 		inFlight:       make(map[uint64]*get),
@@ -248,8 +249,18 @@ func (r *Reader) queueGet(s *Stream, request streams.Query, done func(streams.Re
 
 // getWithParser is like queueGet, but uses a custom function to parse the headers of each
 // message.
-func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(nats.Header, *streams.Message), done func(streams.Response)) {
-	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.ResponseBuilder{Headers: headers}})
+func (r *Reader) getWithParser(
+	s *Stream,
+	request streams.Query,
+	headers func(nats.Header, *streams.Message),
+	done func(streams.Response),
+) {
+	r.queue = append(r.queue, &get{
+		stream:  s,
+		request: request,
+		done:    done,
+		reply:   streams.ResponseBuilder{Headers: headers},
+	})
 }
 
 // queueOther is like queueGet, but reads another stream on behalf of s.
@@ -293,7 +304,8 @@ func (r *Reader) publishRequest(g *get) error {
 	if g.plain != nil {
 		payload = g.plain
 	}
-	return r.link.Connection.PublishRequest(cmp.Or(g.subject, r.prefix+"DIRECT.GET."+g.stream.Name), r.inbox+strconv.FormatUint(g.id, 36), payload)
+	return r.link.Connection.PublishRequest(cmp.Or(g.subject, r.prefix+"DIRECT.GET."+g.stream.Name),
+		r.inbox+strconv.FormatUint(g.id, 36), payload)
 }
 
 // handleReply adds a NATS message to the response that it belongs to.

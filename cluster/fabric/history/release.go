@@ -26,7 +26,8 @@ func (e *RetainedError) Error() string {
 	if !e.Expires.IsZero() {
 		advice = "retry after it expires at " + e.Expires.UTC().Add(time.Second).Format(time.RFC3339)
 	}
-	return fmt.Sprintf("the channel rule %q still has history from before tenant %s was registered, which would become readable again; %s", e.Pattern, e.Tenant, advice)
+	return fmt.Sprintf("the channel rule %q still has history from before tenant %s was registered, "+
+		"which would become readable again; %s", e.Pattern, e.Tenant, advice)
 }
 
 // ReleaseName deletes what remains of a removed tenant, so that its tombstone can be purged. It

@@ -53,7 +53,8 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	var kept Classes
 	for done := false; ; {
 		if leads, classes := r.isLeader(), r.classes(); !leads || !done || !slices.Equal(kept, classes) {
-			kept, done = classes, leads && r.retireStreams(ctx, api) == nil // retried on failure, for example if JetStream is disabled
+			// Retried on failure, for example if JetStream is disabled.
+			kept, done = classes, leads && r.retireStreams(ctx, api) == nil
 		} else {
 			r.shrinkStreams(ctx, api)
 		}
@@ -115,7 +116,9 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
-	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; delete it with hawser channel retired delete", "stream", name)
+	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; "+
+		"delete it with hawser channel retired delete",
+		"stream", name)
 	r.shrinkOne(ctx, api, name)
 	return nil
 }
@@ -131,7 +134,8 @@ func (r *Retirer) shrinkStreams(ctx context.Context, api jetstream.JetStream) {
 	}
 }
 
-// shrinkOne lowers the reservation of a retired stream to its contents. After a failure, the next periodic call tries again.
+// shrinkOne lowers the reservation of a retired stream to its contents. After a failure, the next periodic
+// call tries again.
 func (r *Retirer) shrinkOne(ctx context.Context, api jetstream.JetStream, name string) {
 	classes := r.classes()
 	stream, err := api.Stream(ctx, name)
@@ -141,13 +145,15 @@ func (r *Retirer) shrinkOne(ctx context.Context, api jetstream.JetStream, name s
 	info := stream.CachedInfo()
 	have, want := info.Config, info.Config
 	want.MaxBytes = int64(info.State.Bytes) + retiredMargin
-	if !slices.Contains(have.Subjects, RetiredSubject(r.prefix, name)) || have.MaxBytes-want.MaxBytes < retiredMargin || !canShrink(info) {
+	if !slices.Contains(have.Subjects, RetiredSubject(r.prefix, name)) ||
+		have.MaxBytes-want.MaxBytes < retiredMargin || !canShrink(info) {
 		return
 	}
 	if hasDerivedSizeLimit(have) {
 		want = withSizeLimit(have, want)
 	}
-	if r.isLeader() && r.isObsolete(name) && slices.Equal(classes, r.classes()) { // the rule may have returned during the request
+	if r.isLeader() && r.isObsolete(name) && slices.Equal(classes, r.classes()) {
+		// The rule may have returned during the request.
 		_, _ = api.UpdateStream(ctx, want)
 	}
 }
@@ -159,7 +165,8 @@ func canShrink(info *jetstream.StreamInfo) bool {
 		return false
 	}
 	isBehind := func(p *jetstream.PeerInfo) bool { return !p.Current || p.Lag > 0 }
-	return info.Cluster == nil || info.State.Msgs == info.State.LastSeq || !slices.ContainsFunc(info.Cluster.Replicas, isBehind)
+	return info.Cluster == nil || info.State.Msgs == info.State.LastSeq ||
+		!slices.ContainsFunc(info.Cluster.Replicas, isBehind)
 }
 
 // RetiredSubject returns the only subject of a retired stream. Nothing is published on it.

@@ -72,10 +72,12 @@ func (h *History) RetiredStreams(ctx context.Context) ([]RetiredStream, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*streams.CheckTimeout) // NATS waits 4s for a stream that does not respond
 	defer cancel()
-	for info := range h.api.ListStreams(ctx, jetstream.WithStreamListSubject(RetiredSubject(h.cfg.Prefix, ">"))).Info() {
+	for info := range h.api.ListStreams(ctx,
+		jetstream.WithStreamListSubject(RetiredSubject(h.cfg.Prefix, ">"))).Info() {
 		if i, found := slices.BinarySearch(retired, info.Config.Name); found {
 			s := &all[i]
-			s.Pattern = strings.TrimSuffix(strings.TrimPrefix(info.Config.Description, descriptionPrefix), " of tenant "+s.Tenant)
+			s.Pattern = strings.TrimSuffix(strings.TrimPrefix(info.Config.Description, descriptionPrefix),
+				" of tenant "+s.Tenant)
 			s.Messages, s.Bytes, s.Reserved = info.State.Msgs, info.State.Bytes, uint64(max(info.Config.MaxBytes, 0))
 		}
 	}
@@ -89,7 +91,8 @@ func (h *History) DeleteRetired(ctx context.Context, name string) error {
 	case err != nil:
 		return status.Unavailable(err.Error())
 	case !slices.Contains(retired, name):
-		message := fmt.Sprintf("there is no retired stream named %q; run hawser channel retired ls to list them", names.Clip(name))
+		message := fmt.Sprintf("there is no retired stream named %q; run hawser channel retired ls to list them",
+			names.Clip(name))
 		return &status.Error{Code: status.CodeNotFound, Message: message}
 	case !h.cfg.IsLeader():
 		return status.Unavailable("the channel rules are changing, or a restore is running; try again")

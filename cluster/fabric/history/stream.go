@@ -61,8 +61,9 @@ type Stream struct {
 	fence, renewing atomic.Pointer[fence]
 	layout          atomic.Pointer[layout]    // nil until a shared history stream has been checked
 	absences        atomic.Pointer[[]absence] // nil until the stream has been checked
-	applied         atomic.Pointer[rule]      // differs from rule until a check has found a change in effect; nil if the class is new
-	removed         atomic.Bool               // no class uses the shared stream any longer
+	// Differs from rule until a check has found a change in effect; nil if the class is new.
+	applied atomic.Pointer[rule]
+	removed atomic.Bool // no class uses the shared stream any longer
 
 	isUnreadable atomic.Bool // see Reader.Repeat
 
@@ -72,18 +73,19 @@ type Stream struct {
 	retry  time.Duration // backoff after a failed check
 	keeper streams.Keeper
 
-	mu           sync.Mutex
-	verified     bool   // true if the epoch has been confirmed since the last call to invalidate
-	epoch        string // the stream's epoch; empty until the first successful check
-	created      time.Time
-	info         jetstream.StreamState // stream state as of the last successful check
-	checkedAt    time.Time             // time of the last successful check
-	scheduledAt  time.Time             // when ScheduleCheck last triggered a check
-	replicas     streams.ReplicaSet    // the stream's replicas as of the last successful check
-	maxMessages  int64                 // message limit per channel, as of the last successful check
-	fullAt       uint64                // the last sequence number when a check last found the stream at its byte limit, or 0
-	problem      error                 // error from the last check, or nil
-	failingSince time.Time             // when checks started failing, excluding any NATS outage
+	mu          sync.Mutex
+	verified    bool   // true if the epoch has been confirmed since the last call to invalidate
+	epoch       string // the stream's epoch; empty until the first successful check
+	created     time.Time
+	info        jetstream.StreamState // stream state as of the last successful check
+	checkedAt   time.Time             // time of the last successful check
+	scheduledAt time.Time             // when ScheduleCheck last triggered a check
+	replicas    streams.ReplicaSet    // the stream's replicas as of the last successful check
+	maxMessages int64                 // message limit per channel, as of the last successful check
+	// The last sequence number when a check last found the stream at its byte limit, or 0.
+	fullAt       uint64
+	problem      error     // error from the last check, or nil
+	failingSince time.Time // when checks started failing, excluding any NATS outage
 	waiters      []waiter
 	lookups      int       // client publications waiting for a channel lookup
 	uncounted    uint64    // number of client publications that s.info may not include yet
@@ -126,13 +128,32 @@ func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stre
 
 func newNamedStream(r *atomic.Pointer[rule], name, prefix string, log *conditions.Log) *Stream {
 	class := r.Load().Class
-	s := &Stream{rule: r, Name: name, prefix: prefix, log: log, kick: make(chan struct{}, 1), retry: checkBackoff.First,
-		hasTenants: func() bool { return false }, isVersioned: func() bool { return false }, beforeCheck: func(*Stream) {}, onRouting: func() {}}
+	s := &Stream{
+		rule:        r,
+		Name:        name,
+		prefix:      prefix,
+		log:         log,
+		kick:        make(chan struct{}, 1),
+		retry:       checkBackoff.First,
+		hasTenants:  func() bool { return false },
+		isVersioned: func() bool { return false },
+		beforeCheck: func(*Stream) {},
+		onRouting:   func() {},
+	}
 	s.applied.Store(r.Load())
 	s.limit.Store(class.MaxBytes())
-	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log}
-	s.broken = log.New(conditions.Kind{Began: class.contents() + " stream unavailable", Over: class.contents() + " stream available again",
-		Grace: conditions.DefaultGrace}, "stream", s.Name)
+	s.keeper = streams.Keeper{
+		Name:         s.Name,
+		Description:  descriptionPrefix + class.Pattern,
+		ReplicaCount: class.Replicas,
+		IsUsable:     isUsable,
+		Log:          log,
+	}
+	s.broken = log.New(conditions.Kind{
+		Began: class.contents() + " stream unavailable",
+		Over:  class.contents() + " stream available again",
+		Grace: conditions.DefaultGrace,
+	}, "stream", s.Name)
 	return s
 }
 
@@ -391,7 +412,8 @@ func (s *Stream) recordSuccess(v CheckResult) {
 	s.mu.Lock()
 	before := s.epoch
 	s.recordSize(v)
-	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // the difference wraps around if the stream was recreated
+	// The difference wraps around if the stream was recreated.
+	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq)
 	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
 	s.verified, s.problem, s.checkedAt = true, nil, s.now()
 	s.replicas, s.writes.checked = v.replicas, v.endedWrites
@@ -414,7 +436,8 @@ func (s *Stream) recordSuccess(v CheckResult) {
 		s.wake()
 	}
 	if before != "" && before != v.epoch {
-		s.log.Warn(s.Class().contents()+" lost because the stream was recreated or reset; notifying clients", "stream", s.Name)
+		s.log.Warn(s.Class().contents()+" lost because the stream was recreated or reset; notifying clients",
+			"stream", s.Name)
 		s.onChange(s)
 	}
 }
@@ -475,8 +498,10 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	r := s.rule.Load()
 	s.keeper.ReplicaCount, s.keeper.IsBeingCreated = r.Replicas, s.applied.Load() == nil
 	info, err := s.reconcile(ctx)
-	if err == nil && streams.MayBeReplaced(info.Cluster) { // its last sequence number would look like a loss of messages
-		err = fmt.Errorf("stream %s %w that is in contact with a majority of its replicas", s.Name, streams.ErrLeaderless)
+	if err == nil && streams.MayBeReplaced(info.Cluster) {
+		// Its last sequence number would look like a loss of messages.
+		err = fmt.Errorf("stream %s %w that is in contact with a majority of its replicas",
+			s.Name, streams.ErrLeaderless)
 	}
 	if err == nil {
 		info, err = s.renewEpoch(ctx, info)
@@ -493,10 +518,17 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 		s.recordFence(asked, info.Config.Metadata[metadataFenced])
 	}
 	return CheckResult{
-		epoch: Epoch(info), created: streams.Created(info), State: info.State, replicas: s.keeper.ReplicaSetAt(info, s.now()),
-		maxAge: info.Config.MaxAge, maxMessages: info.Config.MaxMsgsPerSubject, endedWrites: ended,
-		maxBytes: info.Config.MaxBytes, separated: s.own == nil && info.Config.Metadata[metadataTenants] != "", raised: raisedLimitOf(info.Config),
-		applied: r,
+		epoch:       Epoch(info),
+		created:     streams.Created(info),
+		State:       info.State,
+		replicas:    s.keeper.ReplicaSetAt(info, s.now()),
+		maxAge:      info.Config.MaxAge,
+		maxMessages: info.Config.MaxMsgsPerSubject,
+		endedWrites: ended,
+		maxBytes:    info.Config.MaxBytes,
+		separated:   s.own == nil && info.Config.Metadata[metadataTenants] != "",
+		raised:      raisedLimitOf(info.Config),
+		applied:     r,
 	}, nil
 }
 
@@ -522,7 +554,9 @@ func (s *Stream) renewEpoch(ctx context.Context, info *jetstream.StreamInfo) (*j
 			return nil, err
 		}
 		info = changed
-		s.log.Error(s.Class().contents()+" stream lost its latest messages and reused sequence numbers; a NATS server may have lost power", "stream", s.Name)
+		s.log.Error(s.Class().contents()+
+			" stream lost its latest messages and reused sequence numbers; a NATS server may have lost power",
+			"stream", s.Name)
 	}
 	s.mu.Lock()
 	s.rewound = false
@@ -534,7 +568,8 @@ func (s *Stream) renewEpoch(ctx context.Context, info *jetstream.StreamInfo) (*j
 // has lost messages.
 func Epoch(info *jetstream.StreamInfo) string {
 	h := fnv.New64a()
-	_, _ = fmt.Fprintf(h, "%s %d %s", info.Config.Name, streams.Created(info).UnixNano(), info.Config.Metadata[metadataEpoch])
+	_, _ = fmt.Fprintf(h, "%s %d %s",
+		info.Config.Name, streams.Created(info).UnixNano(), info.Config.Metadata[metadataEpoch])
 	return strconv.FormatUint(h.Sum64(), 36)
 }
 
@@ -553,8 +588,15 @@ func (s *Stream) Report() StreamState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := StreamState{
-		Pattern: s.Class().Pattern, State: s.Class().IsState(), Stream: s.Name, Epoch: s.epoch,
-		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Replicas: s.replicas,
+		Pattern:  s.Class().Pattern,
+		State:    s.Class().IsState(),
+		Stream:   s.Name,
+		Epoch:    s.epoch,
+		Messages: s.info.Msgs,
+		Bytes:    s.info.Bytes,
+		FirstSeq: s.info.FirstSeq,
+		LastSeq:  s.info.LastSeq,
+		Replicas: s.replicas,
 	}
 	if s.own != nil {
 		r.Tenant = s.own.tenant

@@ -51,8 +51,13 @@ func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.S
 	s.keeper.API = func() jetstream.JetStream {
 		return lookedAt{look: func(ctx context.Context) (*jetstream.StreamInfo, error) {
 			config := s.Class().applyTo(jetstream.StreamConfig{Name: s.Name, Replicas: 3}, s.prefix, "")
-			return look(ctx, &jetstream.StreamInfo{Config: config,
-				Cluster: &jetstream.ClusterInfo{Leader: "a", Replicas: []*jetstream.PeerInfo{{Name: "b", Current: true}, {Name: "c", Current: true}}}})
+			return look(ctx, &jetstream.StreamInfo{
+				Config: config,
+				Cluster: &jetstream.ClusterInfo{
+					Leader:   "a",
+					Replicas: []*jetstream.PeerInfo{{Name: "b", Current: true}, {Name: "c", Current: true}},
+				},
+			})
 		}}
 	}
 	return s
@@ -176,7 +181,8 @@ func TestSuspect(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		looks, down := 0, false
 		s := newLookedAt(func(_ context.Context, good *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
-			if looks++; down {
+			looks++
+			if down {
 				return nil, errors.New("no leader")
 			}
 			return good, nil

@@ -61,7 +61,8 @@ func (r *Reader) maybeStartSweep() {
 	w := &sweep{reader: r, stream: s}
 	r.sweep = w
 	s.withEpoch(members[0].queuedAt, func(epoch string, err *status.Error) {
-		r.Do(func() { w.startInEpoch(members, epoch, err) }) // if readLoop has stopped, Reader.shutdown fails the requests
+		// If readLoop has stopped, Reader.shutdown fails the requests.
+		r.Do(func() { w.startInEpoch(members, epoch, err) })
 	})
 }
 
@@ -197,5 +198,6 @@ func (w *sweep) end() {
 // messages than the limit, none are missing.
 func (f *fetch) isCompleteAfterSweep() bool {
 	n, limit := len(f.messages), f.limit
-	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes && f.nextPageSeq() >= f.target
+	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes &&
+		f.nextPageSeq() >= f.target
 }

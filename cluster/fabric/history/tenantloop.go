@@ -76,7 +76,8 @@ func (h *History) handleRequest(m *nats.Msg) {
 	if q.Suspect {
 		s.SuspectLateWrite()
 	}
-	s.AfterCheck(func(CheckResult, *status.Error) { _ = m.Respond(nil) }) // without a response, the other node asks again
+	// Without a response, the other node asks again.
+	s.AfterCheck(func(CheckResult, *status.Error) { _ = m.Respond(nil) })
 }
 
 // findByName returns the stream with the given name if it belongs to a registered tenant and a
@@ -138,7 +139,8 @@ func (h *History) reviewStreams(ctx context.Context) error {
 	names := h.api.StreamNames(listing)
 	for name := range names.Name() {
 		rest, ours := strings.CutPrefix(name, streams.Prefix(h.cfg.Prefix))
-		if parts := strings.Split(rest, tenantSeparator); ours && len(parts) == 3 && h.findByName(parts[1], name) == nil {
+		parts := strings.Split(rest, tenantSeparator)
+		if ours && len(parts) == 3 && h.findByName(parts[1], name) == nil {
 			others = append(others, name)
 		}
 	}
@@ -183,7 +185,8 @@ func (h *History) reviewUnused(ctx context.Context, name string) error {
 		h.indexer.requestReview()
 		h.node.Log.Info("deleted a stream of a removed tenant", "tenant", tenant, "stream", name)
 	case t != nil && t.Created == created &&
-		!slices.ContainsFunc(h.All(), func(s *Stream) bool { return tenantStreamID(*s.Class(), tenant, created) == id }):
+		!slices.ContainsFunc(h.All(),
+			func(s *Stream) bool { return tenantStreamID(*s.Class(), tenant, created) == id }):
 		if config.RePublish != nil {
 			return h.retirer.retireOne(ctx, h.api, name)
 		}

@@ -195,7 +195,9 @@ func tenantStreamID(c Class, tenant string, created int64) string {
 // TenantStreamName returns the name of a registered tenant's JetStream stream for the class.
 func (c Class) TenantStreamName(prefix string, t *tenants.Tenant) string {
 	token := c.streamToken()
-	return streams.Prefix(prefix) + strings.Join([]string{token[:min(len(token), 64)], t.Name, tenantStreamID(c, t.Name, t.Created)}, tenantSeparator)
+	return streams.Prefix(prefix) +
+		strings.Join([]string{token[:min(len(token), 64)], t.Name, tenantStreamID(c, t.Name, t.Created)},
+			tenantSeparator)
 }
 
 // TenantOfStream returns the tenant in a result of TenantStreamName, or "" for any other name.
@@ -209,8 +211,17 @@ func TenantOfStream(name string) string {
 
 // newRefusingStream returns a stream that does not exist in NATS and fails every operation.
 func newRefusingStream(shared *Stream, why *status.Error) *Stream {
-	s := &Stream{rule: shared.rule, Name: shared.Name + tenantSeparator, prefix: shared.prefix, log: shared.log, now: shared.now,
-		shared: shared, refusal: why, closed: true, intake: "_" + shared.prefix + ".refused."}
+	s := &Stream{
+		rule:    shared.rule,
+		Name:    shared.Name + tenantSeparator,
+		prefix:  shared.prefix,
+		log:     shared.log,
+		now:     shared.now,
+		shared:  shared,
+		refusal: why,
+		closed:  true,
+		intake:  "_" + shared.prefix + ".refused.",
+	}
 	s.limit.Store(shared.Class().MaxBytes())
 	return s
 }

@@ -64,7 +64,13 @@ func newTenantStream(h *History, shared *Stream, t *tenants.Tenant) *Stream {
 	class, id := shared.Class(), tenantStreamID(*shared.Class(), t.Name, t.Created)
 	s := newNamedStream(shared.rule, class.TenantStreamName(shared.prefix, t), shared.prefix, shared.log)
 	s.shared, s.intake = shared, tenantRoot(s.prefix)+t.Name+"."+id+"."
-	s.own = &ownership{history: h, tenant: t.Name, created: t.Created, id: id, inheritance: inheritance{inherits: !t.Successor}}
+	s.own = &ownership{
+		history:     h,
+		tenant:      t.Name,
+		created:     t.Created,
+		id:          id,
+		inheritance: inheritance{inherits: !t.Successor},
+	}
 	s.limit.Store(limitOf(class, t))
 	s.keeper.Description += " of tenant " + t.Name
 	s.keeper.Want = s.applyTenant
@@ -102,7 +108,8 @@ func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig
 	want := withRaisedLimit(have, withSizeLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, intake))))
 	if separate {
 		want = withMetadata(want, metadataTenants, "1")
-		want.SubjectTransform.Source = indirectRoot(s.prefix) + "*.>" // a replica that is behind still has messages for the earlier intake
+		// A replica that is behind still has messages for the earlier intake.
+		want.SubjectTransform.Source = indirectRoot(s.prefix) + "*.>"
 	} else if intake != "" && s.isDirectIn(have) && s.keepsDirectSubject() {
 		want.Subjects = append(want.Subjects, s.directSubject())
 	}
@@ -141,7 +148,8 @@ func (s *Stream) reconcileTenant(ctx context.Context) (info *jetstream.StreamInf
 			info = s.raiseReservation(ctx, info, wanted)
 		}
 	} else if info, err = s.keeper.Reconcile(ctx, s.now()); err != nil || suspect || info.Config.MaxBytes < wanted {
-		if s.own.history.askLeader(ctx, streamRequest{Tenant: s.own.tenant, Stream: s.Name, Bytes: wanted, Suspect: suspect}) {
+		if s.own.history.askLeader(ctx,
+			streamRequest{Tenant: s.own.tenant, Stream: s.Name, Bytes: wanted, Suspect: suspect}) {
 			info, err = s.keeper.Reconcile(ctx, s.now())
 		}
 	}

@@ -33,7 +33,8 @@ func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 func (j *Journal) takeBreaks() (all []*clusterv1.JournalBreak) {
 	n := min(len(j.breaks), journalBatch)
 	all = j.breaks[:n:n]
-	if j.breaks = j.breaks[n:]; len(j.breaks) == 0 {
+	j.breaks = j.breaks[n:]
+	if len(j.breaks) == 0 {
 		j.breaks = nil // release the backing array
 	}
 	return all

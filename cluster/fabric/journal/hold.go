@@ -49,7 +49,8 @@ func (j *Journal) RecordExistingSubscription(tenant, channel string) {
 	if h.current[key] {
 		return
 	}
-	if h.record(key, true); h.existing == nil {
+	h.record(key, true)
+	if h.existing == nil {
 		h.existing = make(map[holdKey]bool)
 	}
 	h.existing[key] = true
@@ -102,7 +103,12 @@ func (h *holds) takeDue(most int) (all []*clusterv1.JournalHold) {
 			break
 		}
 		delete(h.due, key)
-		all = append(all, &clusterv1.JournalHold{Tenant: key.tenant, Channel: key.channel, Ended: !h.current[key], Existing: h.existing[key]})
+		all = append(all, &clusterv1.JournalHold{
+			Tenant:   key.tenant,
+			Channel:  key.channel,
+			Ended:    !h.current[key],
+			Existing: h.existing[key],
+		})
 		delete(h.existing, key)
 		if h.current[key] {
 			h.written[key] = true

@@ -151,12 +151,13 @@ type Journal struct {
 	states      *stateChanges              // unwritten changes of state channels, or nil
 	opens       int                        // number of new connections whose records have not been written yet
 	inFlight    int                        // number of records in the batch being written
-	waiting     []waiter                   // connections that may still be waiting for their records to be written, oldest first
-	skipWait    bool                       // set while the stream is failing, unless Config.Require is set
-	problem     error                      // why the stream is unusable, or nil
-	leaderless  streams.Leaderless         // when the stream lost its leader
-	replicas    streams.ReplicaSet         // the stream's replicas as of the last successful check
-	checkedAt   time.Time                  // time of the last successful check
+	// Connections that may still be waiting for their records to be written, oldest first.
+	waiting    []waiter
+	skipWait   bool               // set while the stream is failing, unless Config.Require is set
+	problem    error              // why the stream is unusable, or nil
+	leaderless streams.Leaderless // when the stream lost its leader
+	replicas   streams.ReplicaSet // the stream's replicas as of the last successful check
+	checkedAt  time.Time          // time of the last successful check
 }
 
 // segmentState holds the write position in one of this node's journal segments.
@@ -170,8 +171,9 @@ type segmentState struct {
 	opened, closed uint64 // connections opened and closed, up to and including the last batch
 	missing        uint64 // number of written batches that are missing from the stream
 
-	sealed    bool // true if another node has blocked further writes to the segment; guarded by Journal.mu
-	discarded bool // true if a restore has replaced the stream, in which case sealed is also true; guarded by Journal.mu
+	sealed bool // true if another node has blocked further writes to the segment; guarded by Journal.mu
+	// True if a restore has replaced the stream, in which case sealed is also true; guarded by Journal.mu.
+	discarded bool
 }
 
 // A Ticket represents one connection in the journal. It is deliberately small (32 bytes),
@@ -194,10 +196,11 @@ type waiter struct {
 
 // A queuedRecord is a record waiting to be written.
 type queuedRecord struct {
-	ticket   *Ticket
-	record   *clusterv1.JournalRecord
-	then     *queuedRecord // takes this record's place in the queue when it is removed; see reopenFirst
-	restores bool          // true if queued by Restore; such a record is skipped if its connection is already in the current segment
+	ticket *Ticket
+	record *clusterv1.JournalRecord
+	then   *queuedRecord // takes this record's place in the queue when it is removed; see reopenFirst
+	// True if queued by Restore; such a record is skipped if its connection is already in the current segment.
+	restores bool
 }
 
 // Node holds the dependencies that the server provides to a Journal.
@@ -234,7 +237,10 @@ func Open(cfg Config, node Node) (*Journal, error) {
 		j.link.Close()
 		return nil, fmt.Errorf("fabric: journal: %w", err)
 	}
-	j.newKeeper = func(stream, description string, want func(jetstream.StreamConfig) jetstream.StreamConfig) streams.Keeper {
+	j.newKeeper = func(
+		stream, description string,
+		want func(jetstream.StreamConfig) jetstream.StreamConfig,
+	) streams.Keeper {
 		return streams.Keeper{Name: stream, Description: description, API: func() jetstream.JetStream { return j.api },
 			Check: func() error { return streams.CheckVersion(j.link.Connection) }, IsLeader: node.IsLeader,
 			ReplicaCount: cfg.Replicas, Replicas: node.Replicas(j.link), Want: want, Log: node.Log}
@@ -248,16 +254,29 @@ func Open(cfg Config, node Node) (*Journal, error) {
 
 func newJournal(cfg Config, node Node) *Journal {
 	j := &Journal{
-		cfg: cfg, node: node.ID, nonce: nuid.Next(), publisher: node.Publisher, isUp: node.IsUp, log: node.Log,
-		stream: streams.Prefix(node.Prefix) + streams.JournalToken, prefix: streams.APIPrefix(node.JetStreamDomain), subject: "_" + node.Prefix + ".journal.",
-		events: node.Prefix + ".event.", eventLimiter: rate.NewLimiter(rate.Limit(cfg.EventRate), cfg.EventRate),
-		kick: make(chan struct{}, 1), retryKick: make(chan struct{}, 1), timeoutKick: make(chan struct{}, 1), checkKick: make(chan struct{}, 1),
-		scans: make(chan struct{}, maxScans), problem: errors.New("stream has not been checked yet"),
+		cfg:          cfg,
+		node:         node.ID,
+		nonce:        nuid.Next(),
+		publisher:    node.Publisher,
+		isUp:         node.IsUp,
+		log:          node.Log,
+		stream:       streams.Prefix(node.Prefix) + streams.JournalToken,
+		prefix:       streams.APIPrefix(node.JetStreamDomain),
+		subject:      "_" + node.Prefix + ".journal.",
+		events:       node.Prefix + ".event.",
+		eventLimiter: rate.NewLimiter(rate.Limit(cfg.EventRate), cfg.EventRate),
+		kick:         make(chan struct{}, 1),
+		retryKick:    make(chan struct{}, 1),
+		timeoutKick:  make(chan struct{}, 1),
+		checkKick:    make(chan struct{}, 1),
+		scans:        make(chan struct{}, maxScans),
+		problem:      errors.New("stream has not been checked yet"),
 	}
 	j.link = &bus.Link{Name: "journal", Log: node.Log, Outage: node.Outage, InOrder: true, OnConnect: j.handleConnect}
 	j.unusable = node.Log.New(conditions.Kind{Began: "journal stream unavailable; queueing connection records",
 		Over: "journal stream available again", Grace: conditions.DefaultGrace}, "stream", j.stream)
-	j.link.OnSlow = func(*nats.Subscription) {}                     // nothing to do, because the affected read detects the dropped messages
+	// Nothing to do, because the affected read detects the dropped messages.
+	j.link.OnSlow = func(*nats.Subscription) {}
 	j.ctx, j.cancel = context.WithCancelCause(context.Background()) // canceled by Close
 	j.writing, j.abandon = context.WithCancelCause(context.Background())
 	return j
@@ -357,7 +376,8 @@ func (j *Journal) Close(ctx context.Context) error {
 	left, suspended := len(j.queue), j.suspended
 	j.mu.Unlock()
 	if left > 0 && !suspended {
-		return fmt.Errorf("fabric: journal: %d records were not written; the leader node will record the affected connections as lost (node_lost)", left)
+		return fmt.Errorf("fabric: journal: %d records were not written; "+
+			"the leader node will record the affected connections as lost (node_lost)", left)
 	}
 	return nil
 }

@@ -43,7 +43,13 @@ func journalServer(t *testing.T) *server.Server {
 func openNode(t *testing.T, url, id string, log *slog.Logger) (node Node, end func()) {
 	t.Helper()
 	lines := conditions.NewLog(log)
-	control := &bus.Link{Name: "control", Log: lines, InOrder: true, OnConnect: func() {}, OnSlow: func(*nats.Subscription) {}}
+	control := &bus.Link{
+		Name:      "control",
+		Log:       lines,
+		InOrder:   true,
+		OnConnect: func() {},
+		OnSlow:    func(*nats.Subscription) {},
+	}
 	access := bus.Access{NodeID: id, URL: url}
 	if err := control.Open(access); err != nil {
 		t.Fatal(err)
@@ -55,8 +61,10 @@ func openNode(t *testing.T, url, id string, log *slog.Logger) (node Node, end fu
 	end = sync.OnceFunc(func() { cancel(); loop.Wait(); control.Close() })
 	t.Cleanup(end)
 	return Node{ID: id, Prefix: "hw", Access: access, Publisher: p, Log: lines, IsLeader: func() bool { return true },
-		Replicas: func(*bus.Link) streams.ReplicaPolicy { return streams.ReplicaPolicy{Number: func() int { return 1 }} },
-		IsUp:     func(string) (up, known bool) { return false, false }}, end
+		Replicas: func(*bus.Link) streams.ReplicaPolicy {
+			return streams.ReplicaPolicy{Number: func() int { return 1 }}
+		},
+		IsUp: func(string) (up, known bool) { return false, false }}, end
 }
 
 // accountNode opens a node's journal on the NATS server at url. The returned function
@@ -92,11 +100,24 @@ func die(j *Journal) {
 }
 
 func openRecord(session string) *clusterv1.JournalRecord {
-	return &clusterv1.JournalRecord{Tenant: "acme", Session: session, User: "u-" + session, Generation: 1, TimeMs: time.Now().UnixMilli(), Remote: "192.0.2.1:40000"}
+	return &clusterv1.JournalRecord{
+		Tenant:     "acme",
+		Session:    session,
+		User:       "u-" + session,
+		Generation: 1,
+		TimeMs:     time.Now().UnixMilli(),
+		Remote:     "192.0.2.1:40000",
+	}
 }
 
 func closeRecord(session string, code cause.Code) *clusterv1.JournalRecord {
-	return &clusterv1.JournalRecord{Tenant: "acme", Session: session, Generation: 1, TimeMs: time.Now().UnixMilli(), Cause: uint32(code)}
+	return &clusterv1.JournalRecord{
+		Tenant:     "acme",
+		Session:    session,
+		Generation: 1,
+		TimeMs:     time.Now().UnixMilli(),
+		Cause:      uint32(code),
+	}
 }
 
 // connect records a new connection and waits until the open record has been written.
@@ -182,7 +203,10 @@ func TestJournalAddsUp(t *testing.T) {
 	}
 	_, reader := accountNode(t, j.link.Connection.ConnectedUrl(), "n2", nil)
 	closeJournal(t, j)
-	wantAccount(t, reader, Segment{"n1", 1}, "sealed", 600, 600, map[string]uint64{"client_closed": 400, "shutdown": 200})
+	wantAccount(t, reader, Segment{"n1", 1}, "sealed", 600, 600, map[string]uint64{
+		"client_closed": 400,
+		"shutdown":      200,
+	})
 }
 
 // TestSealOfTheDead verifies that the open connections of a killed node are closed exactly
@@ -387,8 +411,14 @@ func TestLostEndOfTheJournal(t *testing.T) {
 	natstest.Eventually(t, "there is a stream", func() bool { return j.Stats().Err == nil })
 	c := &segmentState{incarnation: 1, subject: j.subjectOf("n1", 1)}
 	write := func(number uint64) error {
-		return j.appendOwn(t.Context(), c, &clusterv1.JournalBatch{Node: "n1", Incarnation: 1, Number: number, Opened: number, Nonce: j.nonce,
-			Records: []*clusterv1.JournalRecord{openRecord("x")}})
+		return j.appendOwn(t.Context(), c, &clusterv1.JournalBatch{
+			Node:        "n1",
+			Incarnation: 1,
+			Number:      number,
+			Opened:      number,
+			Nonce:       j.nonce,
+			Records:     []*clusterv1.JournalRecord{openRecord("x")},
+		})
 	}
 	for number := range uint64(3) {
 		if err := write(number + 1); err != nil {
@@ -449,7 +479,9 @@ func TestAutopsyAndEvents(t *testing.T) {
 		e := natstest.Take(t, "event", events)
 		got[e.Event+" "+e.Session+" "+e.Cause]++
 	}
-	for _, want := range []string{"opened s ", "opened other ", "moved s ", "closed s node_lost", "closed other node_lost", "closed s kicked"} {
+	for _, want := range []string{
+		"opened s ", "opened other ", "moved s ", "closed s node_lost", "closed other node_lost", "closed s kicked",
+	} {
 		if got[want] != 1 {
 			t.Errorf("event %q: got %d of it, want 1; all: %v", want, got[want], got)
 		}

@@ -54,8 +54,14 @@ type Marks struct {
 // OpenMarks opens the store for the positions of the journal's readers. Close the store
 // before closing the journal.
 func (j *Journal) OpenMarks() *Marks {
-	m := &Marks{journal: j, stream: j.stream[:len(j.stream)-len(streams.JournalToken)] + marksToken,
-		subject: j.subject[:len(j.subject)-len("journal.")] + "mark.", needed: make(chan struct{}), checkKick: make(chan struct{}, 1), err: errors.New("stream has not been checked yet")}
+	m := &Marks{
+		journal:   j,
+		stream:    j.stream[:len(j.stream)-len(streams.JournalToken)] + marksToken,
+		subject:   j.subject[:len(j.subject)-len("journal.")] + "mark.",
+		needed:    make(chan struct{}),
+		checkKick: make(chan struct{}, 1),
+		err:       errors.New("stream has not been checked yet"),
+	}
 	m.keeper = j.newKeeper(m.stream, "hawser: how far the readers of the journal are", m.desiredConfig)
 	ctx, cancel := context.WithCancel(context.Background()) // canceled by Close
 	m.cancel = cancel
@@ -107,7 +113,8 @@ func (m *Marks) checkStream(ctx context.Context) (next time.Duration, err error)
 	info, err := m.keeper.Reconcile(ctx, time.Now())
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.err = err; err == nil {
+	m.err = err
+	if err == nil {
 		m.checkedAt = time.Now()
 		m.replicas = m.keeper.ReplicaSetAt(info, m.checkedAt)
 	}
@@ -158,7 +165,8 @@ func (m *Marks) Save(ctx context.Context, reader string, text []byte, number uin
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	ack, err := m.journal.api.PublishMsg(ctx, &nats.Msg{Subject: m.subject + reader, Data: text},
-		jetstream.WithExpectStream(m.stream), jetstream.WithExpectLastSequencePerSubject(number), jetstream.WithRetryAttempts(0))
+		jetstream.WithExpectStream(m.stream), jetstream.WithExpectLastSequencePerSubject(number),
+		jetstream.WithRetryAttempts(0))
 	switch {
 	case err == nil:
 		return ack.Sequence, nil

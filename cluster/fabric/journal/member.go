@@ -82,14 +82,17 @@ func (s *members) record(m *clusterv1.JournalMember, budget int) (deferred bool)
 		return false
 	}
 	if s.all == nil {
-		s.all, s.due, s.deferred = make(map[memberKey]membership), make(map[memberKey]struct{}), make(map[memberKey]struct{})
+		s.all = make(map[memberKey]membership)
+		s.due = make(map[memberKey]struct{})
+		s.deferred = make(map[memberKey]struct{})
 		s.spent = make(map[string]int)
 	}
 	s.all[key] = membership{m, was.written}
 	if known && was.latest.GetEnded() == m.GetEnded() {
 		return false
 	}
-	if s.spent[key.session]++; s.spent[key.session] > budget {
+	s.spent[key.session]++
+	if s.spent[key.session] > budget {
 		s.deferred[key] = struct{}{}
 		return true
 	}
@@ -137,7 +140,8 @@ func (s *members) takeDue() (taken []*clusterv1.JournalMember) {
 			m = proto.CloneOf(m)
 			m.Existing = false
 		}
-		if s.forget(key); !m.GetEnded() {
+		s.forget(key)
+		if !m.GetEnded() {
 			s.all[key] = membership{m, true}
 		}
 	}

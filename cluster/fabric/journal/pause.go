@@ -86,9 +86,14 @@ func (j *Journal) decodeTicket(b []byte) *Ticket {
 	if len(b) != ticketBytes {
 		return nil
 	}
-	t := &Ticket{segment: j.inherited, conn: binary.BigEndian.Uint64(b[8:]), network: losses.Network(binary.BigEndian.Uint64(b[16:]))}
+	t := &Ticket{
+		segment: j.inherited,
+		conn:    binary.BigEndian.Uint64(b[8:]),
+		network: losses.Network(binary.BigEndian.Uint64(b[16:])),
+	}
 	if incarnation := binary.BigEndian.Uint64(b); t.segment == nil || t.segment.incarnation != incarnation {
-		t.segment = &segmentState{incarnation: incarnation, sealed: true} // the leader seals the segments of earlier incarnations
+		// The leader seals the segments of earlier incarnations.
+		t.segment = &segmentState{incarnation: incarnation, sealed: true}
 	}
 	return t
 }
@@ -98,8 +103,16 @@ func (j *Journal) Export() *pausev1.Journal {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	c := j.current
-	state := &pausev1.Journal{Incarnation: c.incarnation, Nonce: j.nonce, Seq: c.seq, Number: c.number, Opened: c.opened, Closed: c.closed,
-		HoldsSince: j.holds.since, MembersSince: j.members.since}
+	state := &pausev1.Journal{
+		Incarnation:  c.incarnation,
+		Nonce:        j.nonce,
+		Seq:          c.seq,
+		Number:       c.number,
+		Opened:       c.opened,
+		Closed:       c.closed,
+		HoldsSince:   j.holds.since,
+		MembersSince: j.members.since,
+	}
 	for _, e := range j.queue {
 		if ticket := e.ticket.encode(); ticket != nil && !e.isOpen() {
 			state.Closes = append(state.Closes, &pausev1.Close{Ticket: ticket, Record: e.record})
@@ -111,7 +124,11 @@ func (j *Journal) Export() *pausev1.Journal {
 	for key, m := range j.members.all {
 		_, due := j.members.due[key]
 		_, deferred := j.members.deferred[key]
-		state.Members = append(state.Members, &pausev1.Member{Latest: m.latest, Written: m.written, Due: due || deferred})
+		state.Members = append(state.Members, &pausev1.Member{
+			Latest:  m.latest,
+			Written: m.written,
+			Due:     due || deferred,
+		})
 	}
 	return state
 }
@@ -138,11 +155,17 @@ func (j *Journal) Continue(state *pausev1.Journal) {
 		key := holdKey{h.GetTenant(), h.GetChannel()}
 		j.holds.current[key], j.holds.written[key], j.holds.inherited[key] = true, true, struct{}{}
 	}
-	j.members = members{all: map[memberKey]membership{}, due: map[memberKey]struct{}{}, deferred: map[memberKey]struct{}{},
-		spent: map[string]int{}, since: state.GetMembersSince()}
+	j.members = members{
+		all:      map[memberKey]membership{},
+		due:      map[memberKey]struct{}{},
+		deferred: map[memberKey]struct{}{},
+		spent:    map[string]int{},
+		since:    state.GetMembersSince(),
+	}
 	for _, m := range state.GetMembers() {
 		key := keyOfMember(m.GetLatest())
-		if j.members.all[key] = (membership{m.GetLatest(), m.GetWritten()}); m.GetDue() {
+		j.members.all[key] = (membership{m.GetLatest(), m.GetWritten()})
+		if m.GetDue() {
 			j.members.due[key] = struct{}{}
 		}
 	}

@@ -136,11 +136,18 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 
 // readPage reads one page of the journal with a JetStream direct get request. It retries if
 // the read fails.
-func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox string, page int, q streams.Query) (streams.Response, error) {
+func (j *Journal) readPage(
+	ctx context.Context,
+	sub *nats.Subscription,
+	inbox string,
+	page int,
+	q streams.Query,
+) (streams.Response, error) {
 	var a streams.Response
 	for try := range pageTries {
 		reply := inbox + "." + strconv.Itoa(page*pageTries+try)
-		if a = j.getPage(ctx, sub, reply, q); a.Err == nil {
+		a = j.getPage(ctx, sub, reply, q)
+		if a.Err == nil {
 			return a, nil
 		}
 		if ctx.Err() != nil {
@@ -154,7 +161,12 @@ func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox st
 // getPage requests one page of the journal. NATS may route the request to an unresponsive
 // replica, so getPage repeats the request until a response begins to arrive. Only that
 // first response is used.
-func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply string, request streams.Query) streams.Response {
+func (j *Journal) getPage(
+	ctx context.Context,
+	sub *nats.Subscription,
+	reply string,
+	request streams.Query,
+) streams.Response {
 	question, err := json.Marshal(request)
 	if err != nil {
 		panic("fabric: cannot encode direct get request: " + err.Error()) // encoding strings and numbers cannot fail
@@ -163,7 +175,8 @@ func (j *Journal) getPage(ctx context.Context, sub *nats.Subscription, reply str
 	defer cancel()
 	var m *nats.Msg
 	for sent := 1; m == nil; sent++ {
-		if err := j.link.Connection.PublishRequest(j.prefix+"DIRECT.GET."+j.stream, reply+"-"+strconv.Itoa(sent), question); err != nil {
+		if err := j.link.Connection.PublishRequest(j.prefix+"DIRECT.GET."+j.stream, reply+"-"+strconv.Itoa(sent),
+			question); err != nil {
 			return streams.Response{Err: status.OfPublish(err)}
 		}
 		wait := hedgeDelay

@@ -41,8 +41,17 @@ func (j *Journal) isDiscarded(c *segmentState) bool {
 // an open record before it, so that the connection's end is recorded. The caller must hold mu.
 func (j *Journal) reopenFirst() {
 	t, r := j.queue[0].ticket, j.queue[0].record
-	open := &clusterv1.JournalRecord{Kind: clusterv1.JournalKind_JOURNAL_KIND_OPEN, Tenant: r.GetTenant(), Session: r.GetSession(), User: r.GetUser(),
-		Generation: r.GetGeneration(), TimeMs: r.GetTimeMs() - r.GetLivedMs(), AppClaims: r.GetAppClaims(), Protocol: r.GetProtocol(), Network: uint64(t.network)}
+	open := &clusterv1.JournalRecord{
+		Kind:       clusterv1.JournalKind_JOURNAL_KIND_OPEN,
+		Tenant:     r.GetTenant(),
+		Session:    r.GetSession(),
+		User:       r.GetUser(),
+		Generation: r.GetGeneration(),
+		TimeMs:     r.GetTimeMs() - r.GetLivedMs(),
+		AppClaims:  r.GetAppClaims(),
+		Protocol:   r.GetProtocol(),
+		Network:    uint64(t.network),
+	}
 	t.segment, t.conn = nil, 0
 	j.queue[0] = &queuedRecord{ticket: t, record: open, then: j.queue[0]}
 	j.opens++

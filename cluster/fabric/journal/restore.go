@@ -63,7 +63,8 @@ func (j *Journal) addCorrection(e *queuedRecord) {
 func (j *Journal) takeCorrections() []*clusterv1.JournalRecord {
 	n := min(len(j.corrections), journalBatch)
 	taken := j.corrections[:n:n]
-	if j.corrections = j.corrections[n:]; len(j.corrections) == 0 {
+	j.corrections = j.corrections[n:]
+	if len(j.corrections) == 0 {
 		j.corrections = nil // release the backing array
 	}
 	return taken
@@ -81,7 +82,8 @@ func amendingRecords(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Jo
 	return func(yield func(connKey, *clusterv1.JournalRecord) bool) {
 		for _, records := range [][]*clusterv1.JournalRecord{b.GetRecords(), b.GetCorrections()} {
 			for _, r := range records {
-				if r.GetPriorConn() != 0 && !yield(connKey{Segment{b.GetNode(), r.GetPriorIncarnation()}, r.GetPriorConn()}, r) {
+				if r.GetPriorConn() != 0 &&
+					!yield(connKey{Segment{b.GetNode(), r.GetPriorIncarnation()}, r.GetPriorConn()}, r) {
 					return
 				}
 			}
@@ -132,7 +134,8 @@ func (a *SegmentReport) amendCauses(amended []string) {
 	lost := cause.NodeLost.String()
 	for _, name := range amended[:min(uint64(len(amended)), a.Causes[lost])] {
 		a.Causes[name]++
-		if a.Causes[lost]--; a.Causes[lost] == 0 {
+		a.Causes[lost]--
+		if a.Causes[lost] == 0 {
 			delete(a.Causes, lost)
 		}
 	}

@@ -74,10 +74,21 @@ type Stats struct {
 func (j *Journal) Stats() Stats {
 	c := &j.count
 	s := Stats{
-		Opened: c.opened.Load(), Closed: c.closed.Load(), Unrecorded: c.unrecorded.Load(), Late: c.late.Load(),
-		Batches: c.batches.Load(), Records: c.records.Load(), Retries: c.retries.Load(), Fenced: c.fenced.Load(),
-		Sealed: c.sealed.Load(), NodeLost: c.nodeLost.Load(), Events: c.events.Load(), EventsDropped: c.eventsDropped.Load(),
-		MembersDeferred: c.membersDeferred.Load(), Unexplained: c.unexplained.Load(), Uncorrected: c.uncorrected.Load(),
+		Opened:          c.opened.Load(),
+		Closed:          c.closed.Load(),
+		Unrecorded:      c.unrecorded.Load(),
+		Late:            c.late.Load(),
+		Batches:         c.batches.Load(),
+		Records:         c.records.Load(),
+		Retries:         c.retries.Load(),
+		Fenced:          c.fenced.Load(),
+		Sealed:          c.sealed.Load(),
+		NodeLost:        c.nodeLost.Load(),
+		Events:          c.events.Load(),
+		EventsDropped:   c.eventsDropped.Load(),
+		MembersDeferred: c.membersDeferred.Load(),
+		Unexplained:     c.unexplained.Load(),
+		Uncorrected:     c.uncorrected.Load(),
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

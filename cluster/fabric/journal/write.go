@@ -156,10 +156,12 @@ func (j *Journal) nextBatch() *batch {
 // pop removes and returns the first entry of the queue. The caller must hold mu.
 func (j *Journal) pop() *queuedRecord {
 	e := j.queue[0]
-	if j.queue[0], e.then = e.then, nil; j.queue[0] != nil {
+	j.queue[0], e.then = e.then, nil
+	if j.queue[0] != nil {
 		return e
 	}
-	if j.queue = j.queue[1:]; len(j.queue) == 0 {
+	j.queue = j.queue[1:]
+	if len(j.queue) == 0 {
 		j.queue = nil // release the backing array
 	}
 	return e
@@ -208,9 +210,17 @@ func (b *batch) add(e *queuedRecord) {
 // buildMessage builds the protobuf message for the batch.
 func (b *batch) buildMessage(j *Journal) *batch {
 	c := b.segment
-	b.message = &clusterv1.JournalBatch{Node: j.node, Incarnation: c.incarnation, Number: c.number + 1, TimeMs: time.Now().UnixMilli(),
-		Opened: c.opened + b.opens, Closed: c.closed + uint64(len(b.entries)) - b.opens,
-		State: clusterv1.JournalState_JOURNAL_STATE_OPEN, Writer: j.node, Nonce: j.nonce}
+	b.message = &clusterv1.JournalBatch{
+		Node:        j.node,
+		Incarnation: c.incarnation,
+		Number:      c.number + 1,
+		TimeMs:      time.Now().UnixMilli(),
+		Opened:      c.opened + b.opens,
+		Closed:      c.closed + uint64(len(b.entries)) - b.opens,
+		State:       clusterv1.JournalState_JOURNAL_STATE_OPEN,
+		Writer:      j.node,
+		Nonce:       j.nonce,
+	}
 	for _, e := range b.entries {
 		if IsSignIn(e.record) {
 			b.message.SignIns = append(b.message.SignIns, e.record)
@@ -276,7 +286,8 @@ func (j *Journal) appendOwn(ctx context.Context, c *segmentState, m *clusterv1.J
 		return err
 	}
 	if c.missing > 0 { // a quorum accepted the append, which confirms that the missing batches are lost
-		j.log.Error("the journal stream lost records written by this node; a NATS server may have lost power", "stream", j.stream, "batches", c.missing)
+		j.log.Error("the journal stream lost records written by this node; a NATS server may have lost power",
+			"stream", j.stream, "batches", c.missing)
 	}
 	c.seq, c.number, c.opened, c.closed, c.missing = seq, m.GetNumber(), m.GetOpened(), m.GetClosed(), 0
 	return nil
@@ -334,7 +345,8 @@ func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clu
 	defer cancel()
 	id := fmt.Sprintf("%s/%s/%d", subject, m.GetNonce(), m.GetNumber())
 	ack, err := j.api.PublishMsg(ctx, &nats.Msg{Subject: subject, Data: data}, jetstream.WithMsgID(id),
-		jetstream.WithExpectStream(j.stream), jetstream.WithExpectLastSequencePerSubject(seq), jetstream.WithRetryAttempts(0))
+		jetstream.WithExpectStream(j.stream), jetstream.WithExpectLastSequencePerSubject(seq),
+		jetstream.WithRetryAttempts(0))
 	switch {
 	case err == nil:
 		j.count.batches.Add(1)

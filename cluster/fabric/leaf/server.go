@@ -110,8 +110,15 @@ func (s *Server) options(addresses []string) *server.Options {
 	off := server.CompressionOpts{Mode: server.CompressionOff} // compression would also put a line before CONNECT
 	o := &server.Options{ServerName: s.cfg.Name, DontListen: true, NoSigs: true, NoLog: true, NoSystemAccount: true,
 		MaxPayload: MaxPayloadBytes, MaxPending: maxPendingBytes,
-		LeafNode: server.LeafNodeOpts{IsolateLeafnodeInterest: true, NoAdvertise: true, Compression: off,
-			PingInterval: pingInterval, MaxPingsOut: maxPingsOut, ReconnectInterval: reconnectInterval, DialTimeout: dialTimeout}}
+		LeafNode: server.LeafNodeOpts{
+			IsolateLeafnodeInterest: true,
+			NoAdvertise:             true,
+			Compression:             off,
+			PingInterval:            pingInterval,
+			MaxPingsOut:             maxPingsOut,
+			ReconnectInterval:       reconnectInterval,
+			DialTimeout:             dialTimeout,
+		}}
 	if l := &o.LeafNode; s.cfg.Dial == nil {
 		l.Username, l.Password, l.AuthTimeout = user, s.password, handshakeTimeout.Seconds()
 		if s.cfg.Sockets == nil {
@@ -119,17 +126,26 @@ func (s *Server) options(addresses []string) *server.Options {
 		}
 	}
 	for _, address := range addresses {
-		o.LeafNode.Remotes = append(o.LeafNode.Remotes, &server.RemoteLeafOpts{URLs: []*url.URL{{Scheme: "tls", Host: address}},
-			TLS: true, TLSConfig: s.cfg.Dial.Clone(), TLSHandshakeFirst: true, TLSTimeout: handshakeTimeout.Seconds(), FirstInfoTimeout: handshakeTimeout,
-			Compression: off, IgnoreDiscoveredServers: true})
+		o.LeafNode.Remotes = append(o.LeafNode.Remotes, &server.RemoteLeafOpts{
+			URLs:                    []*url.URL{{Scheme: "tls", Host: address}},
+			TLS:                     true,
+			TLSConfig:               s.cfg.Dial.Clone(),
+			TLSHandshakeFirst:       true,
+			TLSTimeout:              handshakeTimeout.Seconds(),
+			FirstInfoTimeout:        handshakeTimeout,
+			Compression:             off,
+			IgnoreDiscoveredServers: true,
+		})
 	}
 	return o
 }
 
 // subscribe connects the server's only client.
 func (s *Server) subscribe() (err error) {
-	s.client, err = nats.Connect("", nats.InProcessServer(s.server), nats.Timeout(startTimeout), nats.MaxReconnects(-1), nats.ReconnectWait(reconnectInterval),
-		nats.ReconnectBufSize(-1), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // the caller detects lost messages
+	s.client, err = nats.Connect("", nats.InProcessServer(s.server), nats.Timeout(startTimeout), nats.MaxReconnects(-1),
+		nats.ReconnectWait(reconnectInterval),
+		// The caller detects lost messages.
+		nats.ReconnectBufSize(-1), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 	if err != nil {
 		return err
 	}

@@ -13,9 +13,11 @@ import (
 	"hawser/proto/names"
 )
 
-// This file connects package locate to NATS, so that a message of the application API to a session involves only one other node.
+// This file connects package locate to NATS, so that a message of the application API to a session involves
+// only one other node.
 
-// headerSearch marks a message whose response must name the node. Its value is the node that must not deliver the message, or noNode.
+// headerSearch marks a message whose response must name the node. Its value is the node that must not
+// deliver the message, or noNode.
 const headerSearch, noNode = "Hw-Search", "."
 
 // SendSession is like SendDirect for a session, but tries the session's node before it involves the others.
@@ -79,7 +81,13 @@ func (t sessionTransport) Home(to locate.Session) string {
 }
 
 // SendTo implements locate.Transport.
-func (t sessionTransport) SendTo(node string, to locate.Session, data []byte, onAbsent func(), done func(locate.Result)) func() {
+func (t sessionTransport) SendTo(
+	node string,
+	to locate.Session,
+	data []byte,
+	onAbsent func(),
+	done func(locate.Result),
+) func() {
 	subject := t.endpoint.Subjects.AddressedTo(node) + to.Tenant + "." + to.ID
 	id := t.sendRequest(bus.Outgoing{Subject: subject, Data: data, OnAbsent: onAbsent}, done)
 	return func() { t.endpoint.Requests.Cancel(id) }

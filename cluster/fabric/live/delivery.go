@@ -20,7 +20,8 @@ import (
 // maxSwitchWait is how long a message waits while a client changes its core node. It is less than the clients' timeout.
 const maxSwitchWait = 8 * time.Second
 
-// stallWait is how much longer a message waits for a session's node that has fallen silent. A longer stall counts as a failure.
+// stallWait is how much longer a message waits for a session's node that has fallen silent. A longer stall
+// counts as a failure.
 const stallWait = 2500 * time.Millisecond
 
 // A Receiver handles the messages. See fabric.Receiver.
@@ -47,7 +48,8 @@ type Server interface {
 	RouteResets() uint64
 	// IsAlone reports whether nothing but this node subscribes to a subject.
 	IsAlone(subject string) bool
-	// Interest counts the subscriptions that match a subject on the node's own server. It returns 0 if there is no server.
+	// Interest counts the subscriptions that match a subject on the node's own server. It returns 0 if
+	// there is no server.
 	Interest(subject string) int
 }
 
@@ -102,7 +104,13 @@ type Delivery struct {
 // New must be called before the links are opened. No message waits for a recovery after ctx has ended.
 func New(ctx context.Context, cfg Config) *Delivery {
 	e := cfg.Endpoint
-	d := &Delivery{ctx: ctx, cfg: cfg, endpoint: e, stamps: catchup.NewSubjects(e.Prefix), verdicts: newVerdicts(cfg.GoneDelay, cfg.WakeExpiry)}
+	d := &Delivery{
+		ctx:      ctx,
+		cfg:      cfg,
+		endpoint: e,
+		stamps:   catchup.NewSubjects(e.Prefix),
+		verdicts: newVerdicts(cfg.GoneDelay, cfg.WakeExpiry),
+	}
 	d.origin = e.Process
 	d.listeners.endpoint, d.listeners.server = e, cfg.Server
 	d.locator = locate.New(locate.Config{Transport: sessionTransport{d}, Patience: cfg.GoneDelay, StallWait: stallWait})
@@ -176,7 +184,8 @@ func (d *Delivery) Leave() {
 // Close stops the loops. It must be called after Run, when the links have been closed.
 func (d *Delivery) Close() { d.stop() }
 
-// HandleConnect must be called when the control link has connected, so that the other nodes need not wait for the next mark.
+// HandleConnect must be called when the control link has connected, so that the other nodes need not wait
+// for the next mark.
 func (d *Delivery) HandleConnect() {
 	if d.sender != nil {
 		d.sender.MarkSoon()

@@ -38,8 +38,9 @@ func directTo(k bus.Kind, tenant, name string, data []byte) Direct {
 	return Direct{Tenant: tenant, Session: name, Data: data}
 }
 
-// SendDirect sends a direct message as a request, and copies its data. The done callback is called once, with the number
-// of sessions on the first node that has delivered the message, or with a *status.Error. It must not block.
+// SendDirect sends a direct message as a request, and copies its data. The done callback is called once,
+// with the number of sessions on the first node that has delivered the message, or with a *status.Error. It
+// must not block.
 func (d *Delivery) SendDirect(direct Direct, done func(sessions int, err error)) {
 	o, err := d.buildDirect(direct)
 	if err != nil {
@@ -51,7 +52,8 @@ func (d *Delivery) SendDirect(direct Direct, done func(sessions int, err error))
 
 func (d *Delivery) buildDirect(direct Direct) (bus.Outgoing, error) {
 	subjects := &d.endpoint.Subjects
-	o, err := bus.Outgoing{Subject: subjects.Session + direct.Tenant + "." + direct.Session, Data: direct.Data}, bus.CheckSession(direct.Session)
+	o := bus.Outgoing{Subject: subjects.Session + direct.Tenant + "." + direct.Session, Data: direct.Data}
+	err := bus.CheckSession(direct.Session)
 	if direct.Session == "" {
 		o.Subject, err = subjects.User+direct.Tenant+"."+names.EscapeUser(direct.User), names.CheckUser(direct.User)
 	}
@@ -95,7 +97,10 @@ func (d *Delivery) ask(o bus.Outgoing, done func(directResponse, error)) (id uin
 		case err != nil:
 			done(r, err)
 		case json.Unmarshal(answer, &r) != nil || r.Status == "invalid":
-			done(directResponse{}, &status.Error{Code: status.CodeBadName, Message: "the message was rejected: " + r.Error})
+			done(directResponse{}, &status.Error{
+				Code:    status.CodeBadName,
+				Message: "the message was rejected: " + r.Error,
+			})
 		default:
 			done(r, nil)
 		}
@@ -117,8 +122,8 @@ func (d *Delivery) subscribeDirect(n *bus.Lane, prefix string) error {
 	return err
 }
 
-// usesQueueGroup reports whether the server gives backends' messages no origin. That is true of a standalone server too, which
-// other nodes may use as their external server.
+// usesQueueGroup reports whether the server gives backends' messages no origin. That is true of a
+// standalone server too, which other nodes may use as their external server.
 func (d *Delivery) usesQueueGroup() bool { return d.cfg.IsExternal || !d.cfg.IsNumbered }
 
 // IsForArbiter reports whether m is the second copy of a direct message, which only its arbiter receives.
@@ -192,18 +197,22 @@ func (d *Delivery) deliverDirect(direct Direct, delay time.Duration) int {
 	return 0
 }
 
-// Reject handles a message whose subject is not valid. If it was meant for a user or a session, its arbiter responds with the reason.
+// Reject handles a message whose subject is not valid. If it was meant for a user or a session, its arbiter
+// responds with the reason.
 func (d *Delivery) Reject(m *nats.Msg) {
 	if !IsForArbiter(m) {
 		d.endpoint.Foreign.Add(1)
 	}
 	if why := d.endpoint.Subjects.CheckDirect(m.Subject); why != nil && bus.IsInbox(m.Reply) && d.isArbiter(m) {
-		response, _ := json.Marshal(map[string]string{"status": "invalid", "error": why.Error()}) // encoding strings cannot fail
+		// Encoding strings cannot fail.
+		response, _ := json.Marshal(map[string]string{"status": "invalid", "error": why.Error()})
 		d.endpoint.Respond(m.Reply, string(response))
 	}
 }
 
 // Expire responds "gone" to the direct messages whose time has come. It returns the next deadline, if there is one.
 func (d *Delivery) Expire(now time.Time) (next time.Time, more bool) {
-	return d.verdicts.expire(now, d.cfg.Peers.State().AwaitsCatchUp, func(reply string) { d.endpoint.Respond(reply, responseGone) })
+	return d.verdicts.expire(now, d.cfg.Peers.State().AwaitsCatchUp, func(reply string) {
+		d.endpoint.Respond(reply, responseGone)
+	})
 }

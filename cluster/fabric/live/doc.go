@@ -15,8 +15,9 @@
 //
 // A message of the application API to a session goes to that session's node first; see package locate.
 //
-// A node with a standalone server skips the numbers, because nothing can break between its publishers and its subscribers.
-// The messages of backends on external NATS have no origin, so a queue group selects their arbiter. See also package unnumbered.
+// A node with a standalone server skips the numbers, because nothing can break between its publishers and
+// its subscribers. The messages of backends on external NATS have no origin, so a queue group selects their
+// arbiter. See also package unnumbered.
 //
 // # Goroutines
 //

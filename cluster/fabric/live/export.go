@@ -76,7 +76,9 @@ func (d *Delivery) DeliverImports(imports []Import) (rejected int) {
 		if n := d.endpoint.Lanes.Of(o.Subject); n.HasInterest(o.Subject) {
 			o.AddHeader(headerExported, "1") // also moves the other fields into o.Header
 			m := &nats.Msg{Subject: o.Subject, Header: o.Header, Data: o.Data}
-			byLane[n] = append(byLane[n], func() { d.Deliver(m, bus.KindFire, in.Tenant, in.Publication.Channel, in.Delay) })
+			byLane[n] = append(byLane[n], func() {
+				d.Deliver(m, bus.KindFire, in.Tenant, in.Publication.Channel, in.Delay)
+			})
 		}
 	}
 	var lanes sync.WaitGroup

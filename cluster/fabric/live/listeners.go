@@ -22,11 +22,12 @@ const (
 	anySession = "-"
 )
 
-// listeners finds out whether anything but the nodes of this release subscribes to a tenant's hw.session subjects, such as a
-// backend, its stream or a stand-in. Such a listener would miss the messages that are addressed to one node.
+// listeners finds out whether anything but the nodes of this release subscribes to a tenant's hw.session
+// subjects, such as a backend, its stream or a stand-in. Such a listener would miss the messages that are
+// addressed to one node.
 //
-// A server can only count the subscriptions that match a subject. Each node therefore also subscribes to a subject that nobody
-// else uses, and any surplus over that count is a listener.
+// A server can only count the subscriptions that match a subject. Each node therefore also subscribes to a
+// subject that nobody else uses, and any surplus over that count is a listener.
 type listeners struct {
 	// Immutable.
 	endpoint *bus.Endpoint

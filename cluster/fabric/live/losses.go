@@ -17,13 +17,14 @@ type channelName struct{ tenant, channel string }
 
 // losses records the messages that have failed to reach this node, and cannot be fetched.
 type losses struct {
-	mu            sync.Mutex
-	channels      map[channelName]bool // guarded by mu
-	imports       map[channelName]bool // the arguments of ReportImportLoss, where the zero key stands for all tenants; guarded by mu
-	affectsAll    bool                 // guarded by mu
-	hasDirects    bool                 // guarded by mu
-	last          time.Time            // guarded by mu
-	reportedUntil time.Time            // the end of the latest risk that AtRisk has returned; guarded by mu
+	mu       sync.Mutex
+	channels map[channelName]bool // guarded by mu
+	// The arguments of ReportImportLoss, where the zero key stands for all tenants; guarded by mu.
+	imports       map[channelName]bool
+	affectsAll    bool      // guarded by mu
+	hasDirects    bool      // guarded by mu
+	last          time.Time // guarded by mu
+	reportedUntil time.Time // the end of the latest risk that AtRisk has returned; guarded by mu
 }
 
 func (l *losses) record(name channelName) {
@@ -114,7 +115,8 @@ func (d *Delivery) TakeLosses() (isAffected func(tenant, channel string) bool) {
 	}
 }
 
-// TakeDirectLosses reports whether direct messages have failed to reach this node since the last call, and could not be fetched.
+// TakeDirectLosses reports whether direct messages have failed to reach this node since the last call, and
+// could not be fetched.
 func (d *Delivery) TakeDirectLosses() bool {
 	l := &d.losses
 	l.mu.Lock()

@@ -38,7 +38,8 @@ type heldMessage struct {
 
 func mergeCost(m *nats.Msg) int { return m.Size() + mergeOverhead }
 
-// hold queues a message. After the delivery has begun, it also delivers as many bytes as it has queued, so that the queue never grows.
+// hold queues a message. After the delivery has begun, it also delivers as many bytes as it has queued, so
+// that the queue never grows.
 func (q *merge) hold(m *nats.Msg, age time.Duration, now time.Time) {
 	q.queue = append(q.queue, heldMessage{Msg: m, age: age, heldAt: now})
 	q.bytes += mergeCost(m)

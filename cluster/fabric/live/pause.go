@@ -120,7 +120,8 @@ func (l *lane) resume() {
 	l.tracker.Resume(time.Now())
 }
 
-// advance delivers the merged messages that are due, and reports whether the lane has delivered all messages of the pause.
+// advance delivers the merged messages that are due, and reports whether the lane has delivered all
+// messages of the pause.
 func (l *lane) advance(mergeEnds time.Time) bool {
 	now, hasCaughtUp := time.Now(), l.tracker.HasCaughtUp()
 	isDue := hasCaughtUp || now.After(mergeEnds)

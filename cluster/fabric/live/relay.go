@@ -58,7 +58,8 @@ func (d *Delivery) relayFor(m *nats.Msg) DirectRelay {
 }
 
 // PassToRegions is called on one node of the cluster. It exports or relays a message that no origin has passed to
-// the other regions. It reports whether m is a direct message or a correctly addressed publication on an exported channel.
+// the other regions. It reports whether m is a direct message or a correctly addressed publication on an
+// exported channel.
 func (d *Delivery) PassToRegions(m *nats.Msg) bool {
 	subjects := &d.endpoint.Subjects
 	kind, tenant, name := subjects.Parse(m.Subject)
@@ -66,7 +67,8 @@ func (d *Delivery) PassToRegions(m *nats.Msg) bool {
 		d.export(m)
 		return kind == bus.KindFire && d.cfg.Export.selects(name)
 	}
-	if r := d.relayFor(m); r != nil && kind != bus.KindForeign && !bus.IsInbox(m.Reply) && m.Header.Get(headerInRegion) == "" {
+	r := d.relayFor(m)
+	if r != nil && kind != bus.KindForeign && !bus.IsInbox(m.Reply) && m.Header.Get(headerInRegion) == "" {
 		r.Relay(directTo(kind, tenant, name, m.Data), nil)
 	}
 	return true

@@ -10,7 +10,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Publish queues the message o, which must encode the publication p, and passes p to the other regions. It does not block.
+// Publish queues the message o, which must encode the publication p, and passes p to the other regions. It
+// does not block.
 func (d *Delivery) Publish(tenant string, p *clientv1.Publication, o bus.Outgoing) *status.Error {
 	if !d.cfg.Export.selects(p.Channel) {
 		return d.endpoint.Publisher.Push(o)
@@ -60,10 +61,12 @@ func (d *Delivery) Err() *status.Error {
 	return nil
 }
 
-// MayRecover reports whether the node can expect a failure of its NATS server to end soon. Only a client can, through another core node.
+// MayRecover reports whether the node can expect a failure of its NATS server to end soon. Only a client
+// can, through another core node.
 func (d *Delivery) MayRecover() bool {
 	last := time.Duration(d.acceptedAt.Load())
-	return d.cfg.Server.IsClient() && d.ctx.Err() == nil && last != 0 && time.Since(d.endpoint.Start)-last < maxSwitchWait
+	return d.cfg.Server.IsClient() && d.ctx.Err() == nil && last != 0 &&
+		time.Since(d.endpoint.Start)-last < maxSwitchWait
 }
 
 func setHeader(m *nats.Msg, name, value string) {

@@ -10,8 +10,8 @@ import (
 // unnumberedMemory is how long a node expects further messages without a number on a subject that has had one.
 const unnumberedMemory = time.Minute
 
-// unnumberedSubjects remembers where messages without a number have recently arrived. On embedded servers, they come from a
-// backend's own stream, because nats-server does not map what JetStream republishes.
+// unnumberedSubjects remembers where messages without a number have recently arrived. On embedded servers,
+// they come from a backend's own stream, because nats-server does not map what JetStream republishes.
 type unnumberedSubjects struct {
 	mu           sync.Mutex
 	seenAt       map[string]time.Time // at most maxDroppedChannels; guarded by mu
@@ -50,7 +50,8 @@ func (d *Delivery) repairsNothing() bool {
 	return d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer
 }
 
-// unrepairable returns the subjects whose missed messages cannot be fetched. isAll is true if no subject can be repaired.
+// unrepairable returns the subjects whose missed messages cannot be fetched. isAll is true if no subject
+// can be repaired.
 func (d *Delivery) unrepairable() (subjects []string, isAll bool) {
 	if d.repairsNothing() {
 		return nil, true

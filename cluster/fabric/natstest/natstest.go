@@ -46,7 +46,8 @@ func Take[T any](t testing.TB, what string, c <-chan T) T {
 // the test ends.
 func Connect(t *testing.T, url string) *nats.Conn {
 	t.Helper()
-	connection, err := nats.Connect(url, nats.Timeout(Patience), nats.MaxReconnects(-1), nats.ReconnectWait(10*time.Millisecond))
+	connection, err := nats.Connect(url, nats.Timeout(Patience), nats.MaxReconnects(-1),
+		nats.ReconnectWait(10*time.Millisecond))
 	if err != nil {
 		t.Fatalf("cannot connect to NATS: %v", err)
 	}

@@ -54,7 +54,9 @@ func New(cfg Config) *Channels {
 	cs := &Channels{endpoint: cfg.Endpoint, history: cfg.History}
 	for _, n := range cfg.Endpoint.Lanes {
 		l := newTracker(n, cfg.History.Reader, cfg.Receiver, &cs.Counters)
-		l.history, l.drops, l.digestThreshold = cfg.History, cfg.Drops, cmp.Or(cfg.DigestThreshold, defaultDigestThreshold)
+		l.history = cfg.History
+		l.drops = cfg.Drops
+		l.digestThreshold = cmp.Or(cfg.DigestThreshold, defaultDigestThreshold)
 		n.History, cs.trackers = l, append(cs.trackers, l)
 	}
 	return cs
@@ -78,7 +80,8 @@ func (cs *Channels) SuspendChecks() {
 	}
 }
 
-// MoveChannels must be called when a tenant has been registered or removed, because its channels then use other streams.
+// MoveChannels must be called when a tenant has been registered or removed, because its channels then use
+// other streams.
 func (cs *Channels) MoveChannels() {
 	for _, l := range cs.trackers {
 		if !l.moving.Swap(true) { // one pass serves any number of changes
@@ -131,7 +134,9 @@ func (cs *Channels) Subscribe(s *history.Stream, tenant, name string, ready func
 			return
 		}
 		joined := n.Post(func() {
-			c.tracker.awaitPosition(c.subject, func(p *clientv1.Position, why *status.Error) { ready(p, status.OrNil(why)) })
+			c.tracker.awaitPosition(c.subject, func(p *clientv1.Position, why *status.Error) {
+				ready(p, status.OrNil(why))
+			})
 		})
 		if !joined {
 			ready(nil, status.ErrStopping)
@@ -141,7 +146,12 @@ func (cs *Channels) Subscribe(s *history.Stream, tenant, name string, ready func
 
 // Fetch implements fabric.Fabric.Fetch for a channel stored in s. The request goes through the
 // channel's tracker, which may be able to respond without reading the stream.
-func (cs *Channels) Fetch(s *history.Stream, tenant, name string, since *clientv1.Position, done func([]*clientv1.Publication, bool, error)) {
+func (cs *Channels) Fetch(
+	s *history.Stream,
+	tenant, name string,
+	since *clientv1.Position,
+	done func([]*clientv1.Publication, bool, error),
+) {
 	if !cs.history.AcquireSlot() {
 		done(nil, false, status.ErrFetchesFull)
 		return
@@ -166,7 +176,13 @@ func (cs *Channels) Fetch(s *history.Stream, tenant, name string, since *clientv
 	fail, began := func(err *status.Error) { finish(history.FetchResult{Err: err}) }, cs.history.Reader.Now()
 	var attempt func()
 	attempt = func() {
-		q := &history.FetchRequest{Stream: s, Subject: c.storedSubject, Channel: name, Epoch: epoch, Since: since.GetSeq()}
+		q := &history.FetchRequest{
+			Stream:  s,
+			Subject: c.storedSubject,
+			Channel: name,
+			Epoch:   epoch,
+			Since:   since.GetSeq(),
+		}
 		q.Done = func(a history.FetchResult) {
 			if !cs.history.Reader.Repeat(s, began, a.Err, attempt, fail) {
 				finish(a)

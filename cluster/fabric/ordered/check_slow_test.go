@@ -33,7 +33,8 @@ func TestCheckAgain(t *testing.T) {
 				if outcome.overtaken {
 					l.CheckAll()
 				}
-				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, l.now.AddDate(1, 0, 0) // cancel the scheduled checks
+				// Cancel the scheduled checks.
+				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, l.now.AddDate(1, 0, 0)
 				l.handleCheck(c, c.chain.last, 0, history.End{Epoch: c.epoch, UpTo: outcome.upTo}, outcome.err)
 			})
 			natstest.Eventually(t, "another check follows", func() bool { return r.Counters.Checks.Load() > before })

@@ -22,7 +22,11 @@ func unchecked(t *testing.T) *rig {
 // is checked once it becomes live. Like any other channel, it may have missed publications
 // during the outage.
 func TestCheckWhenLiveAgain(t *testing.T) {
-	for name, state := range map[string]channelState{"comparing": stateComparing, "healing": stateRepairing, "doubt": stateVerifying} {
+	for name, state := range map[string]channelState{
+		"comparing": stateComparing,
+		"healing":   stateRepairing,
+		"doubt":     stateVerifying,
+	} {
 		t.Run(name, func(t *testing.T) {
 			r := unchecked(t)
 			before := r.Counters.Checks.Load()

@@ -106,7 +106,8 @@ func (l *tracker) readDigest(s *history.Stream, feed *digestFeed) {
 		l.reader.ReadDigest(s, from, func(d *history.Digest, err *status.Error) {
 			l.lane.Post(func() {
 				feed.isBusy = false
-				if err != nil || l.feeds[s] != feed { // the deferred checks wait for the next digest, or for their idle check
+				if err != nil || l.feeds[s] != feed {
+					// The deferred checks wait for the next digest, or for their idle check.
 					feed.due = l.now
 					for _, c := range deferred {
 						l.checkOrDefer(c)

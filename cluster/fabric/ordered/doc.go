@@ -12,7 +12,8 @@
 //  4. No later message reveals the loss of a last one, so idle channels are compared with their stream (check.go),
 //     or with a digest if there are many (digest.go).
 //
-// The package has no goroutine. Each tracker is owned by the dispatch goroutine of its lane. See "History" in ../DESIGN.md.
+// The package has no goroutine. Each tracker is owned by the dispatch goroutine of its lane. See "History"
+// in ../DESIGN.md.
 //
 // # Limits
 //

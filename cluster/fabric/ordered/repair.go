@@ -126,7 +126,8 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 	wasAhead := c.isAhead
 	c.isAhead = err == nil && v.State.LastSeq < c.chain.last
 	switch {
-	case err != nil, c.isAhead && !wasAhead: // one response may come from a leader that is about to learn of its successor
+	case err != nil, c.isAhead && !wasAhead:
+		// One response may come from a leader that is about to learn of its successor.
 		l.retryAfter(c, repairRetry, l.verifyStream)
 	case c.isAhead:
 		l.handleRewind(c)

@@ -95,7 +95,8 @@ func TestEmptyChannelIsToldLostWhereItGoesOn(t *testing.T) {
 	r.onChannel("h.room", func(_ *tracker, c *channel) { before = c.chain })
 	r.say("h.room", "x")
 	r.wait("h.room", "x")
-	if err := natstest.StreamOf(t, r.js.Conn(), r.stream().Name).Purge(t.Context(), jetstream.WithPurgeSequence(5)); err != nil {
+	err := natstest.StreamOf(t, r.js.Conn(), r.stream().Name).Purge(t.Context(), jetstream.WithPurgeSequence(5))
+	if err != nil {
 		t.Fatal(err)
 	}
 	r.onChannel("h.room", func(l *tracker, c *channel) {

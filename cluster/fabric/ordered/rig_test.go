@@ -49,15 +49,24 @@ func newRig(t testing.TB, change func(*history.Config)) *rig {
 // startServer returns the URL of a new server with JetStream.
 func startServer(t testing.TB) string {
 	t.Helper()
-	return natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	return natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 }
 
 // openNode starts a node and waits until its stream is usable.
 func openNode(t testing.TB, access bus.Access, change func(*history.Config)) *rig {
 	t.Helper()
 	cfg := history.Config{
-		Prefix:           "hw",
-		Classes:          history.Classes{{Rule: channelrule.Rule{Pattern: "h.>", Class: channelrule.History, HistoryMessages: 100, HistoryBytes: 16 << 20}}},
+		Prefix: "hw",
+		Classes: history.Classes{{
+			Rule: channelrule.Rule{
+				Pattern:         "h.>",
+				Class:           channelrule.History,
+				HistoryMessages: 100,
+				HistoryBytes:    16 << 20,
+			},
+		}},
 		RecoveryMessages: 1000,
 		RecoveryBytes:    1 << 20,
 		FetchRate:        2000,
@@ -74,8 +83,10 @@ func openNode(t testing.TB, access bus.Access, change func(*history.Config)) *ri
 	tuning := bus.LaneConfig{Wait: natstest.Patience, Pending: 1 << 16, Now: time.Now}
 	r.lane = bus.NewLane(ctx, tuning, &bus.Link{Name: "data", Log: log}, &bus.InterestCount{Max: 1 << 20})
 	h := history.New(cfg, history.Node{
-		Log:       log,
-		Replicas:  func(*bus.Link) streams.ReplicaPolicy { return streams.ReplicaPolicy{Number: func() int { return 1 }} },
+		Log: log,
+		Replicas: func(*bus.Link) streams.ReplicaPolicy {
+			return streams.ReplicaPolicy{Number: func() int { return 1 }}
+		},
 		OnChange:  func(s *history.Stream) { r.HandleEpochChange(s) },
 		OnRouting: func() {},
 	})
@@ -171,7 +182,9 @@ func (r *rig) subscribeMany(from, to int) {
 	r.t.Helper()
 	ready := make(chan error, to-from)
 	for i := from; i < to; i++ {
-		r.Subscribe(r.stream(), "acme", fmt.Sprintf("h.idle.%d", i), func(_ *clientv1.Position, err error) { ready <- err })
+		r.Subscribe(r.stream(), "acme", fmt.Sprintf("h.idle.%d", i), func(_ *clientv1.Position, err error) {
+			ready <- err
+		})
 	}
 	for range to - from {
 		must(r.t, natstest.Take(r.t, "the subscription", ready))
@@ -198,7 +211,9 @@ type fetched struct {
 func (r *rig) catchUp(name string, since *clientv1.Position) fetched {
 	r.t.Helper()
 	done := make(chan fetched, 1)
-	r.Fetch(r.stream(), "acme", name, since, func(_ []*clientv1.Publication, recovered bool, err error) { done <- fetched{recovered, err} })
+	r.Fetch(r.stream(), "acme", name, since, func(_ []*clientv1.Publication, recovered bool, err error) {
+		done <- fetched{recovered, err}
+	})
 	return natstest.Take(r.t, "the history", done)
 }
 

@@ -17,14 +17,16 @@ import (
 
 // Timing and limits for tracking channels with history.
 const (
-	trackerTick       = time.Second            // how often to look for channels that are due to be checked
-	firstCheckDelay   = time.Second            // wait before a channel's first check, so that its subscription reaches all servers
+	trackerTick = time.Second // how often to look for channels that are due to be checked
+	// Wait before a channel's first check, so that its subscription reaches all servers.
+	firstCheckDelay   = time.Second
 	idleCheckInterval = 30 * time.Second       // interval between checks of an idle channel
 	checkGrace        = 250 * time.Millisecond // how long to wait for a stored message to be delivered live
 	repairRetry       = time.Second            // pause after a failed stream read
 	maxShortReads     = 5                      // incomplete reads allowed before messages are reported as lost
 	maxEmptyResponses = 5                      // empty responses required before the channel is considered empty
-	freshFor          = time.Minute            // how long a channel's verified position is trusted; twice idleCheckInterval
+	// How long a channel's verified position is trusted; twice idleCheckInterval.
+	freshFor = time.Minute
 
 	// maxLaneHeld limits the total bytes buffered by all channels of a lane.
 	maxLaneHeld = 32 << 20
@@ -67,29 +69,32 @@ type channel struct {
 	tracker                *tracker
 
 	// Owned by dispatchLoop.
-	stream          *history.Stream // changes when the tenant is registered or removed
-	state           channelState
-	chain           chain
-	epoch           string
-	joins           []func(*clientv1.Position, *status.Error) // subscribers waiting for a position
-	held            heldQueue                                 // messages buffered while the channel is not live
-	request         uint32                                    // ID of the current request; responses to older requests are ignored
-	key             history.DigestKey                         // 0 until the first digest
-	breaksAtRequest uint64                                    // value of Link.Breaks when the request was sent
-	hasPosition     bool                                      // true once subscribers have received a starting position
-	checking        bool                                      // true while the channel is being compared with its stream
-	recheck         bool                                      // true if a comparison with the stream has been postponed
-	awaiting        bool                                      // true if a call to repairIfOverdue is scheduled
-	scheduled       bool                                      // true if the channel is queued in firstChecks or idleChecks
-	isDeferred      bool                                      // true if the channel is queued in a digestFeed
-	isCovered       bool                                      // true if the channel has been compared with its stream since the last incomplete digest
-	isAhead         bool                                      // true if the last stream check ended before this node's position
-	target          uint64                                    // newest sequence number known to be in the stream
-	clientSeq       uint64                                    // highest position that a client reached through recovery
-	shortReads      int                                       // consecutive reads that ended too early
-	stalePositions  int                                       // consecutive responses whose position was behind this node's position
-	verifiedAt      time.Time                                 // when the channel's position was last verified
-	breaksAtVerify  uint64                                    // value of Link.Breaks when the channel's position was last verified
+	stream *history.Stream // changes when the tenant is registered or removed
+	state  channelState
+	chain  chain
+	epoch  string
+	joins  []func(*clientv1.Position, *status.Error) // subscribers waiting for a position
+	held   heldQueue                                 // messages buffered while the channel is not live
+	// ID of the current request; responses to older requests are ignored.
+	request         uint32
+	key             history.DigestKey // 0 until the first digest
+	breaksAtRequest uint64            // value of Link.Breaks when the request was sent
+	hasPosition     bool              // true once subscribers have received a starting position
+	checking        bool              // true while the channel is being compared with its stream
+	recheck         bool              // true if a comparison with the stream has been postponed
+	awaiting        bool              // true if a call to repairIfOverdue is scheduled
+	// True if the channel is queued in firstChecks or idleChecks.
+	scheduled  bool
+	isDeferred bool   // true if the channel is queued in a digestFeed
+	isCovered  bool   // true if the channel has been compared with its stream since the last incomplete digest
+	isAhead    bool   // true if the last stream check ended before this node's position
+	target     uint64 // newest sequence number known to be in the stream
+	clientSeq  uint64 // highest position that a client reached through recovery
+	shortReads int    // consecutive reads that ended too early
+	// Consecutive responses whose position was behind this node's position.
+	stalePositions int
+	verifiedAt     time.Time // when the channel's position was last verified
+	breaksAtVerify uint64    // value of Link.Breaks when the channel's position was last verified
 }
 
 // channelState is the state of a channel with history. Live messages are delivered only in

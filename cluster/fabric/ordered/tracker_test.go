@@ -20,7 +20,11 @@ func BenchmarkDispatchHistory(b *testing.B) {
 	l.channels["hw.live.acme.h.1"] = c
 	const stored = "2026-11-22T17:00:00.123456789Z"
 	m := &nats.Msg{Subject: "hw.live.acme.h.1", Data: make([]byte, 128), Header: nats.Header{
-		streams.HeaderStream: {c.stream.Name}, streams.HeaderSequence: {""}, streams.HeaderLast: {""}, streams.HeaderTime: {stored}}}
+		streams.HeaderStream:   {c.stream.Name},
+		streams.HeaderSequence: {""},
+		streams.HeaderLast:     {""},
+		streams.HeaderTime:     {stored},
+	}}
 	seq, last := at.Seq+1, "0"
 	b.ReportAllocs()
 	for b.Loop() {

@@ -143,7 +143,8 @@ func TestFailureOfAClientIsNoRisk(t *testing.T) {
 	m.failOver("n5", "n1")
 	for range 3 * timeout / interval {
 		m.run(interval)
-		m.want("other nodes at risk", slices.DeleteFunc(m.where(func(s State) bool { return !s.AtRiskUntil.IsZero() }), func(n string) bool { return n == "n5" }))
+		m.want("other nodes at risk", slices.DeleteFunc(m.where(func(s State) bool { return !s.AtRiskUntil.IsZero() }),
+			func(n string) bool { return n == "n5" }))
 	}
 	m.wantLosses("n5")
 }

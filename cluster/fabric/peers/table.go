@@ -16,7 +16,8 @@ const (
 	maxExchange = time.Minute
 	// maxBacklogTime is how long after the end of a peer's silence its delayed publications may still arrive.
 	maxBacklogTime = time.Minute
-	// pauseTimeouts is the time in which a paused node is expected to return and catch up, as a multiple of Config.Timeout.
+	// pauseTimeouts is the time in which a paused node is expected to return and catch up, as a multiple of
+	// Config.Timeout.
 	pauseTimeouts = 4
 )
 
@@ -78,10 +79,11 @@ type State struct {
 	// LastingLosses is the part of Losses that is due to a server-to-server link that has not recovered.
 	// The node cannot fetch the missed publications, because it cannot reach their sender.
 	LastingLosses uint64
-	// HasStalledRoute is true while the server that this node uses may have a route to a core node that has fallen silent. NATS
-	// keeps passing requests to such a server until the route times out.
+	// HasStalledRoute is true while the server that this node uses may have a route to a core node that has
+	// fallen silent. NATS keeps passing requests to such a server until the route times out.
 	HasStalledRoute bool
-	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the messages of its pause.
+	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the
+	// messages of its pause.
 	AwaitsCatchUp bool
 	Older         Older
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
@@ -216,7 +218,13 @@ func (t *Table) Announcements() (all map[string][]byte, isNew bool) {
 
 // NextHeartbeat returns a heartbeat, which the caller must send.
 func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
-	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway, IsBehind: t.around.IsBehind, Numbers: true}
+	h := Heartbeat{
+		Status:      t.status(now),
+		RouteLosses: t.routeLosses,
+		TurnsAway:   t.around.TurnsAway,
+		IsBehind:    t.around.IsBehind,
+		Numbers:     true,
+	}
 	h.Origin, h.Inherited = t.around.Origin, t.around.Inherited
 	if h.IsClient {
 		h.Breaks = t.around.Breaks
@@ -227,7 +235,8 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 		t.number++
 	}
 	h.Number, t.changed = t.number, false
-	knowsBrokenLink := !h.IsClient && slices.ContainsFunc(t.peers, func(p *peer) bool { return p.heard && len(p.last.Unlinked) > 0 })
+	knowsBrokenLink := !h.IsClient &&
+		slices.ContainsFunc(t.peers, func(p *peer) bool { return p.heard && len(p.last.Unlinked) > 0 })
 	for _, p := range t.peers {
 		if p.heard && !t.isFellowClient(p) {
 			heard := Heard{Status: p.last.Status, Linked: p.linked}
@@ -283,7 +292,8 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 			continue
 		}
 		p.linked = true
-		if t.uptime(now)-other.Uptime <= t.cfg.Timeout { // h repeats a recent heartbeat, so it has not been held up for long
+		if t.uptime(now)-other.Uptime <= t.cfg.Timeout {
+			// h repeats a recent heartbeat, so it has not been held up for long.
 			p.startedBy = now.Add(-h.Uptime)
 		}
 		if other.Linked {
@@ -365,7 +375,8 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 			t.changed = true
 		}
 	}
-	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway || s.IsBehind != t.around.IsBehind
+	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway ||
+		s.IsBehind != t.around.IsBehind
 	t.around = s
 	for _, p := range t.peers {
 		if s.IsClient || p.last.IsClient { // the route is closed deliberately when a node becomes a client
@@ -382,7 +393,9 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 		}
 	}
 	known := len(t.peers)
-	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool { return min(now.Sub(p.heardAt), now.Sub(p.relayedAt)) > forgetAfter })
+	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool {
+		return min(now.Sub(p.heardAt), now.Sub(p.relayedAt)) > forgetAfter
+	})
 	if len(t.peers) < known {
 		t.announcements = nil
 	}

@@ -46,7 +46,14 @@ func pair(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
 
 // newMesh returns a mesh whose nodes n1, n2 and so on are all accepting.
 func newMesh(t *testing.T, size int, options ...func(*mesh)) *mesh {
-	m := &mesh{t: t, now: time.Unix(1e9, 0), tables: map[string]*Table{}, due: map[string]time.Time{}, cut: map[[2]string]bool{}, routes: map[[2]string]uint64{}}
+	m := &mesh{
+		t:      t,
+		now:    time.Unix(1e9, 0),
+		tables: map[string]*Table{},
+		due:    map[string]time.Time{},
+		cut:    map[[2]string]bool{},
+		routes: map[[2]string]uint64{},
+	}
 	for _, option := range options {
 		option(m)
 	}
@@ -63,7 +70,12 @@ func newMesh(t *testing.T, size int, options ...func(*mesh)) *mesh {
 
 func (m *mesh) start(name string) {
 	m.counter++
-	m.tables[name] = NewTable(Config{Self: ID{name, fmt.Sprint(m.counter)}, Interval: interval, Timeout: timeout, Clustered: true}, m.now)
+	m.tables[name] = NewTable(Config{
+		Self:      ID{name, fmt.Sprint(m.counter)},
+		Interval:  interval,
+		Timeout:   timeout,
+		Clustered: true,
+	}, m.now)
 	m.due[name] = m.now
 	for other := range m.tables {
 		if !m.cut[pair(name, other)] {
@@ -144,7 +156,11 @@ func (m *mesh) run(d time.Duration) {
 				}
 			}
 			if core := m.coreOf[name]; core != "" {
-				s.IsClient, s.Core, s.Routes, s.Connected, s.Breaks = true, core, nil, m.tables[core] != nil, m.breaks[name]
+				s.IsClient = true
+				s.Core = core
+				s.Routes = nil
+				s.Connected = m.tables[core] != nil
+				s.Breaks = m.breaks[name]
 			}
 			if m.hasNoRoutes {
 				s.Routes = nil
@@ -438,7 +454,8 @@ func TestDelayedPeer(t *testing.T) {
 	wantStart := func(when string) {
 		t.Helper()
 		got := receiver.State().Delayed
-		if late := got[sender.cfg.Self.Process].Sub(sender.Start()); len(got) != 1 || late < -time.Nanosecond || late > step {
+		late := got[sender.cfg.Self.Process].Sub(sender.Start())
+		if len(got) != 1 || late < -time.Nanosecond || late > step {
 			t.Errorf("%s: got %v, want only n1 with the start %v", when, got, sender.Start())
 		}
 	}

@@ -59,7 +59,8 @@ func (t *Table) evaluate(now time.Time) {
 // If both ends compared stale link counts, both would stop accepting. It also returns true after
 // two timeouts, because a peer with other broken links may never notice.
 func (t *Table) hasNoticed(p *peer, now time.Time) bool {
-	return p.heard || !p.everLinked || slices.Contains(p.latest().Unlinked, t.cfg.Self.Node) || now.Sub(p.unlinkedAt) >= 2*t.cfg.Timeout
+	return p.heard || !p.everLinked || slices.Contains(p.latest().Unlinked, t.cfg.Self.Node) ||
+		now.Sub(p.unlinkedAt) >= 2*t.cfg.Timeout
 }
 
 func (t *Table) setErr(err error, now time.Time) {
@@ -143,7 +144,9 @@ func (t *Table) isHeardByAnyCore(node string) bool {
 // that has restarted connects new ones.
 func (t *Table) findStalledRoute(now time.Time) bool {
 	if t.around.IsClient {
-		return slices.ContainsFunc(t.peers, func(p *peer) bool { return p.heard && p.id.Node == t.around.Core && p.last.HasStalledRoute })
+		return slices.ContainsFunc(t.peers, func(p *peer) bool {
+			return p.heard && p.id.Node == t.around.Core && p.last.HasStalledRoute
+		})
 	}
 	if slices.ContainsFunc(t.peers, func(p *peer) bool {
 		hasFallenSilent := p.everLinked && !p.heard && !p.last.Leaving
@@ -159,7 +162,8 @@ func (t *Table) findStalledRoute(now time.Time) bool {
 func (t *Table) findAwaited(now time.Time) bool {
 	return slices.ContainsFunc(t.peers, func(p *peer) bool {
 		isReplacement := func(other *peer) bool { return other.id.Node == p.id.Node && other.heardAt.After(p.heardAt) }
-		return p.last.IsBehind && now.Sub(p.heardAt) < pauseTimeouts*t.cfg.Timeout && !slices.ContainsFunc(t.peers, isReplacement)
+		return p.last.IsBehind && now.Sub(p.heardAt) < pauseTimeouts*t.cfg.Timeout &&
+			!slices.ContainsFunc(t.peers, isReplacement)
 	})
 }
 
@@ -294,7 +298,8 @@ func (t *Table) checkConnection(now time.Time) error {
 		return t.checkCore()
 	}
 	if heard, all := t.count(); t.cfg.Clustered && 2*heard < all {
-		return fmt.Errorf("only %d of %d nodes are reachable through NATS (including this node); check the other nodes and the network", heard, all)
+		return fmt.Errorf("only %d of %d nodes are reachable through NATS (including this node); "+
+			"check the other nodes and the network", heard, all)
 	}
 	return nil
 }
@@ -314,7 +319,8 @@ func (t *Table) checkPeers(now time.Time) error {
 		case !t.isRunning(p, now) && !isOnlyRelayed: // it has failed, as far as any node knows
 		case p.latest().Accepting && slices.Contains(t.state.Broken, p.id.Node):
 			return t.brokenError(p)
-		case p.latest().Accepting, p.id.isLegacy(), now.Sub(p.foundAt) < t.cfg.Timeout: // a peer that is starting too will be linked soon
+		case p.latest().Accepting, p.id.isLegacy(), now.Sub(p.foundAt) < t.cfg.Timeout:
+			// A peer that is starting too will be linked soon.
 			missing = append(missing, p.id.Node)
 		}
 	}
@@ -328,7 +334,8 @@ func (t *Table) checkPeers(now time.Time) error {
 		return nil
 	}
 	slices.Sort(missing)
-	return fmt.Errorf("this node is still exchanging subscriptions with %s through NATS", strings.Join(slices.Compact(missing), ", "))
+	return fmt.Errorf("this node is still exchanging subscriptions with %s through NATS",
+		strings.Join(slices.Compact(missing), ", "))
 }
 
 // unheardMembers returns the members that are not heard but may be soon. A node's first heartbeat
@@ -350,7 +357,8 @@ func (t *Table) unheardMembers(now time.Time) (nodes []string) {
 }
 
 func (t *Table) brokenError(p *peer) error {
-	return fmt.Errorf("%w, so %s does not serve clients; check the network between them", LinkError(t.cfg.Self.Node, p.id.Node), t.cfg.Self.Node)
+	return fmt.Errorf("%w, so %s does not serve clients; check the network between them",
+		LinkError(t.cfg.Self.Node, p.id.Node), t.cfg.Self.Node)
 }
 
 // LinkError describes a broken link in the same words at both of its ends.

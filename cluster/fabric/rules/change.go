@@ -88,7 +88,8 @@ func (c *change) run() {
 		c.await(streamWait, func() error { return c.checkProgress(p, p.Version) })
 	}
 	c.finish()
-	c.cfg.Logger.Info("the storage of channels has changed", "version", p.Version, "took", time.Since(began).Round(time.Millisecond))
+	c.cfg.Logger.Info("the storage of channels has changed",
+		"version", p.Version, "took", time.Since(began).Round(time.Millisecond))
 }
 
 func (c *change) isSuperseded() bool { return c.target.Load() != c.next || c.ctx.Err() != nil }
@@ -215,7 +216,8 @@ func (c *change) wait(limit time.Duration, check func() error) {
 
 func (c *change) warnOfTimeout(err error) {
 	if c.ctx.Err() == nil {
-		c.cfg.Logger.Warn("a step in changing the channel rules has timed out; continuing with the next step", "version", c.next.Version, "err", err)
+		c.cfg.Logger.Warn("a step in changing the channel rules has timed out; continuing with the next step",
+			"version", c.next.Version, "err", err)
 	}
 }
 

@@ -17,7 +17,9 @@ import (
 
 var (
 	// ErrDiffer and ErrUnknown are results of Book.Check.
-	ErrDiffer  = status.Unavailable("the nodes have different rules for this channel; retry after the change has reached all nodes")
+	ErrDiffer = status.Unavailable(
+		"the nodes have different rules for this channel; retry after the change has reached all nodes",
+	)
 	ErrUnknown = status.Unavailable("the node has not heard from the other nodes yet")
 )
 

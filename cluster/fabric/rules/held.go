@@ -30,7 +30,8 @@ type heldWrites struct {
 	// Written while mu is held.
 	tables      atomic.Pointer[[]routing.Table] // the old and the new routes; nil unless they differ
 	isReleasing atomic.Bool                     // the change has ended, and the queue is being emptied
-	leadersDue  atomic.Pointer[time.Time]       // when the wait for new stream leaders ends; nil after its writes have been resumed
+	// When the wait for new stream leaders ends; nil after its writes have been resumed.
+	leadersDue atomic.Pointer[time.Time]
 
 	total, refused atomic.Uint64
 

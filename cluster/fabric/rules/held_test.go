@@ -52,7 +52,9 @@ func TestHeldWritesAreBounded(t *testing.T) {
 	h.begin(nil, make(routing.Table, 1))
 	var got []string
 	for _, tenant := range []string{"flood", "flood", "other"} {
-		h.add(tenant, h.bytes.Capacity/3, func(err *status.Error) { got = append(got, fmt.Sprint(tenant, " ", err == status.ErrRuleChanging)) })
+		h.add(tenant, h.bytes.Capacity/3, func(err *status.Error) {
+			got = append(got, fmt.Sprint(tenant, " ", err == status.ErrRuleChanging))
+		})
 	}
 	if len(got) != 1 {
 		t.Errorf("got %v, want one refusal", got)

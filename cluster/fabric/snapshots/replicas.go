@@ -116,10 +116,12 @@ func (s *Store) countReplicas(ctx context.Context, p *Plan, stored map[string]ma
 			found.progress += r.Lag
 		default:
 			if _, asked := stored[r.Server]; !asked {
-				stored[r.Server], _ = s.Servers.StoredThrough(ctx, r.Server) // a server that does not respond counts as empty
+				// A server that does not respond counts as empty.
+				stored[r.Server], _ = s.Servers.StoredThrough(ctx, r.Server)
 			}
 			through, exists := stored[r.Server][name]
-			if found.progress += min(through, p.Saved.LastSeq); r.Current && exists && through >= p.Saved.LastSeq {
+			found.progress += min(through, p.Saved.LastSeq)
+			if r.Current && exists && through >= p.Saved.LastSeq {
 				found.Have++
 			}
 		}

@@ -45,7 +45,12 @@ func must(t *testing.T, err error) {
 
 func createStream(t *testing.T, s *Store, change func(*jetstream.StreamConfig)) {
 	t.Helper()
-	c := jetstream.StreamConfig{Name: testStream, Subjects: []string{"hw.pub.>"}, AllowDirect: true, MaxBytes: 128 << 20}
+	c := jetstream.StreamConfig{
+		Name:        testStream,
+		Subjects:    []string{"hw.pub.>"},
+		AllowDirect: true,
+		MaxBytes:    128 << 20,
+	}
 	change(&c)
 	_, err := s.api.CreateStream(t.Context(), c)
 	must(t, err)
@@ -68,7 +73,8 @@ func readChannel(t *testing.T, s *Store, channel string) (all []jetstream.RawStr
 				Headers []byte `json:"hdrs"`
 			}
 		}
-		err := s.request(t.Context(), s.apiPrefix+"STREAM.MSG.GET."+testStream, encode(map[string]any{"seq": seq, "next_by_subj": "hw.pub.demo." + channel}), &response)
+		err := s.request(t.Context(), s.apiPrefix+"STREAM.MSG.GET."+testStream,
+			encode(map[string]any{"seq": seq, "next_by_subj": "hw.pub.demo." + channel}), &response)
 		if streams.HasCode(err, jetstream.JSErrCodeMessageNotFound) {
 			return all
 		}
@@ -132,7 +138,9 @@ func TestChangesDuringSave(t *testing.T) {
 				for _, text := range []string{"2", "3", "4"} {
 					publish(t, s, "busy", []byte(text), nats.Header{"Hw-Tag": {"a", "b"}, "Nats-Msg-Id": {text}})
 				}
-				publish(t, s, "compacted", []byte("new base"), nats.Header{jetstream.MsgRollup: {jetstream.MsgRollupSubject}})
+				publish(t, s, "compacted", []byte("new base"), nats.Header{
+					jetstream.MsgRollup: {jetstream.MsgRollupSubject},
+				})
 				if stall {
 					_, err := ended.NextMsg(natstest.Patience)
 					must(t, err)
@@ -148,10 +156,12 @@ func TestChangesDuringSave(t *testing.T) {
 			restore(t, s, saved, w.Bytes())
 			for _, channel := range channels {
 				if got := readChannel(t, s, channel); len(got) == 0 || !reflect.DeepEqual(got, want[channel]) {
-					t.Errorf("%s: got %d messages, which differ from the %d in the stream", channel, len(got), len(want[channel]))
+					t.Errorf("%s: got %d messages, which differ from the %d in the stream",
+						channel, len(got), len(want[channel]))
 				}
 			}
-			if info, err := s.fetchInfo(t.Context(), testStream); err != nil || info.State.Msgs != 44 || info.State.LastSeq != 47 {
+			if info, err := s.fetchInfo(t.Context(), testStream); err != nil || info.State.Msgs != 44 ||
+				info.State.LastSeq != 47 {
 				t.Errorf("got %+v and error %v, want 44 messages up to number 47", info, err)
 			}
 		})
@@ -170,7 +180,8 @@ func TestEmptyStreams(t *testing.T) {
 		saved, err := s.Save(t.Context(), testStream, &snapshot)
 		must(t, err)
 		restore(t, s, saved, snapshot.Bytes())
-		if info, err := s.fetchInfo(t.Context(), testStream); err != nil || info.State.Msgs != 0 || info.State.LastSeq != removed {
+		if info, err := s.fetchInfo(t.Context(), testStream); err != nil || info.State.Msgs != 0 ||
+			info.State.LastSeq != removed {
 			t.Errorf("got %+v and error %v, want an empty stream that ends at %d", info, err, removed)
 		}
 	}
@@ -181,13 +192,18 @@ func TestMismatches(t *testing.T) {
 	createStream(t, s, func(c *jetstream.StreamConfig) { c.MaxBytes = 1 << 20 })
 	publish(t, s, "a", []byte("kept"), nil)
 	for want, saved := range map[string]*Stream{
-		"does not belong":   {Config: jetstream.StreamConfig{Name: "ORDERS"}},
-		"history_bytes":     {Config: jetstream.StreamConfig{Name: testStream, MaxBytes: 128 << 20}, Bytes: 65 << 20},
-		"limit in this":     {Config: jetstream.StreamConfig{Name: testStream + "+acme+1", MaxBytes: 128 << 20}, Bytes: 65 << 20},
+		"does not belong": {Config: jetstream.StreamConfig{Name: "ORDERS"}},
+		"history_bytes":   {Config: jetstream.StreamConfig{Name: testStream, MaxBytes: 128 << 20}, Bytes: 65 << 20},
+		"limit in this": {
+			Config: jetstream.StreamConfig{Name: testStream + "+acme+1", MaxBytes: 128 << 20},
+			Bytes:  65 << 20,
+		},
 		"max_payload":       {Config: jetstream.StreamConfig{Name: testStream}, LargestMessage: 2 << 20},
 		"the NATS storage ": {Config: jetstream.StreamConfig{Name: "HW_hw_large", MaxBytes: 1 << 30}},
 	} {
-		first, err := s.Plan(t.Context(), &Stream{Config: jetstream.StreamConfig{Name: "HW_hw_small", MaxBytes: 1 << 20}})
+		first, err := s.Plan(t.Context(), &Stream{
+			Config: jetstream.StreamConfig{Name: "HW_hw_small", MaxBytes: 1 << 20},
+		})
 		must(t, err)
 		p, err := s.Plan(t.Context(), saved)
 		if err == nil {
@@ -197,7 +213,8 @@ func TestMismatches(t *testing.T) {
 			t.Errorf("got %v, want a mismatch that contains %q", err, want)
 		}
 	}
-	if account, err := s.api.AccountInfo(t.Context()); err != nil || account.Streams != 1 || len(readChannel(t, s, "a")) != 1 {
+	account, err := s.api.AccountInfo(t.Context())
+	if err != nil || account.Streams != 1 || len(readChannel(t, s, "a")) != 1 {
 		t.Errorf("the refusals have changed the streams: got %+v and error %v", account, err)
 	}
 }
@@ -218,8 +235,14 @@ func TestInterruptedRestore(t *testing.T) {
 	must(t, s.Restore(ctx, p, func() io.Reader { return bytes.NewReader(snapshot.Bytes()) }))
 
 	leads := false
-	k := streams.Keeper{Name: testStream, API: func() jetstream.JetStream { return s.api }, IsLeader: func() bool { return leads }, ReplicaCount: 1,
-		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return have }, Log: conditions.NewLog(new(natstest.Log).Logger())}
+	k := streams.Keeper{
+		Name:         testStream,
+		API:          func() jetstream.JetStream { return s.api },
+		IsLeader:     func() bool { return leads },
+		ReplicaCount: 1,
+		Want:         func(have jetstream.StreamConfig) jetstream.StreamConfig { return have },
+		Log:          conditions.NewLog(new(natstest.Log).Logger()),
+	}
 	if _, err := k.Reconcile(ctx, saved.Created); !errors.Is(err, streams.ErrRestoring) {
 		t.Errorf("during the restore: got %v, want %v", err, streams.ErrRestoring)
 	}

@@ -57,7 +57,8 @@ func (s *Stream) Name() string { return s.Config.Name }
 // Kind returns KindHistory, KindState or KindJournal.
 func (s *Stream) Kind() string {
 	switch {
-	case len(s.Config.Subjects) == 1 && strings.HasSuffix(s.Config.Subjects[0], ".journal.*.*") && strings.HasSuffix(s.Name(), "_"+streams.JournalToken):
+	case len(s.Config.Subjects) == 1 && strings.HasSuffix(s.Config.Subjects[0], ".journal.*.*") &&
+		strings.HasSuffix(s.Name(), "_"+streams.JournalToken):
 		return KindJournal
 	case s.Config.AllowRollup:
 		return KindState
@@ -84,12 +85,24 @@ type Store struct {
 
 // New returns a Store that owns the connection. The last argument has the byte limit of each
 // shared stream that the node's channel rules use.
-func New(connection *nats.Conn, closeConnection func(), prefix, domain string, configured map[string]int64) (*Store, error) {
+func New(
+	connection *nats.Conn,
+	closeConnection func(),
+	prefix, domain string,
+	configured map[string]int64,
+) (*Store, error) {
 	api, err := streams.NewJetStream(connection, domain)
 	if err != nil {
 		return nil, err
 	}
-	return &Store{connection: connection, close: closeConnection, api: api, apiPrefix: streams.APIPrefix(domain), prefix: prefix, configured: configured}, nil
+	return &Store{
+		connection: connection,
+		close:      closeConnection,
+		api:        api,
+		apiPrefix:  streams.APIPrefix(domain),
+		prefix:     prefix,
+		configured: configured,
+	}, nil
 }
 
 // Close closes the connection.
@@ -175,7 +188,8 @@ func (s *Store) request(ctx context.Context, subject string, body []byte, respon
 	m, err := s.connection.RequestWithContext(ctx, subject, body)
 	// JetStream can return a subject before the subscription to it has propagated to this node's
 	// server. A request that had no responders was not delivered, so it is safe to retry.
-	for end := time.Now().Add(briefTimeout); errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) && ticks.Sleep(ctx, streams.Backoff.First); {
+	for end := time.Now().Add(briefTimeout); errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) &&
+		ticks.Sleep(ctx, streams.Backoff.First); {
 		m, err = s.connection.RequestWithContext(ctx, subject, body)
 	}
 	if err != nil || len(m.Data) == 0 {

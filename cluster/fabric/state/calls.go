@@ -174,17 +174,30 @@ func (s *Store) ChangesSince(tenant, name string, since *clientv1.Position) *cli
 
 // Sync implements ports.States.
 func (s *Store) Sync(tenant, name string, done func(error)) {
-	s.submit(tenant, name, &request{subscribes: true, done: func(_ *channel, _ *clientv1.Position, err error) { done(err) }})
+	s.submit(tenant, name, &request{
+		subscribes: true,
+		done:       func(_ *channel, _ *clientv1.Position, err error) { done(err) },
+	})
 }
 
 // Update implements ports.States. The update must not be modified before done is called.
-func (s *Store) Update(tenant string, u *clientv1.Update, session, user string, cancelOnly bool, done func(*clientv1.Position, error)) {
+func (s *Store) Update(
+	tenant string,
+	u *clientv1.Update,
+	session, user string,
+	cancelOnly bool,
+	done func(*clientv1.Position, error),
+) {
 	if err := statemap.Validate(u); err != nil {
 		done(nil, err)
 		return
 	}
-	r := &request{kind: kindUpdate, update: u, writer: statemap.Writer{Session: session, User: user, CancelOnly: cancelOnly},
-		done: func(_ *channel, p *clientv1.Position, err error) { done(p, err) }}
+	r := &request{
+		kind:   kindUpdate,
+		update: u,
+		writer: statemap.Writer{Session: session, User: user, CancelOnly: cancelOnly},
+		done:   func(_ *channel, p *clientv1.Position, err error) { done(p, err) },
+	}
 	if !s.isChanging(u.Channel) {
 		s.submit(tenant, u.Channel, r)
 		return
@@ -229,7 +242,11 @@ func (s *Store) Leave(tenant, name, session string, forGood bool) {
 		mayOwn = s.bySession.Held(session) > 0 || c.hasOwner(session)
 	})
 	if forGood && mayOwn && session != "" {
-		s.submit(tenant, name, &request{kind: kindRelease, writer: statemap.Writer{Session: session}, done: func(*channel, *clientv1.Position, error) {}})
+		s.submit(tenant, name, &request{
+			kind:   kindRelease,
+			writer: statemap.Writer{Session: session},
+			done:   func(*channel, *clientv1.Position, error) {},
+		})
 	}
 }
 
@@ -237,13 +254,20 @@ func (s *Store) Leave(tenant, name, session string, forGood bool) {
 // Subscribers receive an empty snapshot. Purge also repairs a channel whose log is damaged.
 // The callback is called once and must not block.
 func (s *Store) Purge(tenant, name string, done func(error)) {
-	s.submit(tenant, name, &request{kind: kindPurge, done: func(_ *channel, _ *clientv1.Position, err error) { done(err) }})
+	s.submit(tenant, name, &request{
+		kind: kindPurge,
+		done: func(_ *channel, _ *clientv1.Position, err error) { done(err) },
+	})
 }
 
 // Read returns a "set" operation for each of the given keys that exists, sorted by key, and
 // the position of that state. An empty list selects all keys. The result includes every
 // update that was confirmed before the call, and must not be modified.
-func (s *Store) Read(ctx context.Context, tenant, name string, keys []string) ([]*clientv1.Operation, *clientv1.Position, error) {
+func (s *Store) Read(
+	ctx context.Context,
+	tenant, name string,
+	keys []string,
+) ([]*clientv1.Operation, *clientv1.Position, error) {
 	type result struct {
 		ops      []*clientv1.Operation
 		position *clientv1.Position
@@ -271,7 +295,9 @@ func (s *Store) ReadOldestTime(ctx context.Context, tenant, name string) (time.T
 		subject string
 		keys    int
 	}
-	at, err := readCopy(ctx, s, tenant, name, func(c *channel) location { return location{c.group.stream, c.subject, c.log.keys.Len()} })
+	at, err := readCopy(ctx, s, tenant, name, func(c *channel) location {
+		return location{c.group.stream, c.subject, c.log.keys.Len()}
+	})
 	if err != nil || at.keys == 0 {
 		return time.Time{}, err
 	}

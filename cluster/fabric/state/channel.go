@@ -117,7 +117,8 @@ func (c *channel) collect() []*nats.Msg {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range c.arrivals {
-		if c.usedAt = r.arrived; r.kind == kindRead {
+		c.usedAt = r.arrived
+		if r.kind == kindRead {
 			c.reads = append(c.reads, r)
 		} else {
 			c.writes = append(c.writes, r)
@@ -177,7 +178,8 @@ func (c *channel) recordOutcome(err error) {
 		first := slices.IndexFunc(c.writes, func(r *request) bool { return r.kind == kindPurge })
 		if first >= 0 {
 			purge := c.writes[first]
-			c.failRequests(func(r *request) bool { return r.kind != kindPurge && !r.arrived.After(purge.arrived) }, errUnavailable)
+			c.failRequests(func(r *request) bool { return r.kind != kindPurge && !r.arrived.After(purge.arrived) },
+				errUnavailable)
 		}
 		return
 	}

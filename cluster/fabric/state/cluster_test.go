@@ -135,7 +135,8 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	}
 	awaitCompactions(20)
 	counts := []int64{writes(0), writes(1), writes(2)}
-	t.Logf("%.0f writes per second; by node: %v; %+v", float64(counts[0]+counts[1]+counts[2])/time.Since(start).Seconds(), counts, nodes[0].Stats())
+	t.Logf("%.0f writes per second; by node: %v; %+v",
+		float64(counts[0]+counts[1]+counts[2])/time.Since(start).Seconds(), counts, nodes[0].Stats())
 	if 4*slices.Min(counts) < slices.Max(counts) {
 		t.Errorf("a node is starved; writes by node: %v", counts)
 	}
@@ -145,7 +146,9 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	a, b := (leader+1)%3, (leader+2)%3
 	fromA, fromB := writes(a), writes(b)
 	awaitCompactions(10)
-	testkit.Eventually(t, "writes under a new leader", func() bool { return writes(a) > fromA+100 && writes(b) > fromB+100 })
+	testkit.Eventually(t, "writes under a new leader", func() bool {
+		return writes(a) > fromA+100 && writes(b) > fromB+100
+	})
 	halt()
 
 	keys, _ := nodes[a].read(board)
@@ -168,5 +171,6 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 			t.Errorf("got a value of %d bytes", len(keys["a"]))
 		}
 	}
-	openNode(t, "new", nodes[b].fabric.URL(), func(c *fabric.Config) { c.Reconcile = func() bool { return false } }).waitReady().expectRead(format(keys))
+	openNode(t, "new", nodes[b].fabric.URL(), func(c *fabric.Config) { c.Reconcile = func() bool { return false } }).
+		waitReady().expectRead(format(keys))
 }

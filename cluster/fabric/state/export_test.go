@@ -39,7 +39,8 @@ func (s *Store) Sweep(before time.Time) error {
 func (s *Store) Relocate(tombstones uint64, before time.Time) error {
 	for _, g := range s.groups {
 		check := func() error { _, _, err := s.checkStream(g.stream); return err }
-		if err := errors.Join(check(), s.relocateQuiet(g, tombstones), check(), s.sweepRelocated(g, before), check()); err != nil {
+		err := errors.Join(check(), s.relocateQuiet(g, tombstones), check(), s.sweepRelocated(g, before), check())
+		if err != nil {
 			return err
 		}
 	}

@@ -36,7 +36,8 @@ type Config struct {
 	OnChange func(tenant string, change *clientv1.State)
 	// OnTenantLimit, if set, is called when an update is refused because of its tenant's limit.
 	OnTenantLimit func(tenant string)
-	// MayReconnect, if set, reports whether a broken connection can be expected to return soon. Requests then wait for it.
+	// MayReconnect, if set, reports whether a broken connection can be expected to return soon. Requests
+	// then wait for it.
 	MayReconnect func() bool
 	// CheckRoute, if set, returns an error if the updates of a channel must be refused. It must not block.
 	CheckRoute func(channel string) error
@@ -102,11 +103,27 @@ func New(cfg Config) *Store {
 	if len(all) == 0 && !mayGainStreams {
 		return nil
 	}
-	s := &Store{cfg: cfg, api: streams.APIPrefix(cfg.JetStreamDomain), writer: rand.Uint64() | 1, groups: map[*history.Stream]*group{},
-		received: make(chan *nats.Msg, maxReceived), channels: map[channelID]*channel{}, bySubject: map[string]*channel{},
-		memory: newQuota(cfg.Limits.MemoryBytes), waiting: newQuota(cfg.Limits.WaitingBytes), checkEvery: checkEvery}
+	s := &Store{
+		cfg:        cfg,
+		api:        streams.APIPrefix(cfg.JetStreamDomain),
+		writer:     rand.Uint64() | 1,
+		groups:     map[*history.Stream]*group{},
+		received:   make(chan *nats.Msg, maxReceived),
+		channels:   map[channelID]*channel{},
+		bySubject:  map[string]*channel{},
+		memory:     newQuota(cfg.Limits.MemoryBytes),
+		waiting:    newQuota(cfg.Limits.WaitingBytes),
+		checkEvery: checkEvery,
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background()) // Close ends the lifetime of the Store
-	s.Link = &bus.Link{Name: "state", Log: cfg.Log, Outage: cfg.Outage, InOrder: true, OnConnect: s.Recheck, OnSlow: s.handleSlow}
+	s.Link = &bus.Link{
+		Name:      "state",
+		Log:       cfg.Log,
+		Outage:    cfg.Outage,
+		InOrder:   true,
+		OnConnect: s.Recheck,
+		OnSlow:    s.handleSlow,
+	}
 	for _, stream := range all {
 		s.groups[stream] = newGroup(stream)
 	}
@@ -230,7 +247,16 @@ func (s *Store) findOrAdd(stream *history.Stream, tenant, name string, share flo
 		return nil, errMemoryFull
 	}
 	g := s.groupOf(stream)
-	c := &channel{store: s, group: g, channelID: id, subject: g.stored + rest, live: g.live + rest, memoryBytes: channelBytes, stale: true, checkEvery: s.checkEvery}
+	c := &channel{
+		store:       s,
+		group:       g,
+		channelID:   id,
+		subject:     g.stored + rest,
+		live:        g.live + rest,
+		memoryBytes: channelBytes,
+		stale:       true,
+		checkEvery:  s.checkEvery,
+	}
 	c.timer = time.AfterFunc(checkEvery, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -281,7 +307,14 @@ var (
 	errUnknown     = status.Unavailable("the update was not acknowledged in time; it may or may not have been stored")
 	errMemoryFull  = status.Unavailable("this node has reached its memory limit for state channels")
 	errWaitingFull = status.Unavailable("too many requests for state channels are waiting on this node")
-	errStorageFull = status.Unavailable("the storage for state channels is full; delete keys or increase state_bytes in the channel rule")
-	errClientsFull = status.Unavailable("the storage that clients can use for state channels is full; clients can only delete keys and end streaming keys")
-	errSessionFull = &status.Error{Code: 429, Message: "too many updates of this session are waiting to be stored", Temporary: true}
+	errStorageFull = status.Unavailable(
+		"the storage for state channels is full; delete keys or increase state_bytes in the channel rule",
+	)
+	errClientsFull = status.Unavailable("the storage that clients can use for state channels is full; " +
+		"clients can only delete keys and end streaming keys")
+	errSessionFull = &status.Error{
+		Code:      429,
+		Message:   "too many updates of this session are waiting to be stored",
+		Temporary: true,
+	}
 )

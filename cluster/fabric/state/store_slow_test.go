@@ -17,7 +17,8 @@ func TestDeadlines(t *testing.T) {
 	b.watch()
 	for _, session := range []string{"stays", "moves", "leaves", "vanishes"} {
 		a.Enter(tenant, board, session)
-		if _, err := a.try(session, updateOf(&op{Op: "set", Key: session, Data: []byte("1"), Ephemeral: true})); err != nil {
+		_, err := a.try(session, updateOf(&op{Op: "set", Key: session, Data: []byte("1"), Ephemeral: true}))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -29,7 +30,8 @@ func TestDeadlines(t *testing.T) {
 	if keys, _ := b.read(board); keys["leaves"] != "" {
 		t.Errorf("the key of a session that has left still exists: %v", keys)
 	}
-	if err := b.WaitEnded(t.Context(), tenant, board, "t"); codeOf(err) != 410 || !strings.Contains(err.Error(), "cancelled") {
+	err := b.WaitEnded(t.Context(), tenant, board, "t")
+	if codeOf(err) != 410 || !strings.Contains(err.Error(), "cancelled") {
 		t.Errorf("got %v, want a cancellation", err)
 	}
 	b.expect("moves=1 stays=1 t=x/cancelled")

@@ -22,10 +22,15 @@ func TestUpdatesReachAllNodes(t *testing.T) {
 	first := a.write(set("a", `{"x":1}`), set("b", "1"))
 	last := a.write(&op{Op: "patch", Key: "a", Data: []byte(`{"y":2}`)}, del("b"), add("t", "hi"))
 	b.expect(`a={"x":1,"y":2} t=hi`)
-	if missed := b.ChangesSince(tenant, board, first); missed.Snapshot || len(missed.Ops) != 3 || missed.Seq != last.Seq {
+	missed := b.ChangesSince(tenant, board, first)
+	if missed.Snapshot || len(missed.Ops) != 3 || missed.Seq != last.Seq {
 		t.Errorf("changes since the first update: got %v", missed)
 	}
-	for _, since := range []*clientv1.Position{nil, {Incarnation: "other", Seq: first.Seq}, {Incarnation: last.Incarnation, Seq: last.Seq + 1}} {
+	for _, since := range []*clientv1.Position{
+		nil,
+		{Incarnation: "other", Seq: first.Seq},
+		{Incarnation: last.Incarnation, Seq: last.Seq + 1},
+	} {
 		if got := b.ChangesSince(tenant, board, since); !got.Snapshot || got != b.ChangesSince(tenant, board, nil) {
 			t.Errorf("changes since %v: got %v, want the shared snapshot", since, got)
 		}
@@ -55,7 +60,12 @@ func TestConditionalUpdates(t *testing.T) {
 			for done := 0; done < 10; {
 				keys, at := n.read(board)
 				count, _ := strconv.Atoi(keys["n"])
-				if _, err := n.try("", &clientv1.Update{Channel: board, IfPosition: at, Ops: []*op{set("n", strconv.Itoa(count+1))}}); err == nil {
+				_, err := n.try("", &clientv1.Update{
+					Channel:    board,
+					IfPosition: at,
+					Ops:        []*op{set("n", strconv.Itoa(count+1))},
+				})
+				if err == nil {
 					done++
 				} else if codeOf(err) != 409 {
 					t.Error(err)
@@ -87,9 +97,11 @@ func TestCompactionIsInvisible(t *testing.T) {
 	b.expect("a=1")
 	info := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).CachedInfo()
 	if changes, snapshots := b.counts(); changes != 101 || snapshots != 1 || info.State.Msgs > 20 {
-		t.Errorf("got %d changes, %d snapshots and %d stored messages, want 101, 1 and at most 20", changes, snapshots, info.State.Msgs)
+		t.Errorf("got %d changes, %d snapshots and %d stored messages, want 101, 1 and at most 20",
+			changes, snapshots, info.State.Msgs)
 	}
-	if keys, p := openNode(t, "c", a.fabric.URL(), nil).waitReady().read(board); format(keys) != "a=1" || !proto.Equal(p, at) {
+	keys, p := openNode(t, "c", a.fabric.URL(), nil).waitReady().read(board)
+	if format(keys) != "a=1" || !proto.Equal(p, at) {
 		t.Errorf("a new node has %v at %v, want position %v", keys, p, at)
 	}
 }
@@ -137,7 +149,8 @@ func TestAbandonedChannelsAreReclaimed(t *testing.T) {
 		t.Errorf("a reclaimed channel contains %v", keys)
 	}
 	b.expectRead("new=1 old=1")
-	if got := log.String(); !strings.Contains(got, "unused for longer than state_age") || !strings.Contains(got, channelNumber(0)) {
+	got := log.String()
+	if !strings.Contains(got, "unused for longer than state_age") || !strings.Contains(got, channelNumber(0)) {
 		t.Errorf("the log does not name a deleted channel:\n%s", got)
 	}
 }
@@ -198,7 +211,8 @@ func TestSizeLimits(t *testing.T) {
 	// writes must then reach the limit before they have filled the stream.
 	for i := 0; ; i++ {
 		_, err := a.try("", large(i))
-		if err != nil && strings.Contains(err.Error(), "storage for state channels is full") && a.Stats().RefusedStorage > 0 {
+		if err != nil && strings.Contains(err.Error(), "storage for state channels is full") &&
+			a.Stats().RefusedStorage > 0 {
 			break
 		}
 		if err != nil || i == count-1 {

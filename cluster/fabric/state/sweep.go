@@ -39,7 +39,8 @@ func (s *Store) sweepLoop(list func() []*history.Stream) {
 			g, w := newGroup(stream), cmp.Or(last[stream], new(sweeper))
 			sweepers[stream] = w
 			s.sweepAt(g, w, time.Now())
-			if began := time.Now(); stream.Name == stream.SharedName() && stream.StateUsage() > surveyUsage && !began.Before(w.surveyAt) {
+			began := time.Now()
+			if stream.Name == stream.SharedName() && stream.StateUsage() > surveyUsage && !began.Before(w.surveyAt) {
 				s.logSurvey(g)
 				w.surveyAt = began.Add(max(surveyEvery, surveyPause*time.Since(began)))
 			}
@@ -65,7 +66,8 @@ func (s *Store) reclaimExpired(g *group, w *sweeper, now time.Time) error {
 		return nil
 	}
 	err := s.sweep(g, w, now.Add(-age))
-	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) { // a shorter stream has never been relocated
+	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) {
+		// A shorter stream has never been relocated.
 		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {
 			w.scanAt = now.Add(age / scansPerAge)
 		}
@@ -110,7 +112,8 @@ func (s *Store) reclaim(g *group, subject string, last uint64) error {
 		s.count.reclaimed.Add(1)
 		tenant, channel := splitSubject(subject[len(g.stored):])
 		const message = "state channel deleted because it was unused for longer than state_age"
-		s.cfg.Log.Event(slog.LevelInfo, message, message, "tenant", tenant, "channel", channel, "state_age", g.stream.Class().MaxAge().String())
+		s.cfg.Log.Event(slog.LevelInfo, message, message,
+			"tenant", tenant, "channel", channel, "state_age", g.stream.Class().MaxAge().String())
 	} else if errors.Is(err, errConflict) {
 		return nil
 	}

@@ -30,7 +30,8 @@ func TestRegistrationAndRemoval(t *testing.T) {
 	a.expectRead("new=3 old=2 older=0")
 	a.write(del("older"))
 	b.expect("new=3 old=2")
-	if info, err := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).Info(t.Context()); err != nil || info.State.Msgs != 0 {
+	info, err := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).Info(t.Context())
+	if err != nil || info.State.Msgs != 0 {
 		t.Errorf("the shared stream: got %+v, %v, want no records", info, err)
 	}
 
@@ -60,8 +61,12 @@ func TestLateNodeRefusesUpdates(t *testing.T) {
 	a.expectRead("") // creates the tenant's stream, which has nothing to inherit
 
 	result := make(chan error, 1)
-	b.Update(tenant, updateOf(set("late", "1")), "ann", "", false, func(_ *clientv1.Position, err error) { result <- err })
-	natstest.Eventually(t, "the update is answered or held back", func() bool { return len(result) > 0 || b.Stats().Failures > 0 })
+	b.Update(tenant, updateOf(set("late", "1")), "ann", "", false, func(_ *clientv1.Position, err error) {
+		result <- err
+	})
+	natstest.Eventually(t, "the update is answered or held back", func() bool {
+		return len(result) > 0 || b.Stats().Failures > 0
+	})
 	registries["b"].Store(registered)
 	if err := natstest.Take(t, "the result", result); err == nil {
 		a.expectRead("late=1")

@@ -75,7 +75,8 @@ func (c *channel) write(now time.Time) error {
 // rewritten before its retention ends.
 func (c *channel) needsCompaction(now time.Time) bool {
 	long := c.log.isLong(slackBytes)
-	if c.group.stream.BytesUsed() > clientShare { // otherwise the logs of clients could grow into the share of the backends
+	if c.group.stream.BytesUsed() > clientShare {
+		// Otherwise the logs of clients could grow into the share of the backends.
 		long = c.log.isLong(0) || c.log.exceedsBase()
 	}
 	if now.Before(c.compactFrom) {
@@ -92,7 +93,8 @@ func (c *channel) wantsCompaction(now time.Time) bool {
 }
 
 func (c *channel) isAging(now time.Time) bool {
-	return c.watched && c.log.keys.Len() > 0 && now.Sub(c.log.written) > min(c.group.stream.Class().MaxAge()/2, maxRewriteAge)
+	return c.watched && c.log.keys.Len() > 0 &&
+		now.Sub(c.log.written) > min(c.group.stream.Class().MaxAge()/2, maxRewriteAge)
 }
 
 // plan checks the waiting requests against the copy. A conditional update gets a plan of its
@@ -103,8 +105,15 @@ func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt
 	if c.store.cfg.IsPaused(c.group.stream.Name) {
 		noData = status.ErrDiskShare
 	}
-	plan := c.log.keys.Plan(statemap.Options{Epoch: c.epoch, NoData: noData, NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(),
-		NoGrowth: c.checkRoom(backendShare, errStorageFull), NoClientData: c.checkRoom(clientShare, errClientsFull)})
+	plan := c.log.keys.Plan(statemap.Options{
+		Epoch:        c.epoch,
+		NoData:       noData,
+		NowMs:        now.UnixMilli(),
+		LeaseMs:      lease.Milliseconds(),
+		MaxBytes:     c.store.maxStateBytes(),
+		NoGrowth:     c.checkRoom(backendShare, errStorageFull),
+		NoClientData: c.checkRoom(clientShare, errClientsFull),
+	})
 	a := &attempt{epoch: c.epoch}
 	startsWithConditional := len(c.writes) > 0 && c.writes[0].update.GetIfPosition() != nil
 	if startsWithConditional && len(owners) == 0 && !c.hasDeadlineBy(c.writes[0].arrived) {

@@ -48,31 +48,41 @@ func (e *Error) Status() (code uint32, message string, temporary bool) {
 
 // Predefined errors. They are shared and must not be modified.
 var (
-	ErrDown          = Unavailable("the node is not connected to NATS")
-	ErrSilent        = Unavailable("NATS is not responding; try subscribing again later")
-	ErrOutOfTouch    = Unavailable("this node cannot reach all other nodes at the moment; try again or use another node")
-	ErrStopping      = Unavailable("the node is shutting down")
-	ErrPublishFull   = Unavailable("the node's NATS publish queue is full")
-	ErrRequestsFull  = Unavailable("too many requests in flight on this node")
-	ErrInterestFull  = Unavailable("this node has reached its channel limit")
-	ErrLaneFull      = Unavailable("this node has reached its NATS subscription limit")
-	ErrChannelsFull  = Unavailable("the maximum number of channels with history has been reached; publish to an existing channel or try again later")
-	ErrFetchesFull   = Unavailable("too many pending history requests on this node")
-	ErrNoSubscriber  = Unavailable("the publication was not delivered because no backend is subscribed to receive it")
-	ErrNoStream      = Unavailable("the channel's history stream is not responding")
-	ErrUnusable      = Unavailable("the channel's history is temporarily unavailable")
-	ErrReadBroken    = Unavailable("cannot read the channel's history stream")
-	ErrReadTimeout   = Unavailable("timed out reading the channel's history stream")
-	ErrAckLost       = Unavailable("the NATS connection was lost before the publication was acknowledged; the publication may or may not have been stored")
-	ErrAckUnknown    = Unavailable("the publication was not acknowledged in time; it may or may not have been stored")
-	ErrReceiptLost   = Unavailable("the core node did not confirm the publication; it may or may not have been delivered")
-	ErrOutboxFull    = Unavailable("too many publications of this tenant are waiting to be stored")
-	ErrDiskShare     = Unavailable("writes are paused because the disk is nearly full, or this tenant or channel rule is using too much disk space; try again later")
+	ErrDown       = Unavailable("the node is not connected to NATS")
+	ErrSilent     = Unavailable("NATS is not responding; try subscribing again later")
+	ErrOutOfTouch = Unavailable(
+		"this node cannot reach all other nodes at the moment; try again or use another node",
+	)
+	ErrStopping     = Unavailable("the node is shutting down")
+	ErrPublishFull  = Unavailable("the node's NATS publish queue is full")
+	ErrRequestsFull = Unavailable("too many requests in flight on this node")
+	ErrInterestFull = Unavailable("this node has reached its channel limit")
+	ErrLaneFull     = Unavailable("this node has reached its NATS subscription limit")
+	ErrChannelsFull = Unavailable("the maximum number of channels with history has been reached; " +
+		"publish to an existing channel or try again later")
+	ErrFetchesFull  = Unavailable("too many pending history requests on this node")
+	ErrNoSubscriber = Unavailable("the publication was not delivered because no backend is subscribed to receive it")
+	ErrNoStream     = Unavailable("the channel's history stream is not responding")
+	ErrUnusable     = Unavailable("the channel's history is temporarily unavailable")
+	ErrReadBroken   = Unavailable("cannot read the channel's history stream")
+	ErrReadTimeout  = Unavailable("timed out reading the channel's history stream")
+	ErrAckLost      = Unavailable("the NATS connection was lost before the publication was acknowledged; " +
+		"the publication may or may not have been stored")
+	ErrAckUnknown  = Unavailable("the publication was not acknowledged in time; it may or may not have been stored")
+	ErrReceiptLost = Unavailable(
+		"the core node did not confirm the publication; it may or may not have been delivered",
+	)
+	ErrOutboxFull = Unavailable("too many publications of this tenant are waiting to be stored")
+	ErrDiskShare  = Unavailable("writes are paused because the disk is nearly full, " +
+		"or this tenant or channel rule is using too much disk space; try again later")
 	ErrTenantMoved   = Unavailable("this node has not received the tenant's current settings yet")
 	ErrUnconfirmed   = Unavailable("the publication could not be confirmed; it may or may not have been stored")
 	ErrTenantRemoved = &Error{Code: CodeForbidden, Message: "the tenant has been removed"}
 	ErrNoHistory     = &Error{Code: CodeNotFound, Message: "the channel has no history"}
-	ErrDenied        = &Error{Code: CodeForbidden, Message: "this node does not have NATS permission to subscribe to the channel"}
+	ErrDenied        = &Error{
+		Code:    CodeForbidden,
+		Message: "this node does not have NATS permission to subscribe to the channel",
+	}
 )
 
 // Unavailable returns a temporary error with code 503.
@@ -93,7 +103,10 @@ func BadName(err error) *Error {
 // TooLarge returns an error with code 413. The arguments are the size of the message and
 // the limit, both in bytes.
 func TooLarge(size, most int64) *Error {
-	return &Error{Code: CodeTooLarge, Message: fmt.Sprintf("message of %d bytes exceeds the NATS limit of %d bytes", size, most)}
+	return &Error{
+		Code:    CodeTooLarge,
+		Message: fmt.Sprintf("message of %d bytes exceeds the NATS limit of %d bytes", size, most),
+	}
 }
 
 // OfPublish converts a publish error from nats.go to an Error.

@@ -43,7 +43,9 @@ type Site struct {
 // CheckClasses returns an error if the streams of the next classes could not be created or updated. It has
 // no effect. If NATS does not respond before ctx ends, it checks only what this node knows.
 func CheckClasses(ctx context.Context, site Site, current, next history.Classes) error {
-	changed := slices.DeleteFunc(slices.Clone(next), func(c history.Class) bool { return !c.HasStream() || slices.Contains(current, c) })
+	changed := slices.DeleteFunc(slices.Clone(next), func(c history.Class) bool {
+		return !c.HasStream() || slices.Contains(current, c)
+	})
 	if len(changed) == 0 {
 		return nil
 	}
@@ -55,15 +57,20 @@ func CheckClasses(ctx context.Context, site Site, current, next history.Classes)
 	for _, c := range changed {
 		name := c.StreamName(site.Endpoint.Prefix)
 		r, exists := have.streams[name]
-		i := slices.IndexFunc(current, func(old history.Class) bool { return old.HasStream() && old.StreamName(site.Endpoint.Prefix) == name })
+		i := slices.IndexFunc(current, func(old history.Class) bool {
+			return old.HasStream() && old.StreamName(site.Endpoint.Prefix) == name
+		})
 		switch {
 		case i >= 0 && current[i].Pattern != c.Pattern:
-			return fmt.Errorf("the rules for %q and %q have the same stream name %s; remove the old rule in a separate change", current[i].Pattern, c.Pattern, name)
+			return fmt.Errorf(
+				"the rules for %q and %q have the same stream name %s; remove the old rule in a separate change",
+				current[i].Pattern, c.Pattern, name)
 		case exists && r.isInMemory != c.IsInMemory(), i >= 0 && current[i].IsInMemory() != c.IsInMemory():
 			return fmt.Errorf("the rule for %q changes the storage type of stream %s, which JetStream cannot do; "+
 				"use another pattern, or remove the rule and delete the stream first", c.Pattern, name)
 		case have.servers > 0 && c.Replicas > have.servers:
-			return fmt.Errorf("the rule for %q needs %d replicas, but the number of NATS servers is %d", c.Pattern, c.Replicas, have.servers)
+			return fmt.Errorf("the rule for %q needs %d replicas, but the number of NATS servers is %d",
+				c.Pattern, c.Replicas, have.servers)
 		case exists || i < 0: // otherwise, only other servers store the stream
 			growth[c.IsInMemory()] += c.MaxBytes() - r.bytes
 		}
@@ -72,7 +79,8 @@ func CheckClasses(ctx context.Context, site Site, current, next history.Classes)
 	if site.Embedded == nil {
 		fileKey, memoryKey = "the file storage limit of the NATS account", "the memory limit of the NATS account"
 	}
-	return errors.Join(have.checkRoom(false, growth[false], have.file, fileKey), have.checkRoom(true, growth[true], have.memory, memoryKey))
+	return errors.Join(have.checkRoom(false, growth[false], have.file, fileKey),
+		have.checkRoom(true, growth[true], have.memory, memoryKey))
 }
 
 // checkRoom returns an error if the reservations of one storage type cannot grow by the given number of bytes.
@@ -100,7 +108,8 @@ func (v inventory) checkRoom(isInMemory bool, growth, limit int64, key string) e
 	}
 	slices.Sort(retired)
 	if len(retired) > 0 {
-		text += "; these streams of removed rules still reserve what they store, and \"hawser channel retired delete\" deletes them: " + strings.Join(retired, ", ")
+		text += "; these streams of removed rules still reserve what they store, " +
+			"and \"hawser channel retired delete\" deletes them: " + strings.Join(retired, ", ")
 	}
 	return errors.New(text)
 }
@@ -112,7 +121,11 @@ func (site Site) takeInventory(ctx context.Context) (inventory, error) {
 		return v, errNoJetStream
 	}
 	add := func(name string, subjects []string, bytes int64, isInMemory bool) {
-		v.streams[name] = reservation{max(bytes, 0), isInMemory, slices.Contains(subjects, history.RetiredSubject(site.Endpoint.Prefix, name))}
+		v.streams[name] = reservation{
+			max(bytes, 0),
+			isInMemory,
+			slices.Contains(subjects, history.RetiredSubject(site.Endpoint.Prefix, name)),
+		}
 	}
 	if c := site.Endpoint.Control.Connection; c.IsConnected() && c.ConnectedClusterName() == "" {
 		v.servers = 1

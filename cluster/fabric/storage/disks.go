@@ -49,7 +49,8 @@ type Config struct {
 	History  *history.History // nil if no channel can have a stream
 	// Reclaim makes the embedded server open its streams although the disk is full.
 	Reclaim func()
-	// OnLimit, if set, is called when a write is refused because its stream uses too much disk space. It must not block.
+	// OnLimit, if set, is called when a write is refused because its stream uses too much disk space. It
+	// must not block.
 	OnLimit func(tenant string)
 }
 
@@ -120,7 +121,9 @@ func newDiskReport(node string, s *embedded.Storage, now time.Time) *diskReport 
 		}
 	}
 	if len(r.Tenants) > maxReported {
-		bySize := slices.SortedFunc(maps.Keys(r.Tenants), func(a, b string) int { return cmp.Or(cmp.Compare(r.Tenants[b], r.Tenants[a]), cmp.Compare(a, b)) })
+		bySize := slices.SortedFunc(maps.Keys(r.Tenants), func(a, b string) int {
+			return cmp.Or(cmp.Compare(r.Tenants[b], r.Tenants[a]), cmp.Compare(a, b))
+		})
 		for _, tenant := range bySize[maxReported:] {
 			delete(r.Tenants, tenant)
 		}

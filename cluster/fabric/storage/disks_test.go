@@ -42,7 +42,12 @@ func TestPausedOwnerIncludesNewStreams(t *testing.T) {
 	var d Disks
 	full := embedded.Footprint{Stream: "HW_a+noisy+1", Owner: "+noisy", Replicas: 1, Excess: embedded.OwnerFillsLowDisk}
 	d.record(newDiskReport("a", &embedded.Storage{Streams: []embedded.Footprint{full}}, time.Now()))
-	for stream, want := range map[string]bool{"HW_a+noisy+1": true, "HW_b+noisy+2": true, "HW_a+acme+3": false, "HW_a": false} {
+	for stream, want := range map[string]bool{
+		"HW_a+noisy+1": true,
+		"HW_b+noisy+2": true,
+		"HW_a+acme+3":  false,
+		"HW_a":         false,
+	} {
 		if got := d.IsPaused(stream); got != want {
 			t.Errorf("%s: got paused %v, want %v", stream, got, want)
 		}

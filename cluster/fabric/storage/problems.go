@@ -24,7 +24,9 @@ func (d *Disks) Problems(isLow bool, known []history.StreamState) (all []string)
 		return []string{local.Err.Error()}
 	}
 	bySize := func(a, b embedded.Footprint) int { return cmp.Compare(a.DiskBytes(), b.DiskBytes()) }
-	excess := slices.DeleteFunc(slices.Clone(local.Streams), func(s embedded.Footprint) bool { return s.Excess == embedded.NoExcess })
+	excess := slices.DeleteFunc(slices.Clone(local.Streams), func(s embedded.Footprint) bool {
+		return s.Excess == embedded.NoExcess
+	})
 	if isLow && d.Stats().DiskBytes < minCulpritBytes {
 		return nil // other files fill the disk
 	}
@@ -34,7 +36,8 @@ func (d *Disks) Problems(isLow bool, known []history.StreamState) (all []string)
 	if isLow && len(local.Streams) > 0 {
 		total := d.Stats()
 		all = append(all, fmt.Sprintf("the streams use %s of disk for %s of data; the largest is %s",
-			formatMiB(total.DiskBytes), formatMiB(total.StoredBytes), describeFootprint(slices.MaxFunc(local.Streams, bySize))))
+			formatMiB(total.DiskBytes), formatMiB(total.StoredBytes),
+			describeFootprint(slices.MaxFunc(local.Streams, bySize))))
 	}
 	return all
 }
@@ -44,7 +47,8 @@ func (d *Disks) describeExcess(s embedded.Footprint, others int, known []history
 	if s.Excess == embedded.ExceedsLimit {
 		what = "a stream is written faster than it can be compacted"
 	}
-	if d.IsPaused(s.Stream) && slices.ContainsFunc(known, func(k history.StreamState) bool { return k.Stream == s.Stream }) {
+	if d.IsPaused(s.Stream) &&
+		slices.ContainsFunc(known, func(k history.StreamState) bool { return k.Stream == s.Stream }) {
 		what += ", so its writers are refused"
 	}
 	what += ": " + describeFootprint(s)

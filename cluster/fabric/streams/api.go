@@ -128,7 +128,8 @@ func (l *Leaderless) TooLong(stream string, now time.Time) error {
 	if l.since.IsZero() || now.Sub(l.since) < maxLeaderless {
 		return nil
 	}
-	return fmt.Errorf("stream %s has had no leader for %s and cannot accept messages; check that a majority of the NATS servers that store the stream are running and have free disk space",
+	return fmt.Errorf("stream %s has had no leader for %s and cannot accept messages; "+
+		"check that a majority of the NATS servers that store the stream are running and have free disk space",
 		stream, now.Sub(l.since).Round(time.Second))
 }
 

@@ -41,7 +41,8 @@ func newBacklog() *backlog {
 // add appends a message, and reports whether it fits. After a message has been dropped, so are the later
 // ones on its subject, because the replay could otherwise reorder them.
 func (b *backlog) add(tenant string, m *nats.Msg) bool {
-	if cost := m.Size() + backlogOverhead; !b.overflowed[m.Subject] && !b.isAbandoned() && b.bytes.Admits(tenant, cost, backlogShare) {
+	cost := m.Size() + backlogOverhead
+	if !b.overflowed[m.Subject] && !b.isAbandoned() && b.bytes.Admits(tenant, cost, backlogShare) {
 		b.bytes.Add(cost, tenant)
 		b.messages = append(b.messages, m)
 		return true

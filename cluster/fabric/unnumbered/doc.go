@@ -7,7 +7,8 @@
 // # Terms
 //
 //   - A [StandIn] is another node that records the messages for a node during its in-place upgrade.
-//   - A backlog is such a recording, or the live messages that the new process delays until it has replayed the recording.
+//   - A backlog is such a recording, or the live messages that the new process delays until it has replayed
+//     the recording.
 //   - A fingerprint is a hash of a message's contents. It is the only way to recognize a message without a number.
 //
 // # A pause
@@ -17,7 +18,8 @@
 //  1. The old process starts to track the messages that it delivers. The stand-in passes a barrier, so that no earlier
 //     message is still in transit, and starts the recording. Both then pass a barrier.
 //  2. The new process restores its subscriptions, but delays their live messages.
-//  3. It passes a barrier, fetches the backlog, and passes another barrier. It then has every live copy of a recorded message.
+//  3. It passes a barrier, fetches the backlog, and passes another barrier. It then has every live copy of
+//     a recorded message.
 //  4. It delivers the backlog without the messages of step 1, and then the live messages that were not in the backlog.
 //     Its lanes skip the recorded numbers, so that they do not fetch those messages again.
 //

@@ -67,7 +67,8 @@ func (r *Replay) Intercept(m *nats.Msg, kind bus.Kind, tenant, name string) bool
 	switch {
 	case r.delayed != nil:
 		if r.delayed.add(tenant, m) && kind != bus.KindFire && bus.IsInbox(m.Reply) {
-			if n := r.recipients[hashSubject(&r.Endpoint.Subjects, m.Subject, kind, tenant, name)]; n > 0 { // the replay can take longer than GoneDelay
+			if n := r.recipients[hashSubject(&r.Endpoint.Subjects, m.Subject, kind, tenant, name)]; n > 0 {
+				// The replay can take longer than GoneDelay.
 				r.Endpoint.Respond(m.Reply, live.ResponseDelivered(n))
 			}
 		}
@@ -81,14 +82,18 @@ func (r *Replay) Intercept(m *nats.Msg, kind bus.Kind, tenant, name string) bool
 	return false
 }
 
-// Start has another node record the messages for the given sessions and for this node's channels, and completes the plan.
-// The cluster is nil if there can be no other node. After an error, the next process reports a loss.
+// Start has another node record the messages for the given sessions and for this node's channels, and
+// completes the plan. The cluster is nil if there can be no other node. After an error, the next process
+// reports a loss.
 func (r *Replay) Start(ctx context.Context, cluster Cluster, plan *pausev1.Replay, sessions []live.Direct) (err error) {
 	r.mu.Lock()
 	r.plan = plan
 	r.mu.Unlock()
 	if cluster != nil {
-		plan.StandIn, err = r.findStandIn(ctx, cluster, &pausev1.BacklogRequest{Process: plan.Process, Subjects: r.backlogSubjects(sessions)})
+		plan.StandIn, err = r.findStandIn(ctx, cluster, &pausev1.BacklogRequest{
+			Process:  plan.Process,
+			Subjects: r.backlogSubjects(sessions),
+		})
 	}
 	if plan.StandIn != "" {
 		err = r.Endpoint.SyncLanes(ctx) // this process must deliver what was published before the recording
@@ -118,7 +123,11 @@ func (r *Replay) backlogSubjects(sessions []live.Direct) (hashes []uint64) {
 
 // findStandIn starts the recording on a random node other than a client. It returns neither a node nor an error
 // if there is no such node.
-func (r *Replay) findStandIn(ctx context.Context, cluster Cluster, q *pausev1.BacklogRequest) (node string, failures error) {
+func (r *Replay) findStandIn(
+	ctx context.Context,
+	cluster Cluster,
+	q *pausev1.BacklogRequest,
+) (node string, failures error) {
 	var preferred, others []string
 	for node, core := range r.Peers.State().Cores {
 		if core.Accepting && !core.TurnsAway {
@@ -182,7 +191,8 @@ func (r *Replay) fetchBacklog(ctx context.Context, cluster Cluster, plan *pausev
 		return nil, ErrInterrupted
 	}
 	unsynced := r.Endpoint.SyncLanes(ctx) // all servers must know this node's subscriptions before the recording ends
-	recorded, err := collectCall.Call(ctx, cluster.CallPeer, plan.StandIn, &pausev1.BacklogRequest{Process: plan.Process})
+	recorded, err := collectCall.Call(ctx, cluster.CallPeer, plan.StandIn,
+		&pausev1.BacklogRequest{Process: plan.Process})
 	if err != nil {
 		return nil, fmt.Errorf("cannot fetch them from node %s: %w", plan.StandIn, err)
 	}
@@ -190,7 +200,11 @@ func (r *Replay) fetchBacklog(ctx context.Context, cluster Cluster, plan *pausev
 }
 
 // deliverBacklog delivers the recorded messages that the old process has not delivered, and returns their fingerprints.
-func (r *Replay) deliverBacklog(ctx context.Context, recorded *pausev1.Backlog, delivered []uint64) (replayed fingerprints) {
+func (r *Replay) deliverBacklog(
+	ctx context.Context,
+	recorded *pausev1.Backlog,
+	delivered []uint64,
+) (replayed fingerprints) {
 	earlier, replayed := countHashes(delivered), fingerprints{}
 	pace := rate.NewLimiter(replayRate, replayBurst)
 	for _, encoded := range recorded.GetMessages() {

@@ -65,10 +65,14 @@ type recording struct {
 // Serve lets other nodes use this node as their stand-in.
 func (s *StandIn) Serve(cluster Cluster) {
 	cluster.HandleCallsFrom(recordCall.Name, func(ctx context.Context, _ string, data []byte) ([]byte, error) {
-		return recordCall.Serve(data, func(q *pausev1.BacklogRequest) (*pausev1.Backlog, error) { return nil, s.record(ctx, q) })
+		return recordCall.Serve(data, func(q *pausev1.BacklogRequest) (*pausev1.Backlog, error) {
+			return nil, s.record(ctx, q)
+		})
 	})
 	cluster.HandleCallsFrom(collectCall.Name, func(ctx context.Context, _ string, data []byte) ([]byte, error) {
-		return collectCall.Serve(data, func(q *pausev1.BacklogRequest) (*pausev1.Backlog, error) { return s.collect(ctx, q) })
+		return collectCall.Serve(data, func(q *pausev1.BacklogRequest) (*pausev1.Backlog, error) {
+			return s.collect(ctx, q)
+		})
 	})
 }
 
@@ -98,7 +102,12 @@ func (s *StandIn) startRecording(q *pausev1.BacklogRequest) (*recording, error) 
 	case len(s.recordings) >= maxRecordings || s.recordings[q.GetProcess()] != nil:
 		return nil, errTooManyRecordings
 	}
-	r := &recording{subjects: countHashes(q.GetSubjects()), in: make(chan *nats.Msg, cap(s.Endpoint.Lanes[0].In)), done: make(chan struct{}), repeats: NewRepeats(s.Node)}
+	r := &recording{
+		subjects: countHashes(q.GetSubjects()),
+		in:       make(chan *nats.Msg, cap(s.Endpoint.Lanes[0].In)),
+		done:     make(chan struct{}),
+		repeats:  NewRepeats(s.Node),
+	}
 	var subs []*nats.Subscription
 	for _, prefix := range []string{s.Endpoint.Subjects.Fire, s.Endpoint.Subjects.User, s.Endpoint.Subjects.Session} {
 		sub, err := s.Endpoint.Lanes[0].Link.Connection.ChanSubscribe(prefix+">", r.in)

@@ -155,7 +155,8 @@ func (l *leg) pass(ctx context.Context) error {
 	}
 	// The leg also answers itself, so that there is a round trip even if no core node is awaited.
 	b := l.barrier
-	request := fmt.Appendf(nil, "PUB %[1]s %[2]s %[3]d\r\n%[4]s\r\nPUB %[2]s %[3]d\r\n%[4]s\r\n", b.Subject, reply, len(b.Process), b.Process)
+	request := fmt.Appendf(nil, "PUB %[1]s %[2]s %[3]d\r\n%[4]s\r\nPUB %[2]s %[3]d\r\n%[4]s\r\n",
+		b.Subject, reply, len(b.Process), b.Process)
 	retry := time.NewTicker(barrierRetry)
 	defer retry.Stop()
 	err := l.send(request)
@@ -183,12 +184,14 @@ func (l *leg) isAnswered() bool {
 	awaited := l.barrier.Awaited()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.answered[l.barrier.Process] && !slices.ContainsFunc(awaited, func(process string) bool { return !l.answered[process] })
+	return l.answered[l.barrier.Process] &&
+		!slices.ContainsFunc(awaited, func(process string) bool { return !l.answered[process] })
 }
 
 // recordAnswer handles a message of the leg's own subscription.
 func (l *leg) recordAnswer(subject, process []byte) {
-	number, _ := strconv.ParseUint(string(bytes.TrimPrefix(subject, []byte(l.inbox))), 10, 64) // no barrier has the number 0
+	// No barrier has the number 0.
+	number, _ := strconv.ParseUint(string(bytes.TrimPrefix(subject, []byte(l.inbox))), 10, 64)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if number == l.number && l.answered != nil {

@@ -167,7 +167,12 @@ func (c *Conn) switchLegs(ctx context.Context, old, next *leg) error {
 		toNext, toOld = appendSub(toNext, args), appendUnsub(toOld, sid)
 	}
 	c.mu.Lock()
-	c.overlap = &overlap{old: old, grouped: maps.Clone(c.grouped), seed: maphash.MakeSeed(), surplus: make(map[uint64]int)}
+	c.overlap = &overlap{
+		old:     old,
+		grouped: maps.Clone(c.grouped),
+		seed:    maphash.MakeSeed(),
+		surplus: make(map[uint64]int),
+	}
 	c.mu.Unlock()
 	if err := next.send(toNext); err != nil {
 		return err

@@ -95,7 +95,9 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 func (u *Uplink) FailOver(ctx context.Context) error {
 	u.dialMu.Lock()
 	defer u.dialMu.Unlock()
-	l, err := u.dialFirst(ctx, slices.DeleteFunc(slices.Clone(u.cfg.Cores()), func(core string) bool { return core == u.core }))
+	l, err := u.dialFirst(ctx, slices.DeleteFunc(slices.Clone(u.cfg.Cores()), func(core string) bool {
+		return core == u.core
+	}))
 	if err != nil {
 		return err
 	}

@@ -41,10 +41,13 @@ func startCores(t *testing.T) map[string]*core {
 		c := new(core)
 		c.server = natstest.RunServer(t, server.RANDOM_PORT, func(o *server.Options) {
 			o.ServerName = name
-			o.Cluster, o.Routes = server.ClusterOpts{Name: t.Name(), Host: "127.0.0.1", Port: server.RANDOM_PORT}, slices.Clone(routes)
+			o.Cluster = server.ClusterOpts{Name: t.Name(), Host: "127.0.0.1", Port: server.RANDOM_PORT}
+			o.Routes = slices.Clone(routes)
 		})
 		routes = append(routes, &url.URL{Scheme: "nats", Host: c.server.ClusterAddr().String()})
-		natstest.Service(t, natstest.Connect(t, c.server.ClientURL()), "barrier", func(m *nats.Msg) { _ = m.Respond([]byte(name)) })
+		natstest.Service(t, natstest.Connect(t, c.server.ClientURL()), "barrier", func(m *nats.Msg) {
+			_ = m.Respond([]byte(name))
+		})
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -59,7 +62,9 @@ func startCores(t *testing.T) map[string]*core {
 		cores[name] = c
 	}
 	natstest.Eventually(t, "all routes are connected", func() bool {
-		return !slices.ContainsFunc(coreNames, func(name string) bool { return cores[name].server.GlobalAccount().Interest("barrier") < len(coreNames) })
+		return !slices.ContainsFunc(coreNames, func(name string) bool {
+			return cores[name].server.GlobalAccount().Interest("barrier") < len(coreNames)
+		})
 	})
 	return cores
 }
@@ -93,7 +98,12 @@ func newClient(t *testing.T, cores map[string]*core) *client {
 			}
 			return countingConn{conn, &c.writes}, Greet(ctx, conn, ForNode)
 		},
-		Barrier: Barrier{Subject: "barrier", Inbox: "_INBOX.test", Process: "self", Awaited: func() []string { return coreNames }},
+		Barrier: Barrier{
+			Subject: "barrier",
+			Inbox:   "_INBOX.test",
+			Process: "self",
+			Awaited: func() []string { return coreNames },
+		},
 	})
 	return c
 }
@@ -101,7 +111,8 @@ func newClient(t *testing.T, cores map[string]*core) *client {
 func (c *client) InProcessConn() (net.Conn, error) { return c.Connect(c.t.Context()) }
 
 func (c *client) open() *nats.Conn {
-	nc, err := nats.Connect("", nats.InProcessServer(c), nats.Timeout(testkit.Patience), nats.ReconnectWait(0), nats.MaxReconnects(-1),
+	nc, err := nats.Connect("", nats.InProcessServer(c), nats.Timeout(testkit.Patience), nats.ReconnectWait(0),
+		nats.MaxReconnects(-1),
 		nats.DisconnectErrHandler(func(*nats.Conn, error) { c.breaks.Add(1) }))
 	if err != nil {
 		c.t.Fatal(err)
@@ -170,7 +181,9 @@ func TestMoveLosesNothing(t *testing.T) {
 	}
 	streams, backends := map[string]*stream{}, map[string]*nats.Conn{}
 	for _, name := range coreNames {
-		backends[name], streams["in."+name], streams["out."+name] = natstest.Connect(t, cores[name].server.ClientURL()), new(stream), new(stream)
+		backends[name] = natstest.Connect(t, cores[name].server.ClientURL())
+		streams["in."+name] = new(stream)
+		streams["out."+name] = new(stream)
 		streams["in."+name].subscribe(t, nc, "in."+name)
 		streams["out."+name].subscribe(t, backends[name], "out."+name)
 	}
@@ -185,7 +198,8 @@ func TestMoveLosesNothing(t *testing.T) {
 		running.Go(func() { streams["out."+name].publish(ctx, t, nc, "out."+name) })
 	}
 	running.Go(func() {
-		for ctx.Err() == nil && errors.Join(backends["c"].Publish("work", nil), backends["c"].FlushTimeout(testkit.Patience)) == nil {
+		for ctx.Err() == nil &&
+			errors.Join(backends["c"].Publish("work", nil), backends["c"].FlushTimeout(testkit.Patience)) == nil {
 			queuedOut.Add(1)
 		}
 	})
@@ -210,13 +224,17 @@ func TestMoveLosesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		natstest.Eventually(t, "only "+to+" has the client", func() bool {
-			return !slices.ContainsFunc(coreNames, func(name string) bool { return (cores[name].host.Nodes() == 1) != (name == to) })
+			return !slices.ContainsFunc(coreNames, func(name string) bool {
+				return (cores[name].host.Nodes() == 1) != (name == to)
+			})
 		})
 	}
 	stop()
 	running.Wait()
 	for subject, s := range streams {
-		natstest.Eventually(t, "all messages on "+subject+" arrive", func() bool { return t.Failed() || s.received.Load() == s.sent.Load() })
+		natstest.Eventually(t, "all messages on "+subject+" arrive", func() bool {
+			return t.Failed() || s.received.Load() == s.sent.Load()
+		})
 	}
 	if !natstest.Poll(func() bool { return queuedIn.Load() == queuedOut.Load() }) {
 		t.Errorf("the queue group received %d of %d messages", queuedIn.Load(), queuedOut.Load())
@@ -263,7 +281,8 @@ func TestConnectionsFailOverTogether(t *testing.T) {
 	wantOn := func(name string) {
 		t.Helper()
 		natstest.Eventually(t, "all connections use "+name, func() bool {
-			return c.IsOn(name) && !slices.ContainsFunc(all, func(nc *nats.Conn) bool { return nc.ConnectedServerName() != name })
+			return c.IsOn(name) &&
+				!slices.ContainsFunc(all, func(nc *nats.Conn) bool { return nc.ConnectedServerName() != name })
 		})
 	}
 	cores["a"].isRefusing.Store(true)
@@ -282,7 +301,13 @@ func TestConnectionsFailOverTogether(t *testing.T) {
 }
 
 func FuzzCutOperation(f *testing.F) {
-	for _, seed := range []string{"PING\r\n", "MSG a 1 2\r\nhi\r\nPONG\r\n", "HPUB a b 12 14\r\nNATS/1.0\r\n\r\nhi\r\n", "SUB a  1\r\n", "PUB a 9223372036854775807\r\n"} {
+	for _, seed := range []string{
+		"PING\r\n",
+		"MSG a 1 2\r\nhi\r\nPONG\r\n",
+		"HPUB a b 12 14\r\nNATS/1.0\r\n\r\nhi\r\n",
+		"SUB a  1\r\n",
+		"PUB a 9223372036854775807\r\n",
+	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -334,7 +359,8 @@ func TestResubscribingIsBatched(t *testing.T) {
 		t.Helper()
 		account := cores[name].server.GlobalAccount()
 		natstest.Eventually(t, "server "+name+" knows the subscriptions", func() bool {
-			return nc.ConnectedServerName() == name && !slices.ContainsFunc(subjects, func(s string) bool { return account.Interest(s) == 0 })
+			return nc.ConnectedServerName() == name &&
+				!slices.ContainsFunc(subjects, func(s string) bool { return account.Interest(s) == 0 })
 		})
 	}
 	subjects := []string{"single"}
@@ -403,7 +429,8 @@ func TestOverloadOnlyDelaysAConnection(t *testing.T) {
 			ticks.Sleep(t.Context(), dialTimeout) // the core node in use falls silent
 			began := time.Now()
 			if err := u.FailOver(t.Context()); err != nil || u.Core() != want || time.Since(began) > dialTimeout {
-				t.Fatalf("got %v and %q after %v, want %s within %v", err, u.Core(), time.Since(began), want, dialTimeout)
+				t.Fatalf("got %v and %q after %v, want %s within %v",
+					err, u.Core(), time.Since(began), want, dialTimeout)
 			}
 		}
 	})

@@ -16,7 +16,11 @@ import (
 )
 
 // ErrOvertaken is the error of a publication whose channel no longer ends where the publisher expects.
-var ErrOvertaken = &status.Error{Code: http.StatusPreconditionFailed, Message: "another publication was stored in the channel first", Temporary: true}
+var ErrOvertaken = &status.Error{
+	Code:      http.StatusPreconditionFailed,
+	Message:   "another publication was stored in the channel first",
+	Temporary: true,
+}
 
 func isDuplicatePending(answer []byte) bool {
 	a, err := decodeAck(answer)
@@ -40,7 +44,9 @@ const (
 	maxDuplicateWait  = 3 * time.Second
 )
 
-var errDuplicatePending = status.Unavailable("a publication with the same idempotency key is still being stored; retry with the same key")
+var errDuplicatePending = status.Unavailable(
+	"a publication with the same idempotency key is still being stored; retry with the same key",
+)
 
 // An Ack is a JetStream acknowledgement.
 type Ack struct {
@@ -87,7 +93,9 @@ func ackError(s *bus.Subjects, ack Ack, answer []byte) error {
 	case ack.Error == nil && ack.Stream == "":
 		return status.ErrAckUnknown
 	case ack.Error == nil && string(answer) != AckNotStored && !strings.HasPrefix(ack.Stream, s.Stream):
-		return status.Unavailable(fmt.Sprintf("the channel's publications are captured by stream %s, which does not belong to hawser; remove %s from that stream's subjects", names.Clip(ack.Stream), s.Pub+">"))
+		return status.Unavailable(fmt.Sprintf("the channel's publications are captured by stream %s, "+
+			"which does not belong to hawser; remove %s from that stream's subjects",
+			names.Clip(ack.Stream), s.Pub+">"))
 	case ack.Error == nil:
 		return nil
 	case ack.Error.ErrorCode == apiDuplicatePending:
@@ -95,7 +103,10 @@ func ackError(s *bus.Subjects, ack Ack, answer []byte) error {
 	case ack.Error.ErrorCode == apiWrongSequence || ack.Error.ErrorCode == apiSubjectBusy:
 		return ErrOvertaken
 	case ack.Error.ErrorCode == apiTooLarge:
-		return &status.Error{Code: status.CodeTooLarge, Message: "message exceeds the size limit of the channel's history stream"}
+		return &status.Error{
+			Code:    status.CodeTooLarge,
+			Message: "message exceeds the size limit of the channel's history stream",
+		}
 	}
 	return status.Unavailable("the channel's history stream rejected the publication: " + ack.Error.Description)
 }

@@ -1,14 +1,16 @@
 // Package writes stores a node's publications in their streams.
 //
 // Invariant: a publication for which [Writer.Store] returns a position is stored exactly once, and after the earlier
-// publications of this node on the same channel. This holds although a stream may be electing a leader, or the node may be
-// changing its NATS server. An error states whether the publication may have been stored anyway.
+// publications of this node on the same channel. This holds although a stream may be electing a leader, or
+// the node may be changing its NATS server. An error states whether the publication may have been stored
+// anyway.
 //
 // # The path of a publication
 //
 //  1. [Writer.Check] refuses what the stream or its disks cannot take.
 //  2. In a cluster with tenants, the publication waits in its tenant's outbox (outbox.go).
-//  3. If the stream is replicated, the repeater sends it until it is acknowledged (repeater.go). Otherwise it is sent once.
+//  3. If the stream is replicated, the repeater sends it until it is acknowledged (repeater.go). Otherwise
+//     it is sent once.
 //  4. The acknowledgement becomes a position (ack.go). The stream republishes the message for package ordered.
 //
 // # Rules of the repeater

@@ -38,7 +38,9 @@ func TestOutboxLimitsOneTenant(t *testing.T) {
 	for i := 0; i < len(inFlight); i++ {
 		inFlight[i]()
 	}
-	if rest := sent[3:]; len(rest) != 64 || !slices.IsSorted(rest) || len(o.all)+o.overflowing.Keys() != 0 || o.waiting.Used() != 0 {
-		t.Errorf("sent %v and kept %d outboxes with %d bytes, want 2 to 65 in order and nothing kept", rest, len(o.all), o.waiting.Used())
+	rest := sent[3:]
+	if len(rest) != 64 || !slices.IsSorted(rest) || len(o.all)+o.overflowing.Keys() != 0 || o.waiting.Used() != 0 {
+		t.Errorf("sent %v and kept %d outboxes with %d bytes, want 2 to 65 in order and nothing kept",
+			rest, len(o.all), o.waiting.Used())
 	}
 }

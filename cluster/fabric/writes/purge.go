@@ -35,7 +35,9 @@ const (
 var purgeBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 1280 * time.Millisecond}
 
 // ErrPurgeIncomplete is the error of a purge that has not finished in time.
-var ErrPurgeIncomplete = status.Unavailable("the purge did not finish, so some publications may remain; repeat the call")
+var ErrPurgeIncomplete = status.Unavailable(
+	"the purge did not finish, so some publications may remain; repeat the call",
+)
 
 // Purge deletes the messages on a hw.pub subject. See fabric.Fabric.Purge.
 func (w *Writer) Purge(ctx context.Context, s *history.Stream, subject string) error {
@@ -102,17 +104,21 @@ func (p *purge) run(ctx context.Context) error {
 // fails if that many markers would take too long or would displace other channels' history.
 func (p *purge) readLimit(ctx context.Context) (int, error) {
 	limit, err := awaitCallback(ctx, func(done func(int64, error)) {
-		p.stream.AfterCheck(func(v history.CheckResult, err *status.Error) { done(v.MessageLimit(), status.OrNil(err)) })
+		p.stream.AfterCheck(func(v history.CheckResult, err *status.Error) {
+			done(v.MessageLimit(), status.OrNil(err))
+		})
 	})
 	switch need := limit * int64(markerBytes+len(p.subject)); {
 	case err != nil:
 		return 0, err
 	case limit < 1 || limit > maxPurgeMarkers:
 		return 0, &status.Error{Code: status.CodeBadName, Message: fmt.Sprintf(
-			"cannot purge the channel, because its rule retains %d publications per channel; lower history_messages to at most %d", limit, maxPurgeMarkers)}
+			"cannot purge the channel, because its rule retains %d publications per channel; "+
+				"lower history_messages to at most %d", limit, maxPurgeMarkers)}
 	case need > p.stream.MaxBytes()/4:
 		return 0, &status.Error{Code: status.CodeBadName, Message: fmt.Sprintf(
-			"cannot purge the channel without removing the history of other channels; raise history_bytes to at least %d, or lower history_messages", 4*need)}
+			"cannot purge the channel without removing the history of other channels; "+
+				"raise history_bytes to at least %d, or lower history_messages", 4*need)}
 	}
 	return int(limit), nil
 }
@@ -124,7 +130,9 @@ func (p *purge) writeMarkers(ctx context.Context, n int) (last uint64, err error
 		for ; sent < n && sent-stored < purgeWindow; sent++ {
 			header := nats.Header{history.HeaderPurge: {strconv.Itoa(n - sent - 1)}}
 			o := bus.Outgoing{Subject: p.subject, Header: header, IgnoresFence: p.isCopy}
-			p.writer.Store(p.stream, o, func(at *clientv1.Position, err error) { acks <- outcome[*clientv1.Position]{at, err} })
+			p.writer.Store(p.stream, o, func(at *clientv1.Position, err error) {
+				acks <- outcome[*clientv1.Position]{at, err}
+			})
 		}
 		select {
 		case a := <-acks:
@@ -146,7 +154,9 @@ func (p *purge) writeMarkers(ctx context.Context, n int) (last uint64, err error
 // the responding replica has no message yet.
 func (p *purge) readOldest(ctx context.Context) (uint64, error) {
 	return awaitCallback(ctx, func(done func(uint64, error)) {
-		p.writer.history.Reader.Oldest(p.stream, p.subject, func(seq uint64, err *status.Error) { done(seq, status.OrNil(err)) })
+		p.writer.history.Reader.Oldest(p.stream, p.subject, func(seq uint64, err *status.Error) {
+			done(seq, status.OrNil(err))
+		})
 	})
 }
 

@@ -40,7 +40,14 @@ type bench struct {
 func newBench() *bench {
 	b := &bench{ids: map[string]bool{}, results: map[int]error{}}
 	b.dials.Store(1)
-	b.repeater = newRepeater(repeaterConfig{Send: b.send, Dials: b.dials.Load, IsPending: func([]byte) bool { return false }, IDPrefix: "p", MaxWrites: 1000, MaxBytes: 1 << 20})
+	b.repeater = newRepeater(repeaterConfig{
+		Send:      b.send,
+		Dials:     b.dials.Load,
+		IsPending: func([]byte) bool { return false },
+		IDPrefix:  "p",
+		MaxWrites: 1000,
+		MaxBytes:  1 << 20,
+	})
 	return b
 }
 

@@ -81,7 +81,12 @@ func confirmAtOnce(_ bool, report func(*status.Error)) { report(nil) }
 
 // submit calls either fail or send. The latter receives o with the subject that the stream listens on, and must
 // call its second argument once. In a cluster with tenants, submit first waits for the tenant's turn.
-func (w *Writer) submit(s *history.Stream, o bus.Outgoing, fail func(*status.Error), send func(bus.Outgoing, confirmFunc)) {
+func (w *Writer) submit(
+	s *history.Stream,
+	o bus.Outgoing,
+	fail func(*status.Error),
+	send func(bus.Outgoing, confirmFunc),
+) {
 	if !w.history.HasTenants() {
 		if err := w.Check(s, o); err != nil {
 			fail(err)
@@ -106,7 +111,13 @@ func (w *Writer) submit(s *history.Stream, o bus.Outgoing, fail func(*status.Err
 	w.enqueue(s, tenant, o, fail, send)
 }
 
-func (w *Writer) enqueue(s *history.Stream, tenant string, o bus.Outgoing, fail func(*status.Error), send func(bus.Outgoing, confirmFunc)) {
+func (w *Writer) enqueue(
+	s *history.Stream,
+	tenant string,
+	o bus.Outgoing,
+	fail func(*status.Error),
+	send func(bus.Outgoing, confirmFunc),
+) {
 	p := parcel{bytes: len(o.Data) + o.HeaderBytes(), fail: fail}
 	p.send = func(finished func()) {
 		o.Subject = s.SeparatedSubject(o.Subject)
@@ -153,7 +164,12 @@ func (w *Writer) Check(s *history.Stream, o bus.Outgoing) *status.Error {
 // in flight and could yet be lost. In that case, storeAfter resends o until the stream
 // stores it or reports a duplicate. The "waited" parameter is the time already spent on
 // these retries.
-func (w *Writer) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
+func (w *Writer) storeAfter(
+	waited time.Duration,
+	s *history.Stream,
+	o bus.Outgoing,
+	done func(*clientv1.Position, error),
+) {
 	before := s.Baseline()
 	var resent *bus.Outgoing // nil without a message ID, because no duplicate can be pending then
 	if o.MessageID() != "" {
@@ -164,7 +180,8 @@ func (w *Writer) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgo
 		ack, err := ReadAck(&w.endpoint.Subjects, answer, err)
 		pause := min(max(waited, minDuplicatePause), maxDuplicatePause)
 		if err == errDuplicatePending && resent != nil && waited+pause <= maxDuplicateWait {
-			time.AfterFunc(pause, func() { w.storeAfter(waited+pause, s, *resent, done) }) // fails immediately if the fabric has closed
+			// Fails immediately if the fabric has closed.
+			time.AfterFunc(pause, func() { w.storeAfter(waited+pause, s, *resent, done) })
 			return
 		}
 		if err == status.ErrNoStream || err == status.ErrAckUnknown {

@@ -139,7 +139,8 @@ func (s *Service) Open() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.openedAt = time.Now()
 	stopAccepting := s.deps.Links.Accept(serviceName, s.receive)
-	stopLegacy := s.deps.Links.Accept(legacyServiceName, s.receiveLegacy) // never listens alone, which would identify release 0.4.0
+	// Never listens alone, which would identify release 0.4.0.
+	stopLegacy := s.deps.Links.Accept(legacyServiceName, s.receiveLegacy)
 	stopWatching := s.deps.Links.Watch(func(regions.Peer) { wakeup.Send(s.changed) })
 	s.loops.Go(func() { s.followLoop(ctx) })
 	s.stop = func() {

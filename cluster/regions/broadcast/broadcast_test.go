@@ -184,7 +184,8 @@ func TestPartition(t *testing.T) {
 			t.Errorf("got the delays %v and %v, want at least a minute and 0", during, after)
 		}
 		if st := east.Stats()[0]; st.Dropped != 0 || st.Sent != 2 || west.changes.Load() < 2 {
-			t.Errorf("got %+v and %d calls of Changed, want none dropped, 2 sent and at least 2 calls", st, west.changes.Load())
+			t.Errorf("got %+v and %d calls of Changed, want none dropped, 2 sent and at least 2 calls",
+				st, west.changes.Load())
 		}
 	})
 }
@@ -259,7 +260,8 @@ func TestLateLink(t *testing.T) {
 			pass(time.Second)
 			west.want(t, want...)
 			if lost := uint64(1 - len(want)); east.Stats()[0].Dropped != lost || west.Stats()[0].Gaps != lost {
-				t.Errorf("after %v: got %+v and %+v, want %d dropped and reported", delay, east.Stats(), west.Stats(), lost)
+				t.Errorf("after %v: got %+v and %+v, want %d dropped and reported",
+					delay, east.Stats(), west.Stats(), lost)
 			}
 		})
 	}
@@ -305,7 +307,8 @@ func TestFloodAffectsOneTenantOnOneNode(t *testing.T) {
 		slow.wantInterrupted(t, "quiet", false)
 		fast.wantGaps(t)
 		fast.want(t, append(slices.Repeat([]string{"flood"}, 24), "hello")...)
-		if i, dropped := slices.Index(slow.got, "hello"), east.Stats()[0].Dropped; i < 0 || i > 4 || len(slow.got) != 25-int(dropped) {
+		i, dropped := slices.Index(slow.got, "hello"), east.Stats()[0].Dropped
+		if i < 0 || i > 4 || len(slow.got) != 25-int(dropped) {
 			t.Errorf("the slow node got %v, and %d were dropped", slow.got, dropped)
 		}
 	})

@@ -34,7 +34,11 @@ func (s *Service) Cursors() (all []*clusterv1.BroadcastCursor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for from, c := range s.cursors {
-		all = append(all, &clusterv1.BroadcastCursor{Region: from.region, Process: from.process, Number: c.number.Load()})
+		all = append(all, &clusterv1.BroadcastCursor{
+			Region:  from.region,
+			Process: from.process,
+			Number:  c.number.Load(),
+		})
 	}
 	return all
 }

@@ -20,7 +20,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// startLegacyRecipient starts a node that reads batches as release 0.4.0 does. It records the events and the reported losses.
+// startLegacyRecipient starts a node that reads batches as release 0.4.0 does. It records the events and
+// the reported losses.
 func startLegacyRecipient(t *testing.T, w *regionstest.Network) *node {
 	n := &node{links: w.Add("west", "w1")}
 	t.Cleanup(n.links.Accept(legacyServiceName, func(_ regions.Address, stream net.Conn) {
@@ -83,7 +84,10 @@ func TestLegacySender(t *testing.T) {
 			t.Fatal(err)
 		}
 		data, _ := proto.Marshal(&clientv1.Publication{Channel: "room", Event: "hello"})
-		batch := &clusterv1.BroadcastBatch{DroppedTenants: []string{"loud"}, Publications: []*clusterv1.BroadcastPublication{{Tenant: "t", Publication: data}}}
+		batch := &clusterv1.BroadcastBatch{
+			DroppedTenants: []string{"loud"},
+			Publications:   []*clusterv1.BroadcastPublication{{Tenant: "t", Publication: data}},
+		}
 		for range 2 {
 			if err := writeBatch(stream, batch); err != nil {
 				t.Fatal(err)

@@ -46,7 +46,14 @@ type outlet struct {
 // startOutlet starts sending to a node. The caller holds s.mu.
 func (s *Service) startOutlet(ctx context.Context, to regions.Address) {
 	ctx, cancel := context.WithCancel(ctx)
-	o := &outlet{service: s, to: to, cancel: cancel, pending: make(chan struct{}, 1), done: make(chan struct{}), stats: s.statsOf(to.Region)}
+	o := &outlet{
+		service: s,
+		to:      to,
+		cancel:  cancel,
+		pending: make(chan struct{}, 1),
+		done:    make(chan struct{}),
+		stats:   s.statsOf(to.Region),
+	}
 	if s.isAwaited(to.Region) {
 		s.reachedAt[to.Region] = time.Now()
 	}
@@ -196,7 +203,9 @@ func (o *outlet) removeForeign(batch *clusterv1.BroadcastBatch) {
 	isForeign := func(tenant string) bool {
 		return tenant != allTenants && o.service.deps.CheckTenant(o.to.Region, tenant) != nil
 	}
-	batch.Publications = slices.DeleteFunc(batch.Publications, func(p *clusterv1.BroadcastPublication) bool { return isForeign(p.Tenant) })
+	batch.Publications = slices.DeleteFunc(batch.Publications, func(p *clusterv1.BroadcastPublication) bool {
+		return isForeign(p.Tenant)
+	})
 	batch.Losses = slices.DeleteFunc(batch.Losses, func(l *clusterv1.BroadcastLoss) bool { return isForeign(l.Tenant) })
 }
 

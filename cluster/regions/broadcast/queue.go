@@ -111,7 +111,11 @@ func (q *queue) isIdle() bool { return q.Len() == 0 && !q.missed && len(q.losses
 func (q *queue) nextBatch() *clusterv1.BroadcastBatch {
 	batch := &clusterv1.BroadcastBatch{Missed: q.missed}
 	for name, sentMs := range q.losses {
-		batch.Losses = append(batch.Losses, &clusterv1.BroadcastLoss{Tenant: name.tenant, Channel: name.channel, SentMs: sentMs})
+		batch.Losses = append(batch.Losses, &clusterv1.BroadcastLoss{
+			Tenant:  name.tenant,
+			Channel: name.channel,
+			SentMs:  sentMs,
+		})
 	}
 	slices.SortFunc(batch.Losses, func(a, b *clusterv1.BroadcastLoss) int {
 		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))

@@ -9,7 +9,10 @@ import (
 )
 
 func newItem(tenant, channel string, size int, sentMs int64) queued {
-	return queued{&clusterv1.BroadcastPublication{Tenant: tenant, Publication: make([]byte, size), SentMs: sentMs}, channel}
+	return queued{
+		&clusterv1.BroadcastPublication{Tenant: tenant, Publication: make([]byte, size), SentMs: sentMs},
+		channel,
+	}
 }
 
 func TestQueueIsFair(t *testing.T) {
@@ -24,8 +27,10 @@ func TestQueueIsFair(t *testing.T) {
 	q.add(quiet)
 	length := q.Len()
 	batch := q.nextBatch()
-	if !slices.Contains(batch.Publications, quiet.BroadcastPublication) || len(batch.Losses) != 1 || batch.Losses[0].Tenant != "loud" || batch.Missed {
-		t.Errorf("the first batch must contain the quiet tenant's publication and report only the loud tenant's loss; it reports %v", batch.Losses)
+	if !slices.Contains(batch.Publications, quiet.BroadcastPublication) || len(batch.Losses) != 1 ||
+		batch.Losses[0].Tenant != "loud" || batch.Missed {
+		t.Errorf("the first batch must contain the quiet tenant's publication and report only the loud tenant's "+
+			"loss; it reports %v", batch.Losses)
 	}
 	got := len(batch.Publications)
 	for !q.isIdle() {

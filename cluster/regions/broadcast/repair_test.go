@@ -49,7 +49,11 @@ func TestFlappingLink(t *testing.T) {
 		for range 50 {
 			for range random.IntN(40) {
 				events = append(events, fmt.Sprint(len(events)))
-				east.Send("t", &clientv1.Publication{Channel: "room", Event: events[len(events)-1], Data: make([]byte, random.IntN(16<<10))})
+				east.Send("t", &clientv1.Publication{
+					Channel: "room",
+					Event:   events[len(events)-1],
+					Data:    make([]byte, random.IntN(16<<10)),
+				})
 			}
 			w.Cut("east", "west")
 			pass(time.Duration(random.IntN(3)) * time.Second)

@@ -32,7 +32,11 @@ func (s *Service) Unsubscribe(tenant, channel string) {
 }
 
 // Fetch is like fabric.Fabric.Fetch.
-func (s *Service) Fetch(tenant, channel string, since *clientv1.Position, done func([]*clientv1.Publication, bool, error)) {
+func (s *Service) Fetch(
+	tenant, channel string,
+	since *clientv1.Position,
+	done func([]*clientv1.Publication, bool, error),
+) {
 	switch r, err := s.route(channel); {
 	case err != nil:
 		done(nil, false, err)
@@ -51,12 +55,13 @@ func (s *Service) History(tenant string, q *clientv1.GetHistory, done func(*clie
 	case r == nil:
 		s.fabric.History(tenant, q, done)
 	default:
-		r.uplink.call(r, &clusterv1.HomeRequest{Method: methodHistory, Tenant: tenant, Channel: q.Channel, Query: q}, func(e *clusterv1.HomeEvent, err error) {
-			if err == nil && e.Page == nil {
-				err = errFailed
-			}
-			done(e.GetPage(), err)
-		})
+		r.uplink.call(r, &clusterv1.HomeRequest{Method: methodHistory, Tenant: tenant, Channel: q.Channel, Query: q},
+			func(e *clusterv1.HomeEvent, err error) {
+				if err == nil && e.Page == nil {
+					err = errFailed
+				}
+				done(e.GetPage(), err)
+			})
 	}
 }
 
@@ -68,7 +73,9 @@ func (s *Service) PublishChannel(tenant string, p *clientv1.Publication, done fu
 	case r == nil:
 		s.fabric.PublishChannel(tenant, p, done)
 	default:
-		r.uplink.call(r, &clusterv1.HomeRequest{Method: methodPublishClient, Tenant: tenant, Channel: p.Channel, Publication: p}, withPosition(done))
+		r.uplink.call(r,
+			&clusterv1.HomeRequest{Method: methodPublishClient, Tenant: tenant, Channel: p.Channel, Publication: p},
+			withPosition(done))
 	}
 }
 
@@ -80,7 +87,13 @@ func (s *Service) Publish(tenant, key string, p *clientv1.Publication, done func
 	case r == nil:
 		s.fabric.Publish(tenant, key, p, done)
 	default:
-		r.uplink.call(r, &clusterv1.HomeRequest{Method: methodPublishAPI, Tenant: tenant, Channel: p.Channel, Publication: p, Keys: []string{key}}, withPosition(done))
+		r.uplink.call(r, &clusterv1.HomeRequest{
+			Method:      methodPublishAPI,
+			Tenant:      tenant,
+			Channel:     p.Channel,
+			Publication: p,
+			Keys:        []string{key},
+		}, withPosition(done))
 	}
 }
 
@@ -97,7 +110,12 @@ func (s *Service) Divert(tenant, channel string, p entry.RawPublication, done fu
 	if r == nil {
 		return err != nil
 	}
-	q := &clusterv1.HomeRequest{Method: methodPublishRaw, Tenant: tenant, Channel: channel, Publication: &clientv1.Publication{Data: p.Data}}
+	q := &clusterv1.HomeRequest{
+		Method:      methodPublishRaw,
+		Tenant:      tenant,
+		Channel:     channel,
+		Publication: &clientv1.Publication{Data: p.Data},
+	}
 	for name, values := range p.Header {
 		for _, value := range values {
 			q.Headers = append(q.Headers, &clusterv1.HomeHeader{Name: []byte(name), Value: []byte(value)})

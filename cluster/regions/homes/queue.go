@@ -61,10 +61,12 @@ func (q *queue) push(tenant string, f frame, p priority) bool {
 	if p == bulk {
 		share.Min, share.Max = share.Min/2, share.Max/2
 	}
-	if q.closed || p != essential && (used > fullBytes || !share.Admits(q.frames.Held(tenant), busyBytes-used, f.Cost())) {
+	if q.closed ||
+		p != essential && (used > fullBytes || !share.Admits(q.frames.Held(tenant), busyBytes-used, f.Cost())) {
 		return false
 	}
-	if q.closed = used > fatalBytes; !q.closed {
+	q.closed = used > fatalBytes
+	if !q.closed {
 		q.frames.Push(tenant, f)
 	}
 	wakeup.Send(q.changed)

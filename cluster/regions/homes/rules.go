@@ -28,9 +28,18 @@ type ruleTable struct {
 
 // newTable compares the classes with the node's previous rules. It has no effect. The caller holds claims.mu.
 func (s *Service) newTable(classes history.Classes) *ruleTable {
-	t := &ruleTable{classes: classes, rules: make([]*rule, len(classes)), uplinks: map[string]*uplink{}, own: new(clusterv1.HomeRules)}
+	t := &ruleTable{
+		classes: classes,
+		rules:   make([]*rule, len(classes)),
+		uplinks: map[string]*uplink{},
+		own:     new(clusterv1.HomeRules),
+	}
 	for i, class := range classes {
-		t.own.Rules = append(t.own.Rules, &clusterv1.HomeRule{Pattern: class.Pattern, Home: class.Home, Generation: uint32(class.HomeGeneration)})
+		t.own.Rules = append(t.own.Rules, &clusterv1.HomeRule{
+			Pattern:    class.Pattern,
+			Home:       class.Home,
+			Generation: uint32(class.HomeGeneration),
+		})
 		if class.Home == "" {
 			continue
 		}
@@ -46,7 +55,8 @@ func (s *Service) newTable(classes history.Classes) *ruleTable {
 		}
 		for _, old := range s.claims.record.GetOwn().GetRules() {
 			if old.Pattern == r.pattern && old.Home != "" && s.isUnsafeChange(old, r) {
-				r.mistake = fmt.Errorf("the rule for %s had home: %s and home_generation: %d; to change it, set home_generation to %d in all regions",
+				r.mistake = fmt.Errorf("the rule for %s had home: %s and home_generation: %d; "+
+					"to change it, set home_generation to %d in all regions",
 					r.pattern, old.Home, old.Generation, old.Generation+1)
 				t.own.Rules[i] = old
 			}

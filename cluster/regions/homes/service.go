@@ -33,7 +33,12 @@ type Fabric interface {
 	StoreRaw(tenant, channel string, p entry.RawPublication, done func(ack []byte, err error))
 	Purge(ctx context.Context, tenant, channel string) error
 	Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error)
-	PublishAfter(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error))
+	PublishAfter(
+		tenant, key, stamp string,
+		after *clientv1.Position,
+		p *clientv1.Publication,
+		done func(*clientv1.Position, error),
+	)
 }
 
 // States has the methods of state.Store that store and read state channels.
@@ -42,7 +47,13 @@ type States interface {
 	Unwatch(tenant, channel string)
 	ChangesSince(tenant, channel string, since *clientv1.Position) *clientv1.State
 	Sync(tenant, channel string, done func(error))
-	Update(tenant string, u *clientv1.Update, session, user string, cancelOnly bool, done func(*clientv1.Position, error))
+	Update(
+		tenant string,
+		u *clientv1.Update,
+		session, user string,
+		cancelOnly bool,
+		done func(*clientv1.Position, error),
+	)
 	Enter(tenant, channel, session string)
 	Leave(tenant, channel, session string, forGood bool)
 	Read(ctx context.Context, tenant, channel string, keys []string) ([]*clientv1.Operation, *clientv1.Position, error)
@@ -127,7 +138,11 @@ func (s *Service) Run(ctx context.Context) {
 		}
 		s.handlePeer(p)
 	})()
-	troubled := s.deps.Log.New(conditions.Kind{Began: "some shared channels do not work", Over: "shared channels work again", Grace: conditions.DefaultGrace})
+	troubled := s.deps.Log.New(conditions.Kind{
+		Began: "some shared channels do not work",
+		Over:  "shared channels work again",
+		Grace: conditions.DefaultGrace,
+	})
 	for now := range ticks.Each(ctx, tickInterval) {
 		changed := s.tickClaims(now)
 		if s.recheck.Swap(false) {

@@ -162,7 +162,8 @@ func (s *Service) checkRequest(region string, q *clusterv1.HomeRequest) error {
 	case r == nil || r.uplink != nil:
 		return disagreef("the rules of region %s do not make that region its home", s.self)
 	case r.generation != q.Generation:
-		return disagreef("its home_generation is %d in region %s, but %d in this region", r.generation, s.self, q.Generation)
+		return disagreef("its home_generation is %d in region %s, but %d in this region",
+			r.generation, s.self, q.Generation)
 	case r.isDisputed(q.Channel):
 		return disagreement{errDisputed}
 	}

@@ -82,7 +82,12 @@ func (p *peer) request(node string, done func()) {
 
 func (p *peer) fetchLoop(ctx context.Context) {
 	s := p.service
-	differing := s.deps.Log.New(conditions.Kind{Began: "a linked region has different tenants", Over: "a linked region has the same tenants again", Grace: conditions.DefaultGrace}, "region", p.region)
+	differing := s.deps.Log.New(conditions.Kind{
+		Began: "a linked region has different tenants",
+		Over:  "a linked region has the same tenants again",
+		Grace: conditions.DefaultGrace,
+	},
+		"region", p.region)
 	defer differing.Report(nil)
 	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
@@ -100,7 +105,8 @@ func (p *peer) fetchLoop(ctx context.Context) {
 
 		before := p.list.Load()
 		after, err := p.fetch(ctx, before, node)
-		if timer.Reset(pollInterval); err != nil && ctx.Err() == nil {
+		timer.Reset(pollInterval)
+		if err != nil && ctx.Err() == nil {
 			p.fetchErrors.Add(1)
 			timer.Reset(retryDelay)
 		}
@@ -126,7 +132,8 @@ func (p *peer) fetch(ctx context.Context, have *remoteList, first string) (_ *re
 	if len(nodes) == 0 {
 		return have, nil
 	}
-	if p.turn++; slices.Contains(nodes, first) {
+	p.turn++
+	if slices.Contains(nodes, first) {
 		p.turn = slices.Index(nodes, first)
 	}
 	for i := range nodes {
@@ -192,7 +199,8 @@ func (s *Service) Announce(ctx context.Context) {
 	for _, link := range s.deps.Links.Peers() {
 		for _, node := range link.Nodes {
 			asking.Go(func() {
-				_, _ = s.deps.Links.Ask(ctx, regions.Address{Region: link.Region, Node: node}, changedSubject, nil) // the node also polls
+				// The node also polls.
+				_, _ = s.deps.Links.Ask(ctx, regions.Address{Region: link.Region, Node: node}, changedSubject, nil)
 			})
 		}
 	}

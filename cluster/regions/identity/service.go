@@ -78,7 +78,8 @@ func (s *Service) Run(ctx context.Context) {
 			s.followPeers(ctx, &loops)
 		case <-s.ownChanged:
 			for _, p := range s.sortedPeers() {
-				_ = s.deps.Links.Tell(regions.Address{Region: p.region, Node: regions.EveryNode}, changedSubject, nil) // the region also polls
+				// The region also polls.
+				_ = s.deps.Links.Tell(regions.Address{Region: p.region, Node: regions.EveryNode}, changedSubject, nil)
 				p.request("", nil)
 			}
 			s.deps.Changed()

@@ -111,12 +111,22 @@ func (l *link) sender(f *clusterv1.LinkFrame) *remote {
 	if r := l.remotes[instance]; r != nil {
 		return r
 	}
-	if l.server.Load() == nil || len(l.remotes) >= maxRemotes || len(instance) != instanceBytes || !names.IsToken(instance) || len(node) > maxNodeIDBytes || !names.IsToken(node) {
+	if l.server.Load() == nil || len(l.remotes) >= maxRemotes || len(instance) != instanceBytes ||
+		!names.IsToken(instance) || len(node) > maxNodeIDBytes || !names.IsToken(node) {
 		return nil
 	}
 	start := l.maxOffset + 2 // a remote that was forgotten must see a gap
-	r := &remote{link: l, node: node, instance: instance, subject: l.region + "." + instance, sent: start, acked: start, barrier: start,
-		requests: map[uint64]chan *clusterv1.LinkFrame{}, streams: map[uint64]*stream{}}
+	r := &remote{
+		link:     l,
+		node:     node,
+		instance: instance,
+		subject:  l.region + "." + instance,
+		sent:     start,
+		acked:    start,
+		barrier:  start,
+		requests: map[uint64]chan *clusterv1.LinkFrame{},
+		streams:  map[uint64]*stream{},
+	}
 	l.remotes[instance] = r
 	return r
 }
@@ -161,7 +171,8 @@ func (r *remote) send(f *clusterv1.LinkFrame) {
 
 // hasRoom reports whether a message of the given size may be sent now. It counts a refusal.
 func (r *remote) hasRoom(size int) bool {
-	if r.sent-r.acked+uint64(size) > maxUnacked || len(r.link.queue) >= maxQueuedFrames/2 { // the rest is for streams and pongs
+	if r.sent-r.acked+uint64(size) > maxUnacked || len(r.link.queue) >= maxQueuedFrames/2 {
+		// The rest is for streams and pongs.
 		r.link.stats.Refused++
 		return false
 	}
@@ -229,7 +240,8 @@ func (r *remote) receivePong(f *clusterv1.LinkFrame) {
 		}
 		return
 	}
-	if r.missed = 0; !r.reachable {
+	r.missed = 0
+	if !r.reachable {
 		r.displaceOthers()
 		r.reachable, r.wasReachable = true, true
 		r.sendPong(0)

@@ -68,9 +68,18 @@ type link struct {
 
 func newLink(m *Mesh, record *clusterv1.RegionLink) *link {
 	now := time.Now()
-	l := &link{mesh: m, id: record.GetId(), region: record.GetRegion(), instance: rand.Text()[:instanceBytes], dials: record.GetSeed() != "", started: now, complete: now,
-		pending: make(chan struct{}, 1), remotes: map[string]*remote{},
-		state: regions.Peer{Region: record.GetRegion(), Linked: true, Since: now, Generation: m.generation.Add(1)}}
+	l := &link{
+		mesh:     m,
+		id:       record.GetId(),
+		region:   record.GetRegion(),
+		instance: rand.Text()[:instanceBytes],
+		dials:    record.GetSeed() != "",
+		started:  now,
+		complete: now,
+		pending:  make(chan struct{}, 1),
+		remotes:  map[string]*remote{},
+		state:    regions.Peer{Region: record.GetRegion(), Linked: true, Since: now, Generation: m.generation.Add(1)},
+	}
 	if l.dials {
 		l.lastID = 1
 	}
@@ -81,9 +90,11 @@ func newLink(m *Mesh, record *clusterv1.RegionLink) *link {
 // run operates the link until ctx is done.
 func (l *link) run(ctx context.Context) {
 	deps := l.mesh.deps
-	down := deps.Log.New(conditions.Kind{Began: "the link to another region is down", Grace: conditions.DefaultGrace}, "node", deps.Node, "region", l.region)
+	down := deps.Log.New(conditions.Kind{Began: "the link to another region is down", Grace: conditions.DefaultGrace},
+		"node", deps.Node, "region", l.region)
 	defer down.Report(nil)
-	unstable := deps.Log.New(conditions.Kind{Began: "the link to another region is unstable"}, "node", deps.Node, "region", l.region)
+	unstable := deps.Log.New(conditions.Kind{Began: "the link to another region is unstable"},
+		"node", deps.Node, "region", l.region)
 	defer unstable.Report(nil)
 	var loops sync.WaitGroup
 	defer loops.Wait()
@@ -104,7 +115,12 @@ func (l *link) run(ctx context.Context) {
 // serve runs the link's NATS server and sends the canaries.
 func (l *link) serve(ctx context.Context, down, unstable *conditions.Condition) error {
 	self := l.mesh.deps.Region
-	cfg := leaf.Config{Name: self + "_" + l.mesh.deps.Node, Subjects: []string{self, self + "." + l.instance}, Receive: l.receive, Sockets: l.mesh.deps.Sockets}
+	cfg := leaf.Config{
+		Name:     self + "_" + l.mesh.deps.Node,
+		Subjects: []string{self, self + "." + l.instance},
+		Receive:  l.receive,
+		Sockets:  l.mesh.deps.Sockets,
+	}
 	if l.dials {
 		cfg.Dial = l.mesh.deps.Pairing.LeafConfig(l.record.Load())
 	}
@@ -158,7 +174,8 @@ func (l *link) sendCanary() {
 		if r.owesPong {
 			r.sendPong(0) // the remote's canaries may be waiting behind its data
 		}
-		switch r.missed++; r.missed {
+		r.missed++
+		switch r.missed {
 		case maxMissed:
 			r.markUnreachable()
 		case forgetMissed:
@@ -222,14 +239,16 @@ func (l *link) cause() string {
 	case deps.Listener == nil:
 		return fmt.Sprintf("region.listen is not set on node %s, so the region cannot connect to it", deps.Node)
 	}
-	return fmt.Sprintf("region %s opens the connections, and has not connected or is not responding; run hawser region ls there to see the cause", l.region)
+	return fmt.Sprintf("region %s opens the connections, and has not connected or is not responding; "+
+		"run hawser region ls there to see the cause", l.region)
 }
 
 // probeLoop looks for the cause while nodes are unreachable, because NATS does not report it. It
 // also finds the region again if all of its nodes have been replaced.
 func (l *link) probeLoop(ctx context.Context) {
 	for pause := firstProbe; ; pause = probeInterval {
-		if ticks.Sleep(ctx, pause); ctx.Err() != nil {
+		ticks.Sleep(ctx, pause)
+		if ctx.Err() != nil {
 			return
 		}
 		record, p := l.record.Load(), l.peer()

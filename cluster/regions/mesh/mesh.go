@@ -54,8 +54,14 @@ var _ regions.Links = (*Mesh)(nil)
 
 // New returns a Mesh that has no links until Run is called.
 func New(deps Deps) *Mesh {
-	m := &Mesh{deps: deps, changed: make(chan struct{}, 1), inboxes: map[string]*inbox{}, services: map[string]*service{},
-		watchers: map[*func(regions.Peer)]bool{}, notified: map[string]regions.Peer{}}
+	m := &Mesh{
+		deps:     deps,
+		changed:  make(chan struct{}, 1),
+		inboxes:  map[string]*inbox{},
+		services: map[string]*service{},
+		watchers: map[*func(regions.Peer)]bool{},
+		notified: map[string]regions.Peer{},
+	}
 	m.links.Store(new(map[string]*link))
 	return m
 }
@@ -115,7 +121,9 @@ func (m *Mesh) serveLeaf(id string, conn net.Conn) {
 func (m *Mesh) link(region string) *link { return (*m.links.Load())[region] }
 
 func (m *Mesh) sortedLinks() []*link {
-	return slices.SortedFunc(maps.Values(*m.links.Load()), func(a, b *link) int { return cmp.Compare(a.region, b.region) })
+	return slices.SortedFunc(maps.Values(*m.links.Load()), func(a, b *link) int {
+		return cmp.Compare(a.region, b.region)
+	})
 }
 
 // Self implements regions.Links.

@@ -40,7 +40,9 @@ func TestOutages(t *testing.T) {
 		},
 		"lost connection": wan.Drop,
 	} {
-		testkit.Eventually(t, "a round trip is measured", func() bool { return w.Peer("east").RoundTrip >= 20*time.Millisecond })
+		testkit.Eventually(t, "a round trip is measured", func() bool {
+			return w.Peer("east").RoundTrip >= 20*time.Millisecond
+		})
 		for len(peers) > 0 {
 			<-peers
 		}
@@ -65,7 +67,9 @@ func TestOutages(t *testing.T) {
 		if err := receive(t, ended); !errors.Is(err, regions.ErrDown) {
 			t.Errorf("%s: other end of the stream: got %v, want ErrDown", name, err)
 		}
-		testkit.Eventually(t, name+": a new generation starts", func() bool { return e.Peer("west").Generation > before })
+		testkit.Eventually(t, name+": a new generation starts", func() bool {
+			return e.Peer("west").Generation > before
+		})
 		testkit.Eventually(t, name+": the link works again", func() bool {
 			_, there := w.Ask(testkit.Context(t), toEast, "other", nil)
 			_, back := e.Ask(testkit.Context(t), regions.Address{Region: "west"}, "other", nil)
@@ -139,7 +143,8 @@ func TestReplaceNodes(t *testing.T) {
 		fresh := step.r.start(step.id, "secret of "+step.r.name)
 		stop := fresh.Listen("echo", echo)
 		testkit.Eventually(t, "the new node responds", func() bool {
-			_, err := step.other.nodes[0].Ask(testkit.Context(t), regions.Address{Region: step.r.name, Node: step.id}, "echo", nil)
+			_, err := step.other.nodes[0].Ask(testkit.Context(t),
+				regions.Address{Region: step.r.name, Node: step.id}, "echo", nil)
 			return err == nil
 		})
 		stop()
@@ -150,7 +155,9 @@ func TestReplaceNodes(t *testing.T) {
 		return s != nil && s.Leader == "n2" && s.Connections == 7
 	})
 	wrong := west.start("n2", "another secret")
-	testkit.Eventually(t, "a node with another secret names the cause", func() bool { return strings.Contains(wrong.Peer("east").Cause, "region.secret on node n2") })
+	testkit.Eventually(t, "a node with another secret names the cause", func() bool {
+		return strings.Contains(wrong.Peer("east").Cause, "region.secret on node n2")
+	})
 }
 
 // TestHub verifies that edge sites are isolated from each other, and that an unlinked site loses access.
@@ -182,7 +189,9 @@ func TestHub(t *testing.T) {
 	before := h.Stats()[1].ReceivedBytes
 	answered := make(chan error, 1)
 	go func() { _, err := b.nodes[0].Ask(ctx, toHub, "slow", make([]byte, 3<<20)); answered <- err }()
-	testkit.Eventually(t, "the request of site b arrives", func() bool { return h.Stats()[1].ReceivedBytes > before+3<<20 })
+	testkit.Eventually(t, "the request of site b arrives", func() bool {
+		return h.Stats()[1].ReceivedBytes > before+3<<20
+	})
 	close(release)
 	if err := receive(t, answered); err != nil {
 		t.Errorf("site b: %v", err)
@@ -196,7 +205,9 @@ func TestHub(t *testing.T) {
 	}
 	for p := receive(t, peers); p.Region != "a" || p.Linked; p = receive(t, peers) {
 	}
-	testkit.Eventually(t, "site a is told why its link is down", func() bool { return strings.Contains(a.nodes[0].Peer("hub").Cause, "region hub has removed it") })
+	testkit.Eventually(t, "site a is told why its link is down", func() bool {
+		return strings.Contains(a.nodes[0].Peer("hub").Cause, "region hub has removed it")
+	})
 	if h.Rejected() == 0 {
 		t.Error("the hub has not counted the rejected connections")
 	}

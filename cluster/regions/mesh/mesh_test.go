@@ -26,7 +26,8 @@ func echoStream(_ regions.Address, stream net.Conn) { _, _ = io.Copy(stream, str
 func TestLinks(t *testing.T) {
 	t.Run("memory", func(t *testing.T) {
 		w := new(regionstest.Network)
-		checkLinks(t, []regions.Links{w.Add("east", "n1"), w.Add("east", "n2")}, []regions.Links{w.Add("west", "n1"), w.Add("west", "n2")})
+		checkLinks(t, []regions.Links{w.Add("east", "n1"), w.Add("east", "n2")},
+			[]regions.Links{w.Add("west", "n1"), w.Add("west", "n2")})
 	})
 	t.Run("leaf", func(t *testing.T) {
 		east, west := newRegion(t, "east", 2, regionstest.NewWAN(t, 0)), newRegion(t, "west", 2, nil)
@@ -50,7 +51,8 @@ func checkLinks(t *testing.T, here, there []regions.Links) {
 	defer there[1].Accept("echo", echoStream)()
 
 	for i := range 100 {
-		if err := from.Tell(regions.Address{Region: region, Node: regions.EveryNode}, "tell", fmt.Append(nil, i)); err != nil {
+		err := from.Tell(regions.Address{Region: region, Node: regions.EveryNode}, "tell", fmt.Append(nil, i))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

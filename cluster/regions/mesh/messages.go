@@ -75,11 +75,17 @@ func (m *Mesh) Tell(to regions.Address, subject string, data []byte) error {
 
 // Ask implements regions.Links.
 func (m *Mesh) Ask(ctx context.Context, to regions.Address, subject string, data []byte) ([]byte, error) {
-	return m.request(ctx, to, &clusterv1.LinkFrame{Kind: kindAsk, Name: subject, Data: data}, func(*remote) error { return nil })
+	return m.request(ctx, to, &clusterv1.LinkFrame{Kind: kindAsk, Name: subject, Data: data},
+		func(*remote) error { return nil })
 }
 
 // request sends a frame and waits for the reply. It calls prepare after it has set the frame's ID.
-func (m *Mesh) request(ctx context.Context, to regions.Address, f *clusterv1.LinkFrame, prepare func(*remote) error) ([]byte, error) {
+func (m *Mesh) request(
+	ctx context.Context,
+	to regions.Address,
+	f *clusterv1.LinkFrame,
+	prepare func(*remote) error,
+) ([]byte, error) {
 	if to.Node == regions.EveryNode {
 		return nil, errors.New("mesh: a request or a stream needs a single recipient")
 	}

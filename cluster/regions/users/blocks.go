@@ -47,7 +47,9 @@ var errSyncIncomplete = errors.New("users: the list of blocked users was not mer
 // IsSettled reports whether the linked regions have had time to fetch this region's blocks.
 func (s *Service) IsSettled() bool {
 	return time.Since(s.created) > settleTime &&
-		!slices.ContainsFunc(s.deps.Links.Peers(), func(p regions.Peer) bool { return !p.Up || time.Since(p.Since) < settleTime })
+		!slices.ContainsFunc(s.deps.Links.Peers(), func(p regions.Peer) bool {
+			return !p.Up || time.Since(p.Since) < settleTime
+		})
 }
 
 // RecheckTenants fetches the blocks that were withheld while the regions had different tenants. Call
@@ -72,7 +74,8 @@ func (s *Service) syncLoop(ctx context.Context) {
 		case <-timer.C:
 		}
 		before, delay := merged, syncInterval
-		if now := s.rechecks.Load(); now != rechecks { // the second round covers a region that learns of the change later
+		if now := s.rechecks.Load(); now != rechecks {
+			// The second round covers a region that learns of the change later.
 			before, delay, rechecks = nil, syncRetryDelay, now
 		}
 		merged = map[string][]byte{}
@@ -81,7 +84,8 @@ func (s *Service) syncLoop(ctx context.Context) {
 				continue
 			}
 			digest, err := s.fetchBlocks(ctx, p.Region, before[p.Region])
-			if merged[p.Region] = digest; err != nil && ctx.Err() == nil {
+			merged[p.Region] = digest
+			if err != nil && ctx.Err() == nil {
 				s.counts.blockSyncErrors.Add(1)
 				delay = syncRetryDelay
 			}
@@ -102,7 +106,8 @@ func (s *Service) fetchBlocks(ctx context.Context, region string, known []byte) 
 			digest = page.GetDigest()
 		}
 		now, received := time.Now(), len(page.GetBlocks())
-		if blocks := slices.DeleteFunc(page.GetBlocks(), func(b *clusterv1.Block) bool { return !isValidBlock(b, now) }); received > 0 {
+		blocks := slices.DeleteFunc(page.GetBlocks(), func(b *clusterv1.Block) bool { return !isValidBlock(b, now) })
+		if received > 0 {
 			s.counts.invalid.Add(uint64(received - len(blocks)))
 			merged, ok := s.deps.Blocks.MergeBlocks(s.keepSharedBlocks(region, blocks))
 			if !ok {
@@ -126,7 +131,9 @@ func (s *Service) handleBlocksAsk(m regions.Message) {
 	}
 	page := &clusterv1.RegionBlocksPage{Digest: s.deps.Blocks.BlockDigest()}
 	isKnown := func() bool {
-		return slices.ContainsFunc(ask.GetKnown(), func(known []byte) bool { return bytes.Equal(known, page.GetDigest()) })
+		return slices.ContainsFunc(ask.GetKnown(), func(known []byte) bool {
+			return bytes.Equal(known, page.GetDigest())
+		})
 	}
 	if !isKnown() { // the lists differ, so the result also depends on which tenants are shared
 		page.Digest = binary.AppendUvarint(slices.Clip(page.Digest), s.rechecks.Load())
@@ -140,7 +147,9 @@ func (s *Service) handleBlocksAsk(m regions.Message) {
 
 // keepSharedBlocks removes the entries of the tenants that are not the same in a region.
 func (s *Service) keepSharedBlocks(region string, blocks []*clusterv1.Block) []*clusterv1.Block {
-	return slices.DeleteFunc(blocks, func(b *clusterv1.Block) bool { return s.deps.CheckTenant(region, b.GetTenant()) != nil })
+	return slices.DeleteFunc(blocks, func(b *clusterv1.Block) bool {
+		return s.deps.CheckTenant(region, b.GetTenant()) != nil
+	})
 }
 
 func isValidBlock(b *clusterv1.Block, now time.Time) bool {

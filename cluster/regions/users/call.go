@@ -52,7 +52,12 @@ type Selection struct {
 }
 
 // CallSome is like Call, but calls only the selected regions.
-func (s *Service) CallSome(ctx context.Context, call *clusterv1.RegionCall, selection Selection, meanwhile func()) Results {
+func (s *Service) CallSome(
+	ctx context.Context,
+	call *clusterv1.RegionCall,
+	selection Selection,
+	meanwhile func(),
+) Results {
 	up, down := s.splitPeers(call.GetTenant())
 	if selection.Only != "" {
 		isOther := func(region string) bool { return region != selection.Only }
@@ -69,7 +74,9 @@ func (s *Service) CallSome(ctx context.Context, call *clusterv1.RegionCall, sele
 	for i, region := range up {
 		asking.Go(func() {
 			defer s.goroutines.Add(-1)
-			if result := new(clusterv1.RegionCallResult); s.ask(ctx, regions.Address{Region: region}, callSubject, call, result) == nil && s.deps.CheckTenant(region, call.GetTenant()) == nil {
+			result := new(clusterv1.RegionCallResult)
+			if s.ask(ctx, regions.Address{Region: region}, callSubject, call, result) == nil &&
+				s.deps.CheckTenant(region, call.GetTenant()) == nil {
 				responses[i] = result
 			}
 		})
@@ -108,7 +115,8 @@ func (s *Service) handleCall(ctx context.Context, running *sync.WaitGroup, m reg
 		return
 	}
 	// A block or a revocation must still apply when a suspended tenant is resumed.
-	if admitted, err := s.deps.Region.AdmitsTenant(call.GetTenant()); !admitted && call.GetBlock() == nil && !changesTokens(call) {
+	admitted, err := s.deps.Region.AdmitsTenant(call.GetTenant())
+	if !admitted && call.GetBlock() == nil && !changesTokens(call) {
 		reply(m, &clusterv1.RegionCallResult{Incomplete: err != nil})
 		return
 	}
@@ -147,7 +155,8 @@ func isValidCall(call *clusterv1.RegionCall, now time.Time) bool {
 			op.Change.GetRevokeTokensMs() <= now.Add(maxClockSkew).UnixMilli() &&
 			!slices.ContainsFunc(channels, func(c string) bool { return names.CheckChannel(c) != nil })
 	case *clusterv1.RegionCall_Block:
-		return op.Block.GetTenant() == call.GetTenant() && op.Block.GetUser() == call.GetUser() && isValidBlock(op.Block, now)
+		return op.Block.GetTenant() == call.GetTenant() && op.Block.GetUser() == call.GetUser() &&
+			isValidBlock(op.Block, now)
 	}
 	return false // a later release may have more operations
 }

@@ -106,7 +106,11 @@ func (s *Service) handleDirect(message regions.Message) {
 	m := new(clusterv1.RegionDirect)
 	respond := func(sessions int, unconfirmed bool) {
 		if m.GetId() != 0 { // if the result is lost, the sender reports this region as unreached
-			_ = s.tell(message.From, resultSubject, &clusterv1.RegionDirectResult{Id: m.GetId(), Sessions: uint32(sessions), Unconfirmed: unconfirmed})
+			_ = s.tell(message.From, resultSubject, &clusterv1.RegionDirectResult{
+				Id:          m.GetId(),
+				Sessions:    uint32(sessions),
+				Unconfirmed: unconfirmed,
+			})
 		}
 	}
 	if proto.Unmarshal(message.Data, m) != nil || !isValidTarget(m.GetTenant(), m.GetUser(), m.GetSession()) {

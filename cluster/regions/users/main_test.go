@@ -42,7 +42,13 @@ func start(t *testing.T, w *regionstest.Network, region string, online ...string
 	for _, name := range online {
 		s.online[name] = true
 	}
-	s.Service = New(Deps{Links: s.links, Region: s, Blocks: s, MaxDirects: 4, CheckTenant: func(_, _ string) error { return nil }})
+	s.Service = New(Deps{
+		Links:       s.links,
+		Region:      s,
+		Blocks:      s,
+		MaxDirects:  4,
+		CheckTenant: func(_, _ string) error { return nil },
+	})
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(t.Context()) })
 	t.Cleanup(running.Wait)

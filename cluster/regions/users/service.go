@@ -78,9 +78,23 @@ type Service struct {
 
 // New returns a Service. Call Run to start it.
 func New(d Deps) *Service {
-	return &Service{deps: d, created: time.Now(), syncNow: make(chan struct{}, 1), delivering: newShares(d.MaxDirects), executing: newShares(maxCalls),
-		awaited:    awaitedDirects{shares: newShares(maxAwaited), byID: map[uint64]*awaitedDirect{}, lastID: uint64(time.Now().UnixNano())},
-		superseded: supersededTokens{shares: newShares(maxSuperseded), byNode: map[regions.Address][]supersededToken{}, wake: make(chan struct{}, 1)}}
+	return &Service{
+		deps:       d,
+		created:    time.Now(),
+		syncNow:    make(chan struct{}, 1),
+		delivering: newShares(d.MaxDirects),
+		executing:  newShares(maxCalls),
+		awaited: awaitedDirects{
+			shares: newShares(maxAwaited),
+			byID:   map[uint64]*awaitedDirect{},
+			lastID: uint64(time.Now().UnixNano()),
+		},
+		superseded: supersededTokens{
+			shares: newShares(maxSuperseded),
+			byNode: map[regions.Address][]supersededToken{},
+			wake:   make(chan struct{}, 1),
+		},
+	}
 }
 
 // Run serves the other regions until ctx is done.

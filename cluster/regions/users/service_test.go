@@ -43,15 +43,18 @@ func TestSend(t *testing.T) {
 
 		w.Cut("east", "south")
 		want(t, "a user, with a link down", toUser("demo", "bob"), "true [south] <nil> 0s")
-		want(t, "a session, with a link down", east.send(live.Direct{Tenant: "demo", Session: "s2"}), "true [] <nil> 0s")
+		want(t, "a session, with a link down",
+			east.send(live.Direct{Tenant: "demo", Session: "s2"}), "true [] <nil> 0s")
 
 		west.locked(func() { west.stall = make(chan struct{}) })
-		want(t, "a local session, with a silent region", east.send(live.Direct{Tenant: "demo", Session: "s1"}), "true [] <nil> 0s")
+		want(t, "a local session, with a silent region",
+			east.send(live.Direct{Tenant: "demo", Session: "s1"}), "true [] <nil> 0s")
 		want(t, "a silent region", toUser("demo", "cy"), "false [south west] <nil> 3s")
 		want(t, "past the tenant's share", toUser("demo", "bob"), "false [south west] <nil> 0s")
 		want(t, "another tenant", toUser("other", "cy"), "false [south west] <nil> 3s")
 		west.locked(func() { want(t, "delivered past the share", west.delivered[len(west.delivered)-1], "demo/bob") })
-		want(t, "refused, invalid and awaited", []any{west.Stats().Refused, west.Stats().Invalid, len(east.awaited.byID)}, "[1 1 0]")
+		want(t, "refused, invalid and awaited",
+			[]any{west.Stats().Refused, west.Stats().Invalid, len(east.awaited.byID)}, "[1 1 0]")
 	})
 }
 
@@ -64,22 +67,33 @@ func TestCall(t *testing.T) {
 			return fmt.Sprint(r.Sessions(), r.Unreached)
 		}
 		disconnect := func(tenant string) string {
-			return call(&clusterv1.RegionCall{Tenant: tenant, User: "ann", Operation: &clusterv1.RegionCall_Disconnect{}})
+			return call(&clusterv1.RegionCall{
+				Tenant:    tenant,
+				User:      "ann",
+				Operation: &clusterv1.RegionCall_Disconnect{},
+			})
 		}
 		block := func(b *clusterv1.Block) string {
-			return call(&clusterv1.RegionCall{Tenant: "suspended", User: "ann", Operation: &clusterv1.RegionCall_Block{Block: b}})
+			return call(&clusterv1.RegionCall{
+				Tenant:    "suspended",
+				User:      "ann",
+				Operation: &clusterv1.RegionCall_Block{Block: b},
+			})
 		}
 		want(t, "a call", disconnect("demo"), "1 []")
 		want(t, "a suspended tenant", disconnect("suspended"), "0 []")
 		want(t, "a block for a suspended tenant", block(&clusterv1.Block{Tenant: "suspended", User: "ann"}), "1 []")
 		want(t, "a block for another tenant", block(&clusterv1.Block{Tenant: "demo", User: "ann"}), "0 [west]")
 		for _, tenant := range []string{"demo", "suspended"} {
-			want(t, "a revocation that is executed but not confirmed", call(&clusterv1.RegionCall{Tenant: tenant, User: "ann",
-				Operation: &clusterv1.RegionCall_Change{Change: &clusterv1.ChangeAsk{RevokeTokensMs: 1}}}), "1 [west]")
+			want(t, "a revocation that is executed but not confirmed",
+				call(&clusterv1.RegionCall{Tenant: tenant, User: "ann",
+					Operation: &clusterv1.RegionCall_Change{Change: &clusterv1.ChangeAsk{RevokeTokensMs: 1}}}),
+				"1 [west]")
 		}
 		want(t, "an unknown operation", call(&clusterv1.RegionCall{Tenant: "demo", User: "ann"}), "0 [west]")
 		want(t, "an invalid channel", call(&clusterv1.RegionCall{Tenant: "demo", User: "ann",
-			Operation: &clusterv1.RegionCall_Change{Change: &clusterv1.ChangeAsk{Subscribe: []string{""}}}}), "0 [west]")
+			Operation: &clusterv1.RegionCall_Change{Change: &clusterv1.ChangeAsk{Subscribe: []string{""}}}}),
+			"0 [west]")
 
 		west.locked(func() { west.stall = make(chan struct{}) })
 		var calls sync.WaitGroup
@@ -102,7 +116,9 @@ func TestBlocksAreFetched(t *testing.T) {
 		var w regionstest.Network
 		east, west := start(t, &w, "east"), start(t, &w, "west")
 		add := func(s *site, user string, since time.Time) {
-			s.locked(func() { s.blocks[user] = &clusterv1.Block{Tenant: "demo", User: user, SinceMs: since.UnixMilli()} })
+			s.locked(func() {
+				s.blocks[user] = &clusterv1.Block{Tenant: "demo", User: user, SinceMs: since.UnixMilli()}
+			})
 		}
 		wantBlocks := func(what string, s *site, users string) {
 			t.Helper()
@@ -138,7 +154,8 @@ func TestSupersede(t *testing.T) {
 		var w regionstest.Network
 		east, west := start(t, &w, "east"), start(t, &w, "west")
 		report := func(region, node, tenant, token string) {
-			west.Supersede(regions.Address{Region: region, Node: node}, &clusterv1.RegionSuperseded_Token{Tenant: tenant, Token: token})
+			west.Supersede(regions.Address{Region: region, Node: node},
+				&clusterv1.RegionSuperseded_Token{Tenant: tenant, Token: token})
 		}
 		wantQueue := func(what, pendingAndDropped string) {
 			t.Helper()

@@ -95,7 +95,8 @@ func (s *Service) sendSuperseded(ctx context.Context, to regions.Address) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if s.removeSuperseded(to, len(request.Tokens)); len(q.byNode[to]) > 0 {
+	s.removeSuperseded(to, len(request.Tokens))
+	if len(q.byNode[to]) > 0 {
 		wakeup.Send(q.wake)
 	}
 }
@@ -125,7 +126,8 @@ func (s *Service) removeSuperseded(node regions.Address, n int) {
 		q.shares.release(t.token.GetTenant())
 	}
 	s.counts.supersededPending.Add(-int64(n))
-	if q.byNode[node] = slices.Delete(q.byNode[node], 0, n); len(q.byNode[node]) == 0 {
+	q.byNode[node] = slices.Delete(q.byNode[node], 0, n)
+	if len(q.byNode[node]) == 0 {
 		delete(q.byNode, node)
 	}
 }

@@ -61,7 +61,12 @@ type Meter struct {
 
 // New returns a Meter for the tenants in deps.Tenants. Call Run to share its counts.
 func New(deps Deps) *Meter {
-	m := &Meter{deps: deps, changed: make(chan struct{}, 1), active: make(map[*account]struct{}), peers: make(map[string]*peer)}
+	m := &Meter{
+		deps:    deps,
+		changed: make(chan struct{}, 1),
+		active:  make(map[*account]struct{}),
+		peers:   make(map[string]*peer),
+	}
 	m.accounts.Store(new(map[string]*account))
 	deps.Tenants.Watch(func(_, next *tenants.Set) { m.setTenants(next) })
 	return m
@@ -139,7 +144,9 @@ func (m *Meter) Usage(tenant string) tenants.Usage {
 	if s == nil {
 		return u
 	}
-	u.MessagesPerSecond, u.DeliveriesPerSecond, u.AtLimit = s.load.messages, s.load.deliveries, recentLimits(s.refusedAt, time.Now())
+	u.MessagesPerSecond = s.load.messages
+	u.DeliveriesPerSecond = s.load.deliveries
+	u.AtLimit = recentLimits(s.refusedAt, time.Now())
 	for _, l := range s.peers {
 		u.Connections += l.connections
 		u.MessagesPerSecond += l.messages
@@ -147,7 +154,10 @@ func (m *Meter) Usage(tenant string) tenants.Usage {
 	}
 	total := s.local
 	total.Add(s.remote)
-	u.Messages, u.Deliveries, u.DeliveredBytes, u.Refused = total.Messages, total.Deliveries, total.DeliveredBytes, refusalsByName(total)
+	u.Messages = total.Messages
+	u.Deliveries = total.Deliveries
+	u.DeliveredBytes = total.DeliveredBytes
+	u.Refused = refusalsByName(total)
 	return u
 }
 

@@ -25,7 +25,9 @@ func TestAppendDoesNotWaitForConfirmations(t *testing.T) {
 	text := strings.Repeat("x", 20*appendBytes)
 	u := &upload{t: t, result: s.send(toKeyA, strings.NewReader(text))}
 	testkit.Eventually(t, "several appends to be in flight", func() bool { return len(held) == maxAppendsInFlight })
-	testkit.Stays(t, 2*appendInterval, "the number of appends in flight", func() bool { return len(held) == maxAppendsInFlight })
+	testkit.Stays(t, 2*appendInterval, "the number of appends in flight", func() bool {
+		return len(held) == maxAppendsInFlight
+	})
 	s.states.setIntercept(nil)
 	for range maxAppendsInFlight {
 		(<-held)()

@@ -36,16 +36,26 @@ func serveAppends(t *testing.T, cfg Config, http2 bool) *appendServer {
 		t.Fatal(err)
 	}
 	bearer, key := newKey(t, "demo")
-	s := &appendServer{t: t, client: &http.Client{Transport: new(http.Transport)}, url: "http://" + l.Addr().String() + "/v1/append?", bearer: bearer,
-		states: newFakeStates(), recorder: new(cluster)}
+	s := &appendServer{
+		t:        t,
+		client:   &http.Client{Transport: new(http.Transport)},
+		url:      "http://" + l.Addr().String() + "/v1/append?",
+		bearer:   bearer,
+		states:   newFakeStates(),
+		recorder: new(cluster),
+	}
 	if http2 {
 		s.client = newHTTP2Client(t)
 	}
 	deps := depsOf(s.recorder)
 	deps.States, deps.Evacuating = s.states, s.evacuating.Load
-	s.Server = New(cfg, deps, Access{Keys: []Key{key}, Rules: []channelrule.Rule{{Pattern: "board", Class: channelrule.State, StateLease: time.Hour},
-		{Pattern: "hasty", Class: channelrule.State, StateLease: 400 * time.Millisecond}, {Pattern: "news"}}})
-	s.http.ReadTimeout, s.http.WriteTimeout = 300*time.Millisecond, 300*time.Millisecond // shorter than the requests of TestAppendRenewsLease
+	s.Server = New(cfg, deps, Access{
+		Keys: []Key{key},
+		Rules: []channelrule.Rule{{Pattern: "board", Class: channelrule.State, StateLease: time.Hour},
+			{Pattern: "hasty", Class: channelrule.State, StateLease: 400 * time.Millisecond}, {Pattern: "news"}},
+	})
+	// Shorter than the requests of TestAppendRenewsLease.
+	s.http.ReadTimeout, s.http.WriteTimeout = 300*time.Millisecond, 300*time.Millisecond
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
 	t.Cleanup(func() {
@@ -188,7 +198,8 @@ func TestAppendIsCancelledWhileSilent(t *testing.T) {
 		u := s.start(toKeyA + "&cancellable=true")
 		u.write("so far")
 		s.holds("so far", "streaming")
-		if err := s.states.store(&clientv1.Update{Ops: []*clientv1.Operation{{Op: "end", Key: "a", Status: "cancelled"}}}); err != nil {
+		err := s.states.store(&clientv1.Update{Ops: []*clientv1.Operation{{Op: "end", Key: "a", Status: "cancelled"}}})
+		if err != nil {
 			t.Fatal(err)
 		}
 		u.wants(410, `was cancelled","length":6`)
@@ -202,7 +213,10 @@ func TestAppendLeavesItsReplacementAlone(t *testing.T) {
 		u := s.start(toKeyA)
 		u.write("Sure")
 		s.holds("Sure", "streaming")
-		if err := s.states.store(&clientv1.Update{Ops: []*clientv1.Operation{{Op: "delete", Key: "a"}, {Op: "append", Key: "a", Text: "Sure"}}}); err != nil {
+		err := s.states.store(&clientv1.Update{
+			Ops: []*clientv1.Operation{{Op: "delete", Key: "a"}, {Op: "append", Key: "a", Text: "Sure"}},
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 		go io.WriteString(u, ", the old answer") // fails if the request has already ended
@@ -346,7 +360,9 @@ func TestAppendsHaveTheirOwnSlots(t *testing.T) {
 	if events := s.recorder.noted(&s.recorder.events); !slices.Contains(events, "rejected append_limit") {
 		t.Errorf("recorded %q, want the rejection", events)
 	}
-	if status, body := post(t, strings.Replace(s.url, "append?", "state", 1), s.bearer, `{"channel":"board"}`, "Connection", "close"); status != 200 {
+	status, body := post(t, strings.Replace(s.url, "append?", "state", 1), s.bearer, `{"channel":"board"}`,
+		"Connection", "close")
+	if status != 200 {
 		t.Errorf("an ordinary call got %d %s, want 200", status, body)
 	}
 }

@@ -43,7 +43,8 @@ func TestRepeatsKeepTheirTime(t *testing.T) {
 		for expires, want := range map[uint64]uint64{90_000: 30_000, 10_000: 1} {
 			run(s.refresh("demo", &appv1.RefreshRequest{User: "ann", ExpiresMs: expires}, attempt))
 			if cluster.ask.GetExpiresMs() != want || cluster.ask.GetOpenedBeforeMs() != cutoffMs {
-				t.Errorf("expires_ms %d: got %v, want %d ms for the connections from before the cutoff", expires, cluster.ask, want)
+				t.Errorf("expires_ms %d: got %v, want %d ms for the connections from before the cutoff",
+					expires, cluster.ask, want)
 			}
 		}
 		run(s.block("demo", &appv1.BlockRequest{User: "ann", ForMs: 90_000}))
@@ -60,8 +61,11 @@ func TestRefusedSubscriptionIsNoSuccess(t *testing.T) {
 		age         time.Duration
 		want        uint32
 	}{{false, -time.Hour, 409}, {true, -time.Hour, 503}, {true, time.Minute, 409}} {
-		response := &appv1.SubscribeResponse{Refusals: []*appv1.SubscribeResponse_Refusal{{Error: &clientv1.Error{Temporary: c.isTemporary}}}}
-		if _, err := findOmissions(response, Attempt{Cutoff: time.Now().Add(-c.age)}); statusOf(err).GetCode() != c.want {
+		response := &appv1.SubscribeResponse{
+			Refusals: []*appv1.SubscribeResponse_Refusal{{Error: &clientv1.Error{Temporary: c.isTemporary}}},
+		}
+		_, err := findOmissions(response, Attempt{Cutoff: time.Now().Add(-c.age)})
+		if statusOf(err).GetCode() != c.want {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}

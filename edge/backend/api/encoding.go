@@ -51,9 +51,11 @@ func normalizeContentType(r *http.Request, streaming bool) error {
 	case normal != "":
 		return nil
 	case streaming:
-		return newError(415, fmt.Sprintf("Content-Type %q is not supported for a streaming method; use application/grpc", names.Clip(kind)))
+		return newError(415, fmt.Sprintf(
+			"Content-Type %q is not supported for a streaming method; use application/grpc", names.Clip(kind)))
 	}
-	return newError(415, fmt.Sprintf("Content-Type %q is not supported; send JSON with Content-Type: application/json", names.Clip(kind)))
+	return newError(415, fmt.Sprintf("Content-Type %q is not supported; send JSON with Content-Type: application/json",
+		names.Clip(kind)))
 }
 
 // supportedType returns the canonical name of a media type, or "" if it is not supported.
@@ -77,7 +79,8 @@ func supportedType(kind string, streaming bool) string {
 		return ""
 	case kind == jsonType, kind == "text/json", format == "json":
 		return jsonType
-	case kind == "", kind == "text/plain", kind == "application/x-www-form-urlencoded": // the JavaScript fetch API and curl -d send these content types by default
+	case kind == "", kind == "text/plain", kind == "application/x-www-form-urlencoded":
+		// The JavaScript fetch API and curl -d send these content types by default.
 		return jsonType
 	case kind == protoType, kind == "application/protobuf", kind == "application/x-protobuf":
 		return protoType
@@ -133,7 +136,9 @@ func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding,
 func hasStringData(q proto.Message) bool {
 	switch q := q.(type) {
 	case *appv1.BatchRequest:
-		return slices.ContainsFunc(q.GetCommands(), func(c *appv1.BatchRequest_Command) bool { return hasStringData(requestOf(c)) })
+		return slices.ContainsFunc(q.GetCommands(), func(c *appv1.BatchRequest_Command) bool {
+			return hasStringData(requestOf(c))
+		})
 	case interface{ GetData() []byte }:
 		return bytes.HasPrefix(q.GetData(), []byte(`"`))
 	}
@@ -164,7 +169,8 @@ func (e encoding) unmarshal(raw []byte, m proto.Message) error {
 	}
 	var unknown *codec.UnknownError
 	if errors.As(err, &unknown) {
-		text += cmp.Or(didYouMean(names.Clip(unknown.Name), unknown.Known), "; the valid fields are "+strings.Join(unknown.Known, ", "))
+		text += cmp.Or(didYouMean(names.Clip(unknown.Name), unknown.Known),
+			"; the valid fields are "+strings.Join(unknown.Known, ", "))
 	}
 	return newError(400, text)
 }

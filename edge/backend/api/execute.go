@@ -25,7 +25,13 @@ type publisher interface {
 }
 
 type updater interface {
-	Update(tenant string, u *clientv1.Update, session, user string, cancelOnly bool, done func(*clientv1.Position, error))
+	Update(
+		tenant string,
+		u *clientv1.Update,
+		session, user string,
+		cancelOnly bool,
+		done func(*clientv1.Position, error),
+	)
 }
 
 // Command is a request from a source in this process that receives no response, such as the outbox.
@@ -65,7 +71,8 @@ func (s *Server) Execute(ctx context.Context, c Command) (unreached []string, fa
 func (s *Server) newCommandRequest(c Command) (proto.Message, error) {
 	request, known := s.requests[c.Method]
 	if !known {
-		return nil, newError(404, fmt.Sprintf("unknown method %q%s", names.Clip(c.Method), didYouMean(names.Clip(c.Method), Methods())))
+		return nil, newError(404,
+			fmt.Sprintf("unknown method %q%s", names.Clip(c.Method), didYouMean(names.Clip(c.Method), Methods())))
 	}
 	q := request.New().Interface()
 	switch region := c.Attempt.Region; {
@@ -78,7 +85,8 @@ func (s *Server) newCommandRequest(c Command) (proto.Message, error) {
 	case scopeOf(q) == ScopeRead:
 		return nil, newError(400, fmt.Sprintf("method %q only reads, and nobody would receive its response", c.Method))
 	case region != "" && !s.isLinked(region):
-		return nil, newError(410, fmt.Sprintf("the command has not reached region %q, which is no longer linked", names.Clip(region)))
+		return nil, newError(410,
+			fmt.Sprintf("the command has not reached region %q, which is no longer linked", names.Clip(region)))
 	}
 	return q, nil
 }

@@ -37,7 +37,8 @@ type caller struct {
 	admitted      bool   // the rate limit has admitted all messages of the call; see Call.AdmitMessages
 	subscribeData []byte // see Call.Subscribe
 	writer        Writer // replaces the Broker and the States if it is not nil; see Server.Execute
-	// expired is closed when a simple publish request times out. It is nil for other calls, whose contexts have a deadline.
+	// expired is closed when a simple publish request times out. It is nil for other calls, whose contexts
+	// have a deadline.
 	expired <-chan struct{}
 }
 
@@ -98,7 +99,9 @@ func (s *Server) recordItem(ctx context.Context, err error) *clientv1.Error {
 func (s *Server) recordEviction(reason Eviction, remote net.Addr) {
 	s.recorder.AppConnectionEvicted(reason)
 	host, _, _ := net.SplitHostPort(remote.String())
-	s.report(FailureEvicted, fmt.Errorf("closed an %s connection from %s because the limit of %d such connections was reached", reason, host, s.conns.limit))
+	s.report(FailureEvicted, fmt.Errorf(
+		"closed an %s connection from %s because the limit of %d such connections was reached",
+		reason, host, s.conns.limit))
 }
 
 // observeWrite passes the result of a publication or an update to the Observer, and returns err.

@@ -128,7 +128,9 @@ func StatusOf(err error) *clientv1.Error { return statusOf(err) }
 func FindKey(keys []Key, bearer string) *Key { return findKey(keys, bearer) }
 
 var (
-	errFromBrowser = newError(403, "requests from browsers are not allowed, because a web page would expose the API key to its visitors; call the API from your backend")
+	errFromBrowser = newError(403,
+		"requests from browsers are not allowed, because a web page would expose the API key to its visitors; "+
+			"call the API from your backend")
 	errStopping    = newError(503, "this node is shutting down; send the call to another node")
 	errBodyTooLong = newError(413, fmt.Sprintf("the request is longer than the limit of %d bytes", MaxRequestBytes))
 )
@@ -189,7 +191,10 @@ func (s *Server) ServeGateway(w http.ResponseWriter, r *http.Request) bool {
 	if g == nil {
 		return false
 	}
-	began, carrier, from, code := time.Now(), trace.Extract(r.Header.Values), &caller{method: method, viaGateway: true}, http.StatusOK
+	began := time.Now()
+	carrier := trace.Extract(r.Header.Values)
+	from := &caller{method: method, viaGateway: true}
+	code := http.StatusOK
 	s.decideKeepAlive(w, r, began)
 	from.source, _, _ = net.SplitHostPort(r.RemoteAddr)
 	defer func() { s.recorder.AppCallCompleted(method, code, time.Since(began), carrier) }()
@@ -219,7 +224,14 @@ func (s *Server) ServeGateway(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // runGatewayCall takes a call slot for an authenticated request, reads its body and serves it.
-func (s *Server) runGatewayCall(ctx context.Context, w http.ResponseWriter, r *http.Request, g Gateway, k *Key, status *int) error {
+func (s *Server) runGatewayCall(
+	ctx context.Context,
+	w http.ResponseWriter,
+	r *http.Request,
+	g Gateway,
+	k *Key,
+	status *int,
+) error {
 	if r.ContentLength > MaxRequestBytes {
 		return errBodyTooLong
 	}

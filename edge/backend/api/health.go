@@ -39,7 +39,8 @@ func (s *Server) addHealth() {
 	s.routes[check] = route{handler: connect.NewUnaryHandlerSimple(check, s.checkHealth, options)}
 	stream := connect.NewServerStreamHandlerSimple(watch, s.watchHealth, options)
 	s.routes[watch] = route{streaming: true, handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		stream.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), controllerKey{}, http.NewResponseController(w))))
+		stream.ServeHTTP(w,
+			r.WithContext(context.WithValue(r.Context(), controllerKey{}, http.NewResponseController(w))))
 	})}
 }
 
@@ -63,14 +64,19 @@ func newHealthResponse(status protoreflect.EnumNumber) *dynamicpb.Message {
 func (s *Server) checkHealth(_ context.Context, request *dynamicpb.Message) (*dynamicpb.Message, error) {
 	status := s.healthStatus(request)
 	if status == statusServiceUnknown {
-		return nil, connect.NewError(connect.CodeNotFound, errors.New(`unknown service; the service name must be "" or hawser.app.v1.App`))
+		return nil, connect.NewError(connect.CodeNotFound,
+			errors.New(`unknown service; the service name must be "" or hawser.app.v1.App`))
 	}
 	return newHealthResponse(status), nil
 }
 
 // watchHealth sends the current health status, followed by an update whenever the status
 // changes. It returns when the client disconnects or the server closes.
-func (s *Server) watchHealth(ctx context.Context, request *dynamicpb.Message, stream *connect.ServerStream[dynamicpb.Message]) error {
+func (s *Server) watchHealth(
+	ctx context.Context,
+	request *dynamicpb.Message,
+	stream *connect.ServerStream[dynamicpb.Message],
+) error {
 	control := ctx.Value(controllerKey{}).(*http.ResponseController)
 	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()

@@ -27,7 +27,8 @@ const shortWriteTimeout = 5 * time.Second
 
 // route describes the handler for one URL path.
 type route struct {
-	method    string // the API method, as in /v1/NAME; empty for health checks and reflection, which do not require an API key
+	// The API method, as in /v1/NAME; empty for health checks and reflection, which do not require an API key.
+	method    string
 	streaming bool
 	handler   http.Handler
 }
@@ -186,7 +187,8 @@ func (s *Server) rejectUnknownMethod(x *exchange, r *http.Request) {
 	if !short && isRPC {
 		code = connect.CodeUnimplemented
 	}
-	text := fmt.Sprintf("unknown method %q; see /v1/openapi.json%s", names.Clip(r.URL.Path), didYouMean(names.Clip(name), append(Methods(), AppendMethod)))
+	text := fmt.Sprintf("unknown method %q; see /v1/openapi.json%s",
+		names.Clip(r.URL.Path), didYouMean(names.Clip(name), append(Methods(), AppendMethod)))
 	_ = s.errors.Write(x, r, connect.NewError(code, errors.New(text))) // fails if the caller has disconnected
 }
 
@@ -223,7 +225,8 @@ func (s *Server) authenticate(x *exchange, r *http.Request) error {
 	}
 	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
-		return newError(401, "missing API key; send the header \"Authorization: Bearer KEY\" (to create a key, run \"hawser token app\")")
+		return newError(401, "missing API key; send the header \"Authorization: Bearer KEY\" (to create a key, "+
+			"run \"hawser token app\")")
 	}
 	bearer = strings.TrimSpace(bearer)
 	x.key = s.lookUpKey(bearer)
@@ -246,7 +249,8 @@ func checkRequest(w http.ResponseWriter, r *http.Request, typeErr error) error {
 		w.Header().Set("Allow", http.MethodPost)
 		return newError(405, "method not allowed; use POST")
 	case r.ContentLength > MaxRequestBytes:
-		return newError(413, fmt.Sprintf("the request is %d bytes long; the limit is %d bytes", r.ContentLength, MaxRequestBytes))
+		return newError(413,
+			fmt.Sprintf("the request is %d bytes long; the limit is %d bytes", r.ContentLength, MaxRequestBytes))
 	}
 	return typeErr
 }

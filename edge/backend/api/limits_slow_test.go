@@ -18,7 +18,8 @@ func TestStreamsWithoutAKeyAreLimited(t *testing.T) {
 	s.conns.streams = sharedStreams // pretend that other connections hold all shared streams
 	s.conns.mu.Unlock()
 	watch := func(web *http.Client) bool {
-		stream, err := connect.NewClient[wrapperspb.StringValue, wrapperspb.UInt32Value](web, url+"/grpc.health.v1.Health/Watch", connect.WithGRPC()).
+		stream, err := connect.NewClient[wrapperspb.StringValue, wrapperspb.UInt32Value](web,
+			url+"/grpc.health.v1.Health/Watch", connect.WithGRPC()).
 			CallServerStream(t.Context(), connect.NewRequest(wrapperspb.String("")))
 		if err != nil {
 			return false

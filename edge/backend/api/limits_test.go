@@ -41,7 +41,9 @@ func dial(t *testing.T, url string) rawConn {
 }
 
 func (c rawConn) send(bearer, method, body string) {
-	_, _ = fmt.Fprintf(c, "POST /v1/%s HTTP/1.1\r\nHost: api\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s", method, bearer, len(body), body)
+	_, _ = fmt.Fprintf(c,
+		"POST /v1/%s HTTP/1.1\r\nHost: api\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s",
+		method, bearer, len(body), body)
 }
 
 // status returns the status of the next response, or 0 if the connection was closed.
@@ -120,7 +122,8 @@ func TestOneCallerLeavesSlotsForOthers(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			c := &cluster{held: make(chan func())}
 			s, url := serveKeys(t, Config{MaxCalls: 16}, c, ownKey, siblingKey, allKey, otherKey)
-			grpc := connect.NewClient[appv1.PublishRequest, appv1.PublishResponse](newHTTP2Client(t), url+longPath+"Publish", connect.WithGRPC(), withBearer(own))
+			grpc := connect.NewClient[appv1.PublishRequest, appv1.PublishResponse](newHTTP2Client(t),
+				url+longPath+"Publish", connect.WithGRPC(), withBearer(own))
 			publish := func() string {
 				switch way {
 				case "HTTP/2":
@@ -141,7 +144,9 @@ func TestOneCallerLeavesSlotsForOthers(t *testing.T) {
 				calls.Go(func() { publish() })
 				defer (<-c.held)()
 			}
-			if got := publish(); !strings.Contains(got, "a share of applications.max_calls") || !slices.Contains(c.noted(&c.events), "rejected caller_share") {
+			got := publish()
+			if !strings.Contains(got, "a share of applications.max_calls") ||
+				!slices.Contains(c.noted(&c.events), "rejected caller_share") {
 				t.Errorf("the 13th call got %s; counted %q", got, c.noted(&c.events))
 			}
 			for bearer, tenant := range map[string]string{other: "other", all: "other", sibling: "greedy"} {
@@ -177,7 +182,8 @@ func TestSlotShares(t *testing.T) {
 			slot.release()
 		}
 		if slots.held.Used() != 0 || slots.held.Keys() != 0 {
-			t.Errorf("%s: after the release, %d slots and %d accounts remain", name, slots.held.Used(), slots.held.Keys())
+			t.Errorf("%s: after the release, %d slots and %d accounts remain",
+				name, slots.held.Used(), slots.held.Keys())
 		}
 	}
 }
@@ -197,7 +203,8 @@ func TestPendingBudgetPacesMessages(t *testing.T) {
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
 			broker := &slowBroker{cluster{held: make(chan func(), 100)}}
-			s := New(Config{MaxPendingBytes: 4000, MaxPublications: 40, MaxSends: 20}, depsOf(broker), Access{Rules: []channelrule.Rule{{Pattern: "news"}}})
+			s := New(Config{MaxPendingBytes: 4000, MaxPublications: 40, MaxSends: 20}, depsOf(broker),
+				Access{Rules: []channelrule.Rule{{Pattern: "news"}}})
 			response, most := requestOverNATS(s, "demo", c.method, "", c.body), 0
 			for range 100 {
 				synctest.Wait()
@@ -205,10 +212,13 @@ func TestPendingBudgetPacesMessages(t *testing.T) {
 				(<-broker.held)()
 			}
 			if got := <-response; most != c.most || !strings.HasSuffix(got, `"failed":0}`) {
-				t.Errorf("%s of %d bytes: %d were pending, want %d; response %.80s", c.method, len(c.body), most, c.most, got)
+				t.Errorf("%s of %d bytes: %d were pending, want %d; response %.80s",
+					c.method, len(c.body), most, c.most, got)
 			}
-			if err := s.Close(t.Context()); err != nil || s.pending.granted.Used() != 0 || s.pending.granted.Keys()+s.pending.waiting.Keys() != 0 {
-				t.Errorf("Close: %v; %d bytes of %d tenants remain", err, s.pending.granted.Used(), s.pending.granted.Keys()+s.pending.waiting.Keys())
+			err := s.Close(t.Context())
+			if err != nil || s.pending.granted.Used() != 0 || s.pending.granted.Keys()+s.pending.waiting.Keys() != 0 {
+				t.Errorf("Close: %v; %d bytes of %d tenants remain",
+					err, s.pending.granted.Used(), s.pending.granted.Keys()+s.pending.waiting.Keys())
 			}
 		})
 	}
@@ -261,7 +271,8 @@ func TestPendingBudgetIsFairBetweenTenants(t *testing.T) {
 			}
 		}
 		if b.granted.Used() != 300 || b.waiting.Keys() != 0 {
-			t.Errorf("after the cancellation %d bytes are used and %d tenants wait, want 300 and 0", b.granted.Used(), b.waiting.Keys())
+			t.Errorf("after the cancellation %d bytes are used and %d tenants wait, want 300 and 0",
+				b.granted.Used(), b.waiting.Keys())
 		}
 	})
 }
@@ -272,13 +283,17 @@ func TestBatchStopsAtItsDeadline(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		b := &slowBroker{}
 		s := New(Config{}, depsOf(b), Access{Rules: []channelrule.Rule{{Pattern: "news"}}})
-		body := `{"commands":[` + strings.Repeat(`{"block":{"user":"ann","for_ms":1}},`, 10) + `{"publish":{"channel":"news"}}]}`
+		body := `{"commands":[` + strings.Repeat(`{"block":{"user":"ann","for_ms":1}},`, 10) +
+			`{"publish":{"channel":"news"}}]}`
 		var response appv1.BatchResponse
-		if err := errors.Join(plainJSON.unmarshal([]byte(<-requestOverNATS(s, "demo", "batch", "", body)), &response), s.Close(t.Context())); err != nil {
+		err := errors.Join(plainJSON.unmarshal([]byte(<-requestOverNATS(s, "demo", "batch", "", body)), &response),
+			s.Close(t.Context()))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if len(b.kicked) != 5 || len(b.published) != 0 || len(response.GetAnswers()) != 11 {
-			t.Fatalf("%d blocks and %d publications started, want 5 and 0; response %v", len(b.kicked), len(b.published), &response)
+			t.Fatalf("%d blocks and %d publications started, want 5 and 0; response %v",
+				len(b.kicked), len(b.published), &response)
 		}
 		for i, answer := range response.GetAnswers() {
 			var want *clientv1.Error

@@ -114,7 +114,8 @@ func (s *Server) startRequest(ctx context.Context, q proto.Message) future {
 	case *appv1.ChannelsRequest:
 		return s.listChannels(tenant, q)
 	}
-	return failedFuture(fmt.Errorf("api: no handler for request type %T", q)) // every method in the schema needs a case in the switch above
+	// Every method in the schema needs a case in the switch above.
+	return failedFuture(fmt.Errorf("api: no handler for request type %T", q))
 }
 
 // checkScope returns an error unless k has the given scope.
@@ -130,7 +131,8 @@ func scopeOf(q proto.Message) Scope {
 	switch q.(type) {
 	case *appv1.PublishRequest, *appv1.BroadcastRequest, *appv1.UpdateRequest, *appv1.SendRequest:
 		return ScopePublish
-	case *appv1.DisconnectRequest, *appv1.SubscribeRequest, *appv1.UnsubscribeRequest, *appv1.RefreshRequest, *appv1.BlockRequest, *appv1.UnblockRequest:
+	case *appv1.DisconnectRequest, *appv1.SubscribeRequest, *appv1.UnsubscribeRequest, *appv1.RefreshRequest,
+		*appv1.BlockRequest, *appv1.UnblockRequest:
 		return ScopeUsers
 	case *appv1.PurgeRequest:
 		return ScopePurge
@@ -164,7 +166,9 @@ func checkPublication(q publication) error {
 		return newError(400, "sender: "+err.Error())
 	}
 	if session := q.GetSender().GetSession(); session != "" && !apilimits.IsSessionID(session) {
-		return newError(400, fmt.Sprintf(`sender: "session" must be a session ID, which consists of 1 to %d letters, digits, underscores or hyphens`, apilimits.MaxSessionBytes))
+		return newError(400, fmt.Sprintf(
+			`sender: "session" must be a session ID, which consists of 1 to %d letters, digits, underscores or hyphens`,
+			apilimits.MaxSessionBytes))
 	}
 	if from := q.GetSender(); len(from.GetData()) > 0 {
 		var err error
@@ -176,7 +180,9 @@ func checkPublication(q publication) error {
 		return newError(400, err.Error())
 	}
 	if session := q.GetExcludeSession(); session != "" && !apilimits.IsSessionID(session) {
-		return newError(400, fmt.Sprintf(`"exclude_session" must be a session ID, which consists of 1 to %d letters, digits, underscores or hyphens`, apilimits.MaxSessionBytes))
+		return newError(400, fmt.Sprintf(
+			`"exclude_session" must be a session ID, which consists of 1 to %d letters, digits, underscores or hyphens`,
+			apilimits.MaxSessionBytes))
 	}
 	return nil
 }
@@ -207,14 +213,24 @@ func (s *Server) publishTo(ctx context.Context, tenant, channel string, q public
 		return failedFuture(s.observeWrite("publish", tenant, channel, nil, err))
 	}
 	done := make(chan result[*appv1.PublishResponse], 1)
-	p := &clientv1.Publication{Channel: channel, Sender: q.GetSender(), Tags: q.GetTags(), Event: q.GetEvent(), ExcludeSession: q.GetExcludeSession(), Data: data}
+	p := &clientv1.Publication{
+		Channel:        channel,
+		Sender:         q.GetSender(),
+		Tags:           q.GetTags(),
+		Event:          q.GetEvent(),
+		ExcludeSession: q.GetExcludeSession(),
+		Data:           data,
+	}
 	p.Traceparent, p.Tracestate = trace.Split(trace.CarrierOf(ctx))
 	s.publisherOf(ctx).Publish(tenant, q.GetIdempotencyKey(), p, func(at *clientv1.Position, err error) {
 		release()
 		if err == nil {
 			s.recorder.AppPublished()
 		}
-		done <- result[*appv1.PublishResponse]{&appv1.PublishResponse{Position: at}, s.observeWrite("publish", tenant, channel, at, err)}
+		done <- result[*appv1.PublishResponse]{
+			&appv1.PublishResponse{Position: at},
+			s.observeWrite("publish", tenant, channel, at, err),
+		}
 	})
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
@@ -251,7 +267,11 @@ func (s *Server) broadcast(ctx context.Context, tenant string, q *appv1.Broadcas
 			if err != nil {
 				all.Failed++
 			}
-			all.Answers = append(all.Answers, &appv1.BroadcastResponse_Answer{Channel: q.GetChannels()[i], Position: published.GetPosition(), Error: s.recordItem(ctx, err)})
+			all.Answers = append(all.Answers, &appv1.BroadcastResponse_Answer{
+				Channel:  q.GetChannels()[i],
+				Position: published.GetPosition(),
+				Error:    s.recordItem(ctx, err),
+			})
 		}
 		return all, nil
 	}
@@ -336,7 +356,11 @@ func requestOf(command *appv1.BatchRequest_Command) proto.Message {
 
 // batchAnswer builds the response to one command of a batch. A successful result is stored
 // in the response field with the same name as the command's field.
-func batchAnswer(command *appv1.BatchRequest_Command, done proto.Message, failure *clientv1.Error) *appv1.BatchResponse_Answer {
+func batchAnswer(
+	command *appv1.BatchRequest_Command,
+	done proto.Message,
+	failure *clientv1.Error,
+) *appv1.BatchResponse_Answer {
 	if failure != nil {
 		return &appv1.BatchResponse_Answer{Body: &appv1.BatchResponse_Answer_Error{Error: failure}}
 	}
@@ -367,8 +391,13 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 	if err != nil {
 		return failedFuture(newError(400, err.Error()))
 	}
-	query := &clientv1.GetHistory{Channel: q.GetChannel(), Since: q.GetSince(), Before: q.GetBefore(), Newest: q.GetNewest() || q.GetBefore() != nil,
-		Limit: cmp.Or(q.GetLimit(), defaultPage)}
+	query := &clientv1.GetHistory{
+		Channel: q.GetChannel(),
+		Since:   q.GetSince(),
+		Before:  q.GetBefore(),
+		Newest:  q.GetNewest() || q.GetBefore() != nil,
+		Limit:   cmp.Or(q.GetLimit(), defaultPage),
+	}
 	done := make(chan result[*clientv1.History], 1)
 	s.broker.History(tenant, query, func(h *clientv1.History, err error) { done <- result[*clientv1.History]{h, err} })
 	return func(ctx context.Context) (proto.Message, error) {
@@ -376,12 +405,20 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 		if err != nil {
 			return nil, err
 		}
-		pubs := codec.AllForDelivery(filter.Pick(h.GetPublications()), rule.Data == channelrule.TextData && usesPlainJSON(ctx))
+		pubs := codec.AllForDelivery(filter.Pick(h.GetPublications()),
+			rule.Data == channelrule.TextData && usesPlainJSON(ctx))
 		if !isViaGateway(ctx) {
 			pubs = codec.AllWithoutSenderDetails(pubs)
 		}
-		return &appv1.HistoryResponse{Publications: pubs, Position: h.GetPosition(), Earlier: h.GetEarlier(),
-			More: h.GetMore(), Gap: h.GetGap(), Truncated: h.GetTruncated(), Bytes: rule.Data == channelrule.BytesData}, nil
+		return &appv1.HistoryResponse{
+			Publications: pubs,
+			Position:     h.GetPosition(),
+			Earlier:      h.GetEarlier(),
+			More:         h.GetMore(),
+			Gap:          h.GetGap(),
+			Truncated:    h.GetTruncated(),
+			Bytes:        rule.Data == channelrule.BytesData,
+		}, nil
 	}
 }
 
@@ -390,11 +427,15 @@ func (s *Server) presence(tenant, channel string) future {
 	case err != nil:
 		return failedFuture(err)
 	case !rule.Presence:
-		return failedFuture(newError(403, "presence is not enabled for this channel; set \"presence: true\" in the channel's rule"))
+		return failedFuture(newError(403,
+			"presence is not enabled for this channel; set \"presence: true\" in the channel's rule"))
 	}
 	done := make(chan result[*appv1.PresenceResponse], 1)
 	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total, users int, err error) {
-		done <- result[*appv1.PresenceResponse]{&appv1.PresenceResponse{Members: members, Total: uint32(total), Users: uint32(users)}, err}
+		done <- result[*appv1.PresenceResponse]{
+			&appv1.PresenceResponse{Members: members, Total: uint32(total), Users: uint32(users)},
+			err,
+		}
 	})
 	return func(ctx context.Context) (proto.Message, error) {
 		p, err := await(ctx, done)
@@ -440,7 +481,8 @@ func (s *Server) send(ctx context.Context, tenant string, q *appv1.SendRequest) 
 	done := make(chan result[*appv1.SendResponse], 1)
 	end := func(delivered bool, err error) {
 		release()
-		unreached, err := splitUnreached(err) // not an error even for a gateway, because a retry would duplicate the message
+		// Not an error even for a gateway, because a retry would duplicate the message.
+		unreached, err := splitUnreached(err)
 		done <- result[*appv1.SendResponse]{&appv1.SendResponse{Delivered: delivered, Unreached: unreached}, err}
 	}
 	switch regions, hasRegions := s.cluster.(Regions); {

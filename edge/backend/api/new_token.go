@@ -41,14 +41,21 @@ func shareTokenCutoff(ctx context.Context) context.Context {
 // except that a Command reports the regions in its response.
 func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 	if q.GetUser() == "" || q.GetExpiresMs() != 0 || q.GetClaims() != nil {
-		return failedFuture(newError(400, `"new_token" requires "user", and cannot be combined with "expires_ms" or "claims"`))
+		return failedFuture(newError(400,
+			`"new_token" requires "user", and cannot be combined with "expires_ms" or "claims"`))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		cutoff := tokenCutoff(ctx)
 		if !ticks.Sleep(ctx, time.Until(cutoff)) { // otherwise the clients' new tokens would be rejected too
 			return nil, newError(503, "the call ended before the tokens were revoked; retry the request")
 		}
-		done, err := s.cluster.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), RevokeTokensMs: cutoff.UnixMilli(), Refresh: true, ExpiresMs: 1})
+		done, err := s.cluster.Change(ctx, &clusterv1.ChangeAsk{
+			Tenant:         tenant,
+			User:           q.GetUser(),
+			RevokeTokensMs: cutoff.UnixMilli(),
+			Refresh:        true,
+			ExpiresMs:      1,
+		})
 		if refusals := done.GetRefusals(); len(refusals) > 0 {
 			return nil, newError(503, refusals[0].GetMessage())
 		}
@@ -58,7 +65,8 @@ func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 		}
 		response.Unreached, err = splitUnreached(err)
 		if regions := response.Unreached.GetRegions(); len(regions) > 0 && !isCommand(ctx) {
-			err = newError(503, "these regions may still accept the old tokens, because they are unreachable or run an older release: "+strings.Join(regions, ", "))
+			err = newError(503, "these regions may still accept the old tokens, "+
+				"because they are unreachable or run an older release: "+strings.Join(regions, ", "))
 		}
 		if err != nil && response.Warning != nil {
 			err = newError(statusOf(err).GetCode(), statusOf(err).GetMessage()+"; in addition, "+lockoutWarning)

@@ -28,9 +28,10 @@ var reflectionPackages = []protoreflect.FullName{"grpc.reflection.v1", "grpc.ref
 func (s *Server) addReflection() {
 	for _, version := range reflectionPackages {
 		path := "/" + string(version) + ".ServerReflection/ServerReflectionInfo"
-		handler := connect.NewBidiStreamHandler(path, func(_ context.Context, stream *connect.BidiStream[dynamicpb.Message, dynamicpb.Message]) error {
-			return s.serveReflection(version, stream)
-		}, standardOptions(version.Append("ServerReflectionRequest")))
+		handler := connect.NewBidiStreamHandler(path,
+			func(_ context.Context, stream *connect.BidiStream[dynamicpb.Message, dynamicpb.Message]) error {
+				return s.serveReflection(version, stream)
+			}, standardOptions(version.Append("ServerReflectionRequest")))
 		s.routes[path] = route{streaming: true, handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			// Closing the body interrupts Receive, so that an open stream does not delay Close.
 			defer context.AfterFunc(s.serving, func() { _ = r.Body.Close() })()
@@ -39,7 +40,10 @@ func (s *Server) addReflection() {
 	}
 }
 
-func (s *Server) serveReflection(version protoreflect.FullName, stream *connect.BidiStream[dynamicpb.Message, dynamicpb.Message]) error {
+func (s *Server) serveReflection(
+	version protoreflect.FullName,
+	stream *connect.BidiStream[dynamicpb.Message, dynamicpb.Message],
+) error {
 	for {
 		request, err := stream.Receive()
 		switch {

@@ -23,7 +23,8 @@ type UnreachedError []string
 
 // Error returns the message for the caller.
 func (e UnreachedError) Error() string {
-	return "no confirmation from region " + strings.Join(e, ", ") + ", which may host matching sessions; the request has taken effect in the other regions"
+	return "no confirmation from region " + strings.Join(e, ", ") +
+		", which may host matching sessions; the request has taken effect in the other regions"
 }
 
 // Status returns the error status for a gateway, whose responses cannot list the regions.

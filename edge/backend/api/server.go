@@ -52,7 +52,8 @@ type Config struct {
 	MaxPublications, MaxSends, MaxPendingBytes int
 }
 
-// Deps holds the dependencies of a Server. All fields except Evacuating, Tenants, IsLoading and IsCatchingUp are required.
+// Deps holds the dependencies of a Server. All fields except Evacuating, Tenants, IsLoading and
+// IsCatchingUp are required.
 type Deps struct {
 	Broker   Broker
 	Cluster  Cluster
@@ -158,11 +159,27 @@ type Server struct {
 // HTTP connections.
 func New(cfg Config, deps Deps, access Access) *Server {
 	maxCalls := cmp.Or(cfg.MaxCalls, DefaultMaxCalls)
-	s := &Server{broker: deps.Broker, cluster: deps.Cluster, recorder: deps.Recorder, ready: deps.Ready, evacuating: deps.Evacuating, admitMessages: deps.AdmitMessages, report: deps.Report,
-		routes: make(map[string]route), requests: make(map[string]protoreflect.MessageType), errors: connect.NewErrorWriter(),
-		states: deps.States, observer: deps.Observer, tenants: deps.Tenants, isLoading: deps.IsLoading, catchingUp: deps.IsCatchingUp,
-		slots: newCallSlots(maxCalls), appendSlots: newCallSlots(appendsPerCall * maxCalls),
-		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096), cmp.Or(cfg.MaxSends, 2048))}
+	s := &Server{
+		broker:        deps.Broker,
+		cluster:       deps.Cluster,
+		recorder:      deps.Recorder,
+		ready:         deps.Ready,
+		evacuating:    deps.Evacuating,
+		admitMessages: deps.AdmitMessages,
+		report:        deps.Report,
+		routes:        make(map[string]route),
+		requests:      make(map[string]protoreflect.MessageType),
+		errors:        connect.NewErrorWriter(),
+		states:        deps.States,
+		observer:      deps.Observer,
+		tenants:       deps.Tenants,
+		isLoading:     deps.IsLoading,
+		catchingUp:    deps.IsCatchingUp,
+		slots:         newCallSlots(maxCalls),
+		appendSlots:   newCallSlots(appendsPerCall * maxCalls),
+		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096),
+			cmp.Or(cfg.MaxSends, 2048)),
+	}
 	s.pending.admit = deps.AdmitMessage
 	s.conns = newConnections(max(connectionsPerCall*maxCalls, minConnections), s.recordEviction)
 	s.callCtx, s.cancelCalls = context.WithCancel(context.Background())
@@ -180,9 +197,19 @@ func New(cfg Config, deps Deps, access Access) *Server {
 }
 
 func (s *Server) newHTTP() *http.Server {
-	server := &http.Server{Handler: s, TLSConfig: s.tls.Clone(), ConnContext: s.conns.accept, ConnState: s.conns.observeState, Protocols: new(http.Protocols),
-		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: callTimeout + 15*time.Second, IdleTimeout: 2 * time.Minute,
-		MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
+	server := &http.Server{
+		Handler:           s,
+		TLSConfig:         s.tls.Clone(),
+		ConnContext:       s.conns.accept,
+		ConnState:         s.conns.observeState,
+		Protocols:         new(http.Protocols),
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       15 * time.Second,
+		WriteTimeout:      callTimeout + 15*time.Second,
+		IdleTimeout:       2 * time.Minute,
+		MaxHeaderBytes:    16 << 10,
+		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+	}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetHTTP2(true)
 	server.Protocols.SetUnencryptedHTTP2(true) // gRPC without TLS
@@ -257,7 +284,8 @@ func (s *Server) Close(ctx context.Context) error {
 	var failure error
 	for _, server := range servers {
 		if err := server.Shutdown(ctx); err != nil {
-			failure = errors.Join(fmt.Errorf("application API: calls in progress were aborted: %w", err), server.Close())
+			failure = errors.Join(fmt.Errorf("application API: calls in progress were aborted: %w", err),
+				server.Close())
 		}
 	}
 	return failure

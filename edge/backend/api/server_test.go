@@ -73,11 +73,16 @@ func (c *cluster) History(_ string, q *clientv1.GetHistory, done func(*clientv1.
 	c.query = q
 	c.mu.Unlock()
 	if q.GetBefore() != nil {
-		done(&clientv1.History{Earlier: &clientv1.Position{Incarnation: "i", Seq: 1}, Publications: []*clientv1.Publication{
-			{Seq: 1, Tags: map[string]string{"region": "eu"}}, {Seq: 2, Tags: map[string]string{"region": "us"}}}}, nil)
+		done(&clientv1.History{
+			Earlier: &clientv1.Position{Incarnation: "i", Seq: 1},
+			Publications: []*clientv1.Publication{
+				{Seq: 1, Tags: map[string]string{"region": "eu"}}, {Seq: 2, Tags: map[string]string{"region": "us"}}},
+		}, nil)
 		return
 	}
-	done(&clientv1.History{Publications: []*clientv1.Publication{{Channel: q.GetChannel(), Seq: uint64(q.GetLimit()), Data: []byte("11")}}}, nil)
+	done(&clientv1.History{
+		Publications: []*clientv1.Publication{{Channel: q.GetChannel(), Seq: uint64(q.GetLimit()), Data: []byte("11")}},
+	}, nil)
 }
 
 func (c *cluster) Members(_, _ string, done func([]*clientv1.Member, int, int, error)) {
@@ -88,9 +93,14 @@ func (c *cluster) Sessions(_ context.Context, _, user, after string) (*appv1.Ses
 	switch user {
 	case "ann":
 		if after == "" {
-			return &appv1.SessionsResponse{Sessions: []*appv1.SessionsResponse_Session{{Session: "s1", Node: "node-1", OpenedMs: 5}}, More: true}, nil
+			return &appv1.SessionsResponse{
+				Sessions: []*appv1.SessionsResponse_Session{{Session: "s1", Node: "node-1", OpenedMs: 5}},
+				More:     true,
+			}, nil
 		}
-		return &appv1.SessionsResponse{Sessions: []*appv1.SessionsResponse_Session{{Session: "s2", Node: "node-2", OpenedMs: 6}}}, nil
+		return &appv1.SessionsResponse{
+			Sessions: []*appv1.SessionsResponse_Session{{Session: "s2", Node: "node-2", OpenedMs: 6}},
+		}, nil
 	case "broken":
 		return nil, errors.New("a secret of the node")
 	}
@@ -112,7 +122,14 @@ func (c *cluster) Kick(_ context.Context, tenant, session string) (bool, error) 
 
 func (c *cluster) Change(_ context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
 	if request.GetSession() == "full" {
-		return &clusterv1.ChangeAnswer{Refusals: []*clusterv1.ChangeAnswer_Refusal{{Session: "full", Channel: "news", Code: 429, Message: "too many"}}}, nil
+		return &clusterv1.ChangeAnswer{
+			Refusals: []*clusterv1.ChangeAnswer_Refusal{{
+				Session: "full",
+				Channel: "news",
+				Code:    429,
+				Message: "too many",
+			}},
+		}, nil
 	}
 	return &clusterv1.ChangeAnswer{Sessions: 2}, nil
 }
@@ -131,7 +148,12 @@ func (c *cluster) Blocked(tenant, after string) ([]*clusterv1.Block, bool) {
 }
 
 func (c *cluster) Channels(_ context.Context, q *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error) {
-	return &clusterv1.ChannelsAnswer{Channels: []*clusterv1.ChannelsAnswer_Channel{{Channel: q.GetPattern() + q.GetAfter(), Subscribers: q.GetLimit()}}}, nil
+	return &clusterv1.ChannelsAnswer{
+		Channels: []*clusterv1.ChannelsAnswer_Channel{{
+			Channel:     q.GetPattern() + q.GetAfter(),
+			Subscribers: q.GetLimit(),
+		}},
+	}, nil
 }
 
 func (c *cluster) AppCallCompleted(method string, code int, _ time.Duration, _ string) {
@@ -175,7 +197,15 @@ type backend interface {
 }
 
 func depsOf(c backend) Deps {
-	return Deps{Broker: c, Cluster: c, States: newFakeStates(), Recorder: c, Logger: slog.New(slog.DiscardHandler), Ready: c.ready, Report: c.report}
+	return Deps{
+		Broker:   c,
+		Cluster:  c,
+		States:   newFakeStates(),
+		Recorder: c,
+		Logger:   slog.New(slog.DiscardHandler),
+		Ready:    c.ready,
+		Report:   c.report,
+	}
 }
 
 // serve runs a server and returns two bearer tokens. The first is valid for all tenants and
@@ -197,7 +227,14 @@ func serveKeys(t *testing.T, cfg Config, c backend, keys ...Key) (s *Server, url
 	if err != nil {
 		t.Fatal(err)
 	}
-	s = New(cfg, depsOf(c), Access{Keys: keys, Rules: []channelrule.Rule{{Pattern: "news", Presence: true}, {Pattern: "raw", Data: channelrule.BytesData}, {Pattern: "board", Class: channelrule.State}}})
+	s = New(cfg, depsOf(c), Access{
+		Keys: keys,
+		Rules: []channelrule.Rule{
+			{Pattern: "news", Presence: true},
+			{Pattern: "raw", Data: channelrule.BytesData},
+			{Pattern: "board", Class: channelrule.State},
+		},
+	})
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
 	t.Cleanup(func() {
@@ -245,31 +282,60 @@ func TestMethods(t *testing.T) {
 	c := &cluster{}
 	url, key, _ := serve(t, Config{}, c)
 	for _, call := range []struct{ method, body, want string }{
-		{"publish", `{"tenant":"demo","channel":"news","data":{"n": 1},"idempotency_key":"k","sender":{"user":"ann"}}`, `{}`},
-		{"broadcast", `{"tenant":"demo","channels":["news","none"],"data_base64":"aGk="}`,
-			`{"answers":[{"channel":"news"},{"channel":"none","error":{"code":404,"message":"unknown channel: no channel rule matches this channel name","temporary":false}}],"failed":1}`},
-		{"batch", `{"commands":[{"publish":{"tenant":"demo","channel":"raw","data":"x"}},{"publish":{"channel":"news"}},{"send":{"tenant":"demo","user":"ann"}},{"disconnect":{"tenant":"demo","session":"gone"}},{}]}`,
+		{"publish",
+			`{"tenant":"demo","channel":"news","data":{"n": 1},"idempotency_key":"k","sender":{"user":"ann"}}`, `{}`},
+		{
+			"broadcast",
+			`{"tenant":"demo","channels":["news","none"],"data_base64":"aGk="}`,
+			`{"answers":[{"channel":"news"},{"channel":"none","error":{"code":404,"message":"unknown channel: no channel rule matches this channel name","temporary":false}}],"failed":1}`,
+		},
+		{
+			"batch",
+			`{"commands":[{"publish":{"tenant":"demo","channel":"raw","data":"x"}},{"publish":{"channel":"news"}},{"send":{"tenant":"demo","user":"ann"}},{"disconnect":{"tenant":"demo","session":"gone"}},{}]}`,
 			`{"answers":[{"publish":{}},{"error":{"code":400,"message":"the \"tenant\" field is required because this API key is valid for all tenants","temporary":false}},{"send":{"delivered":true}},{"disconnect":{"sessions":0}},` +
-				`{"error":{"code":400,"message":"the command is empty; set exactly one field, such as \"publish\"","temporary":false}}],"failed":2}`},
-		{"history", `{"tenant":"demo","channel":"news"}`, `{"publications":[{"channel":"news","seq":100,"data":11}],"more":false,"gap":false,"bytes":false,"truncated":false}`},
-		{"history", `{"tenant":"demo","channel":"raw","limit":5}`, `{"publications":[{"channel":"raw","seq":5,"data_base64":"MTE="}],"more":false,"gap":false,"bytes":true,"truncated":false}`},
-		{"presence", `{"tenant":"demo","channel":"news"}`, `{"members":[{"session":"s1","user":"ann","claims":{"name":"Ann"}}],"total":7,"users":5}`},
-		{"count", `{"tenant":"demo","channels":["news","raw"]}`,
-			`{"answers":[{"channel":"news","total":7,"users":5},{"channel":"raw","total":0,"error":{"code":403,"message":"presence is not enabled for this channel; set \"presence: true\" in the channel's rule","temporary":false},"users":0}]}`},
+				`{"error":{"code":400,"message":"the command is empty; set exactly one field, such as \"publish\"","temporary":false}}],"failed":2}`,
+		},
+		{
+			"history",
+			`{"tenant":"demo","channel":"news"}`,
+			`{"publications":[{"channel":"news","seq":100,"data":11}],"more":false,"gap":false,"bytes":false,"truncated":false}`,
+		},
+		{
+			"history",
+			`{"tenant":"demo","channel":"raw","limit":5}`,
+			`{"publications":[{"channel":"raw","seq":5,"data_base64":"MTE="}],"more":false,"gap":false,"bytes":true,"truncated":false}`,
+		},
+		{"presence", `{"tenant":"demo","channel":"news"}`,
+			`{"members":[{"session":"s1","user":"ann","claims":{"name":"Ann"}}],"total":7,"users":5}`},
+		{
+			"count",
+			`{"tenant":"demo","channels":["news","raw"]}`,
+			`{"answers":[{"channel":"news","total":7,"users":5},{"channel":"raw","total":0,"error":{"code":403,"message":"presence is not enabled for this channel; set \"presence: true\" in the channel's rule","temporary":false},"users":0}]}`,
+		},
 		{"subscribe", `{"tenant":"demo","user":"ann","channels":["news"]}`, `{"sessions":2,"refusals":[]}`},
-		{"subscribe", `{"tenant":"demo","session":"full","channels":["news"]}`,
-			`{"sessions":0,"refusals":[{"session":"full","channel":"news","error":{"code":429,"message":"too many","temporary":false}}]}`},
+		{
+			"subscribe",
+			`{"tenant":"demo","session":"full","channels":["news"]}`,
+			`{"sessions":0,"refusals":[{"session":"full","channel":"news","error":{"code":429,"message":"too many","temporary":false}}]}`,
+		},
 		{"unsubscribe", `{"tenant":"demo","user":"ann","channels":["news"]}`, `{"sessions":2}`},
 		{"refresh", `{"tenant":"demo","user":"ann","expires_ms":1000,"claims":{"name":"Ann"}}`, `{"sessions":2}`},
 		{"block", `{"tenant":"demo","user":"ann","for_ms":60000}`, `{"sessions":60}`},
 		{"unblock", `{"tenant":"demo","user":"ann"}`, `{"blocked":true}`},
 		{"blocked", `{"tenant":"demo","after":"x"}`, `{"users":[{"user":"demox","until_ms":7}],"more":true}`},
-		{"channels", `{"tenant":"demo","pattern":"room.*","after":"x"}`, `{"channels":[{"channel":"room.*x","subscribers":100}],"more":false}`},
-		{"batch", `{"commands":[{"block":{"tenant":"demo","user":"ann","for_ms":1000}}]}`, `{"answers":[{"block":{"sessions":1}}],"failed":0}`},
-		{"sessions", `{"tenant":"demo","user":"ann"}`, `{"sessions":[{"session":"s1","node":"node-1","opened_ms":5}],"more":true}`},
-		{"sessions", `{"tenant":"demo","user":"ann","after":"s1"}`, `{"sessions":[{"session":"s2","node":"node-2","opened_ms":6}],"more":false}`},
-		{"history", `{"tenant":"demo","channel":"news","before":{"incarnation":"i","seq":3},"filter":{"region":"us"}}`,
-			`{"publications":[{"seq":2,"tags":{"region":"us"}}],"more":false,"gap":false,"bytes":false,"earlier":{"incarnation":"i","seq":1},"truncated":false}`},
+		{"channels", `{"tenant":"demo","pattern":"room.*","after":"x"}`,
+			`{"channels":[{"channel":"room.*x","subscribers":100}],"more":false}`},
+		{"batch", `{"commands":[{"block":{"tenant":"demo","user":"ann","for_ms":1000}}]}`,
+			`{"answers":[{"block":{"sessions":1}}],"failed":0}`},
+		{"sessions", `{"tenant":"demo","user":"ann"}`,
+			`{"sessions":[{"session":"s1","node":"node-1","opened_ms":5}],"more":true}`},
+		{"sessions", `{"tenant":"demo","user":"ann","after":"s1"}`,
+			`{"sessions":[{"session":"s2","node":"node-2","opened_ms":6}],"more":false}`},
+		{
+			"history",
+			`{"tenant":"demo","channel":"news","before":{"incarnation":"i","seq":3},"filter":{"region":"us"}}`,
+			`{"publications":[{"seq":2,"tags":{"region":"us"}}],"more":false,"gap":false,"bytes":false,"earlier":{"incarnation":"i","seq":1},"truncated":false}`,
+		},
 		{"send", `{"tenant":"demo","session":"s2"}`, `{"delivered":false}`},
 		{"disconnect", `{"tenant":"demo","user":"ann"}`, `{"sessions":2}`},
 	} {
@@ -277,13 +343,16 @@ func TestMethods(t *testing.T) {
 			t.Errorf("%s %s\ngot  %d %s\nwant 200 %s", call.method, call.body, status, got, call.want)
 		}
 	}
-	if want := []string{`demo news k ann {"n": 1}`, "demo news   hi", `demo raw   "x"`}; !slices.Equal(c.published, want) {
+	want := []string{`demo news k ann {"n": 1}`, "demo news   hi", `demo raw   "x"`}
+	if !slices.Equal(c.published, want) {
 		t.Errorf("published %q, want %q", c.published, want)
 	}
 	if !c.query.GetNewest() || c.query.GetBefore().GetSeq() != 3 {
 		t.Errorf("the last history query was %v, want the newest before 3", c.query)
 	}
-	if want := []string{"first ask about demo gone", "demo gone", "first ask about demo ann", "demo s1", "demo s2"}; !slices.Equal(c.kicked, want) {
+	if want := []string{
+		"first ask about demo gone", "demo gone", "first ask about demo ann", "demo s1", "demo s2",
+	}; !slices.Equal(c.kicked, want) {
 		t.Errorf("kicked %q, want %q", c.kicked, want)
 	}
 }
@@ -344,7 +413,8 @@ func TestGRPC(t *testing.T) {
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	defer transport.CloseIdleConnections()
 	for _, option := range []connect.ClientOption{connect.WithGRPC(), connect.WithGRPCWeb()} {
-		client := connect.NewClient[appv1.PresenceRequest, appv1.PresenceResponse](&http.Client{Transport: transport}, url+longPath+"Presence", option)
+		client := connect.NewClient[appv1.PresenceRequest, appv1.PresenceResponse](&http.Client{Transport: transport},
+			url+longPath+"Presence", option)
 		ask := func(bearer, channel string) (*appv1.PresenceResponse, error) {
 			r := connect.NewRequest(&appv1.PresenceRequest{Tenant: "demo", Channel: channel})
 			r.Header().Set("Authorization", "Bearer "+bearer)
@@ -354,7 +424,8 @@ func TestGRPC(t *testing.T) {
 			}
 			return answer.Msg, nil
 		}
-		if got, err := ask(key, "news"); err != nil || got.GetTotal() != 7 || got.GetUsers() != 5 || got.GetMembers()[0].GetUser() != "ann" {
+		got, err := ask(key, "news")
+		if err != nil || got.GetTotal() != 7 || got.GetUsers() != 5 || got.GetMembers()[0].GetUser() != "ann" {
 			t.Errorf("got %v, %v", got, err)
 		}
 		if _, err := ask(key, "none"); connect.CodeOf(err) != connect.CodeNotFound {
@@ -374,8 +445,10 @@ func TestNATS(t *testing.T) {
 	for _, call := range []struct{ method, body, want string }{
 		{"count", `{"channels":["news"]}`, `{"answers":[{"channel":"news","total":7,"users":5}]}`},
 		{"blocked", ``, `{"users":[{"user":"demo","until_ms":7}],"more":true}`},
-		{"presence", `{"channel":"none"}`, `{"error":"unknown channel: no channel rule matches this channel name","code":404}`},
-		{"presence", `{"tenant":"other","channel":"news"}`, `{"error":"the \"tenant\" field does not match the tenant of the API key or NATS subject","code":403}`},
+		{"presence", `{"channel":"none"}`,
+			`{"error":"unknown channel: no channel rule matches this channel name","code":404}`},
+		{"presence", `{"tenant":"other","channel":"news"}`,
+			`{"error":"the \"tenant\" field does not match the tenant of the API key or NATS subject","code":403}`},
 		{"presence", `{"chanel":"news"}`, `{"error":"chanel: unknown field; did you mean channel?","code":400}`},
 		{"presense", `{}`, `{"error":"unknown method presense; did you mean presence?","code":404}`},
 	} {
@@ -395,9 +468,16 @@ func TestUserAsNumber(t *testing.T) {
 	c := &cluster{}
 	url, key, _ := serve(t, Config{}, c)
 	for method, rest := range map[string]string{
-		"publish": `"channel":"news","sender":{"user":42}`, "broadcast": `"channels":["news"],"sender":{"user":42}`,
-		"send": `"user":42`, "sessions": `"user":42`, "disconnect": `"user":42`, "unblock": `"user":42`, "block": `"user":42,"for_ms":1000.0`,
-		"subscribe": `"user":42,"channels":["news"]`, "unsubscribe": `"user":42,"channels":["news"]`, "refresh": `"user":42,"expires_ms":1`,
+		"publish":     `"channel":"news","sender":{"user":42}`,
+		"broadcast":   `"channels":["news"],"sender":{"user":42}`,
+		"send":        `"user":42`,
+		"sessions":    `"user":42`,
+		"disconnect":  `"user":42`,
+		"unblock":     `"user":42`,
+		"block":       `"user":42,"for_ms":1000.0`,
+		"subscribe":   `"user":42,"channels":["news"]`,
+		"unsubscribe": `"user":42,"channels":["news"]`,
+		"refresh":     `"user":42,"expires_ms":1`,
 	} {
 		if status, got := post(t, url+"/v1/"+method, key, `{"tenant":"demo",`+rest+`}`); status != 200 {
 			t.Errorf("%s: got %d %s", method, status, got)
@@ -440,8 +520,11 @@ func TestFailureReports(t *testing.T) {
 	post(t, url+"/v1/publish", key, `{"chanel":"news"}`)
 	post(t, url+"/", "", ``)
 	want := []string{
-		fmt.Sprint(FailureUnauthenticated, " publish from 127.0.0.1: no such key; check that the API key is correct, and that it belongs to a tenant or is listed in applications.keys on this node"),
-		fmt.Sprint(FailureForbidden, " batch from 127.0.0.1 with key reader: API key reader does not have the \"publish\" scope"),
+		fmt.Sprint(FailureUnauthenticated,
+			" publish from 127.0.0.1: no such key; check that the API key is correct, "+
+				"and that it belongs to a tenant or is listed in applications.keys on this node"),
+		fmt.Sprint(FailureForbidden,
+			" batch from 127.0.0.1 with key reader: API key reader does not have the \"publish\" scope"),
 		fmt.Sprint(FailureInternal, " sessions from 127.0.0.1 with key all: a secret of the node"),
 	}
 	if got := c.noted(&c.reports); !slices.Equal(got, want) {

@@ -19,14 +19,17 @@ func TestHealth(t *testing.T) {
 	s, url := serveKeys(t, Config{}, c)
 	web := newHTTP2Client(t)
 	client := func(method string) *connect.Client[wrapperspb.StringValue, wrapperspb.UInt32Value] {
-		return connect.NewClient[wrapperspb.StringValue, wrapperspb.UInt32Value](web, url+"/grpc.health.v1.Health/"+method, connect.WithGRPC())
+		return connect.NewClient[wrapperspb.StringValue, wrapperspb.UInt32Value](web,
+			url+"/grpc.health.v1.Health/"+method, connect.WithGRPC())
 	}
 	for _, service := range []string{"", "hawser.app.v1.App"} {
-		if got, err := client("Check").CallUnary(t.Context(), connect.NewRequest(wrapperspb.String(service))); err != nil || got.Msg.GetValue() != 1 {
+		got, err := client("Check").CallUnary(t.Context(), connect.NewRequest(wrapperspb.String(service)))
+		if err != nil || got.Msg.GetValue() != 1 {
 			t.Errorf("%q: got %v, %v, want SERVING", service, got, err)
 		}
 	}
-	if _, err := client("Check").CallUnary(t.Context(), connect.NewRequest(wrapperspb.String("other"))); connect.CodeOf(err) != connect.CodeNotFound {
+	if _, err := client("Check").CallUnary(t.Context(),
+		connect.NewRequest(wrapperspb.String("other"))); connect.CodeOf(err) != connect.CodeNotFound {
 		t.Errorf("unknown service: got %v", err)
 	}
 	stream, err := client("Watch").CallServerStream(t.Context(), connect.NewRequest(wrapperspb.String("")))

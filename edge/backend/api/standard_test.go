@@ -26,9 +26,18 @@ func TestStandardDescriptors(t *testing.T) {
 	if err := errors.Join(err, err2); err != nil {
 		t.Fatal(err)
 	}
-	paths := []string{"grpc/health/v1/health.proto", "grpc/reflection/v1/reflection.proto", "grpc/reflection/v1alpha/reflection.proto"}
-	compiler := protocompile.Compiler{Resolver: &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(map[string]string{
-		paths[0]: string(health), paths[1]: string(reflection), paths[2]: strings.Replace(string(reflection), "reflection.v1;", "reflection.v1alpha;", 1)})}}
+	paths := []string{
+		"grpc/health/v1/health.proto",
+		"grpc/reflection/v1/reflection.proto",
+		"grpc/reflection/v1alpha/reflection.proto",
+	}
+	compiler := protocompile.Compiler{
+		Resolver: &protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(map[string]string{
+			paths[0]: string(health),
+			paths[1]: string(reflection),
+			paths[2]: strings.Replace(string(reflection), "reflection.v1;", "reflection.v1alpha;", 1),
+		})},
+	}
 	files, err := compiler.Compile(t.Context(), paths...)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +64,8 @@ func TestReflection(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for _, version := range reflectionPackages {
-		stream := connect.NewClient[dynamicpb.Message, dynamicpb.Message](web, url+"/"+string(version)+".ServerReflection/ServerReflectionInfo", connect.WithGRPC(),
+		stream := connect.NewClient[dynamicpb.Message, dynamicpb.Message](web,
+			url+"/"+string(version)+".ServerReflection/ServerReflectionInfo", connect.WithGRPC(),
 			connect.WithResponseInitializer(func(_ connect.Spec, m any) error {
 				*m.(*dynamicpb.Message) = *newStandardMessage(version.Append("ServerReflectionResponse"))
 				return nil
@@ -84,7 +94,8 @@ func TestReflection(t *testing.T) {
 			symbols = append(symbols, service.Get(fieldOf(service, "name")).String())
 		}
 		for _, symbol := range symbols {
-			found, set := ask(`{"file_containing_symbol":"`+symbol+`"}`, "file_descriptor_response"), new(descriptorpb.FileDescriptorSet)
+			found := ask(`{"file_containing_symbol":"`+symbol+`"}`, "file_descriptor_response")
+			set := new(descriptorpb.FileDescriptorSet)
 			raw := found.Get(fieldOf(found, "file_descriptor_proto")).List()
 			for i := range raw.Len() {
 				set.File = append(set.File, new(descriptorpb.FileDescriptorProto))
@@ -102,7 +113,8 @@ func TestReflection(t *testing.T) {
 		}
 		ask(`{"file_by_filename":"client/v1/client.proto"}`, "file_descriptor_response")
 		ask(`{"all_extension_numbers_of_type":"hawser.app.v1.PublishRequest"}`, "all_extension_numbers_response")
-		if failure := ask(`{"file_containing_symbol":"hawser.cluster.v1.Ring"}`, "error_response"); failure.Get(fieldOf(failure, "error_code")).Int() != int64(connect.CodeNotFound) {
+		failure := ask(`{"file_containing_symbol":"hawser.cluster.v1.Ring"}`, "error_response")
+		if failure.Get(fieldOf(failure, "error_code")).Int() != int64(connect.CodeNotFound) {
 			t.Errorf("a symbol of another service: got %v, want NOT_FOUND", failure)
 		}
 	}

@@ -35,13 +35,15 @@ func TestSimplePublishTimesOut(t *testing.T) {
 			calls.Go(func() {
 				<-time.After(delay)
 				ctx := s.conns.accept(context.Background(), new(net.TCPConn))
-				r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/publish", strings.NewReader(`{"channel":"news","data":1}`))
+				r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/publish",
+					strings.NewReader(`{"channel":"news","data":1}`))
 				r.Header.Set("Authorization", "Bearer "+bearer)
 				w, began := httptest.NewRecorder(), time.Now()
 				s.ServeHTTP(w, r)
 				took := time.Since(began)
 				if w.Code != http.StatusGatewayTimeout || took > callTimeout || took < callTimeout-timeoutGrain {
-					t.Errorf("request after %v: got %d %s after %v, want 504 after %v", delay, w.Code, w.Body, took, callTimeout)
+					t.Errorf("request after %v: got %d %s after %v, want 504 after %v",
+						delay, w.Code, w.Body, took, callTimeout)
 				}
 			})
 		}

@@ -33,7 +33,9 @@ func checkTarget(q target) error {
 	case user != "":
 		return checkUser(user)
 	case !apilimits.IsSessionID(session):
-		return newError(400, fmt.Sprintf("invalid session ID %q: it must consist of 1 to %d letters, digits, underscores or hyphens", names.Clip(session), apilimits.MaxSessionBytes))
+		return newError(400, fmt.Sprintf(
+			"invalid session ID %q: it must consist of 1 to %d letters, digits, underscores or hyphens",
+			names.Clip(session), apilimits.MaxSessionBytes))
 	}
 	return nil
 }
@@ -49,14 +51,18 @@ func checkUser(user string) error {
 // channel name.
 func checkAfter(after string) error {
 	if len(after) > names.MaxUserBytes {
-		return newError(400, fmt.Sprintf(`"after" is too long (%d bytes); set it to the last item of the previous page`, len(after)))
+		return newError(400,
+			fmt.Sprintf(`"after" is too long (%d bytes); set it to the last item of the previous page`, len(after)))
 	}
 	return nil
 }
 
 // requestChange returns a future that sends the request to the cluster. The reply callback
 // converts the result to a response.
-func (s *Server) requestChange(request *clusterv1.ChangeAsk, reply func(*clusterv1.ChangeAnswer, *appv1.Unreached) proto.Message) future {
+func (s *Server) requestChange(
+	request *clusterv1.ChangeAsk,
+	reply func(*clusterv1.ChangeAnswer, *appv1.Unreached) proto.Message,
+) future {
 	return func(ctx context.Context) (proto.Message, error) {
 		done, err := s.cluster.Change(ctx, request)
 		unreached, err := reportUnreached(ctx, err)
@@ -85,12 +91,21 @@ func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest, data []byte
 	if err := s.checkSubscription(tenant, q, q.GetChannels()); err != nil {
 		return failedFuture(err)
 	}
-	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels(), Data: data}
+	request := &clusterv1.ChangeAsk{
+		Tenant:    tenant,
+		User:      q.GetUser(),
+		Session:   q.GetSession(),
+		Subscribe: q.GetChannels(),
+		Data:      data,
+	}
 	return s.requestChange(request, func(done *clusterv1.ChangeAnswer, unreached *appv1.Unreached) proto.Message {
 		all := &appv1.SubscribeResponse{Sessions: done.GetSessions(), Unreached: unreached}
 		for _, r := range done.GetRefusals() {
-			all.Refusals = append(all.Refusals, &appv1.SubscribeResponse_Refusal{Session: r.GetSession(), Channel: r.GetChannel(),
-				Error: &clientv1.Error{Code: r.GetCode(), Message: r.GetMessage(), Temporary: r.GetTemporary()}})
+			all.Refusals = append(all.Refusals, &appv1.SubscribeResponse_Refusal{
+				Session: r.GetSession(),
+				Channel: r.GetChannel(),
+				Error:   &clientv1.Error{Code: r.GetCode(), Message: r.GetMessage(), Temporary: r.GetTemporary()},
+			})
 		}
 		return all
 	})
@@ -100,7 +115,12 @@ func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) future 
 	if err := s.checkSubscription(tenant, q, q.GetChannels()); err != nil {
 		return failedFuture(err)
 	}
-	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Unsubscribe: q.GetChannels()}
+	request := &clusterv1.ChangeAsk{
+		Tenant:      tenant,
+		User:        q.GetUser(),
+		Session:     q.GetSession(),
+		Unsubscribe: q.GetChannels(),
+	}
 	return s.requestChange(request, func(done *clusterv1.ChangeAnswer, unreached *appv1.Unreached) proto.Message {
 		return &appv1.UnsubscribeResponse{Sessions: done.GetSessions(), Unreached: unreached}
 	})
@@ -117,10 +137,18 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest, attempt Attempt
 		return failedFuture(newError(400, err.Error()))
 	}
 	if q.GetExpiresMs() == 0 && q.GetClaims() == nil {
-		return failedFuture(newError(400, "specify at least one of \"expires_ms\" and \"claims\", or set \"new_token\""))
+		return failedFuture(newError(400,
+			"specify at least one of \"expires_ms\" and \"claims\", or set \"new_token\""))
 	}
 	expiresMs := min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond)) // must fit in a time.Duration
-	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: true, ExpiresMs: expiresMs, Claims: q.GetClaims()}
+	request := &clusterv1.ChangeAsk{
+		Tenant:    tenant,
+		User:      q.GetUser(),
+		Session:   q.GetSession(),
+		Refresh:   true,
+		ExpiresMs: expiresMs,
+		Claims:    q.GetClaims(),
+	}
 	if attempt.IsRepeat {
 		request.OpenedBeforeMs = attempt.Cutoff.UnixMilli()
 		if expiresMs > 0 { // at least a millisecond remains, because 0 would keep the expiry
@@ -137,7 +165,8 @@ func (s *Server) block(tenant string, q *appv1.BlockRequest) future {
 		return failedFuture(err)
 	}
 	if ms := q.GetForMs(); ms == 0 || ms > uint64(apilimits.MaxBlock.Milliseconds()) {
-		return failedFuture(newError(400, fmt.Sprintf(`"for_ms" is %d; it must be between 1 and %d (366 days)`, ms, apilimits.MaxBlock.Milliseconds())))
+		return failedFuture(newError(400, fmt.Sprintf(`"for_ms" is %d; it must be between 1 and %d (366 days)`,
+			ms, apilimits.MaxBlock.Milliseconds())))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		attempt := AttemptOf(ctx)
@@ -170,7 +199,10 @@ func (s *Server) listBlocked(tenant string, q *appv1.BlockedRequest) future {
 		found, more := s.cluster.Blocked(tenant, q.GetAfter())
 		all := &appv1.BlockedResponse{More: more}
 		for _, b := range found {
-			all.Users = append(all.Users, &appv1.BlockedResponse_User{User: b.GetUser(), UntilMs: uint64(b.GetUntilMs())})
+			all.Users = append(all.Users, &appv1.BlockedResponse_User{
+				User:    b.GetUser(),
+				UntilMs: uint64(b.GetUntilMs()),
+			})
 		}
 		return all, nil
 	}
@@ -190,13 +222,21 @@ func (s *Server) listChannels(tenant string, q *appv1.ChannelsRequest) future {
 		return failedFuture(newError(400, fmt.Sprintf(`"limit" is %d; it must be at most %d`, limit, maxPage)))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		page, err := s.cluster.Channels(ctx, &clusterv1.ChannelsAsk{Tenant: tenant, Pattern: q.GetPattern(), After: q.GetAfter(), Limit: limit})
+		page, err := s.cluster.Channels(ctx, &clusterv1.ChannelsAsk{
+			Tenant:  tenant,
+			Pattern: q.GetPattern(),
+			After:   q.GetAfter(),
+			Limit:   limit,
+		})
 		if err != nil {
 			return nil, err
 		}
 		all := &appv1.ChannelsResponse{More: page.GetMore()}
 		for _, c := range page.GetChannels() {
-			all.Channels = append(all.Channels, &appv1.ChannelsResponse_Channel{Channel: c.GetChannel(), Subscribers: c.GetSubscribers()})
+			all.Channels = append(all.Channels, &appv1.ChannelsResponse_Channel{
+				Channel:     c.GetChannel(),
+				Subscribers: c.GetSubscribers(),
+			})
 		}
 		return all, nil
 	}

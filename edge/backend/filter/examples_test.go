@@ -13,7 +13,8 @@ import (
 func buildExample(t testing.TB, name string) Spec {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name+".wasm")
-	build := exec.Command("go", "build", "-buildmode=c-shared", "-o", path, "hawser/deploy/manual/examples/filters/"+name)
+	build := exec.Command("go", "build", "-buildmode=c-shared", "-o", path,
+		"hawser/deploy/manual/examples/filters/"+name)
 	build.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -78,7 +78,13 @@ type entry struct {
 }
 
 func newCache(evicted func(requester, time.Time)) *cache {
-	return &cache{maxBytes: maxCacheBytes, seed: maphash.MakeSeed(), evicted: evicted, entries: make(map[cacheKey]*entry), tenants: make(map[string]*tenantCache)}
+	return &cache{
+		maxBytes: maxCacheBytes,
+		seed:     maphash.MakeSeed(),
+		evicted:  evicted,
+		entries:  make(map[cacheKey]*entry),
+		tenants:  make(map[string]*tenantCache),
+	}
 }
 
 // keyOf returns the cache key of a connect or subscribe request. For a subscribe request,
@@ -160,7 +166,8 @@ func (c *cache) store(slot cacheSlot, r *request, d decision, now time.Time) {
 
 // newEntry returns a cache entry for a decision, or nil if the decision must not be cached.
 func newEntry(key cacheKey, r *request, d decision, now time.Time) *entry {
-	life := time.Duration(min(d.(interface{ GetCacheMs() uint64 }).GetCacheMs(), uint64(maxCacheTime.Milliseconds()))) * time.Millisecond
+	life := time.Duration(min(d.(interface{ GetCacheMs() uint64 }).GetCacheMs(),
+		uint64(maxCacheTime.Milliseconds()))) * time.Millisecond
 	connect, _ := d.(*appv1.ConnectDecision)
 	if connect.GetExpiresMs() > 0 {
 		life = min(life, LifetimeOf(connect.ExpiresMs))
@@ -168,7 +175,15 @@ func newEntry(key cacheKey, r *request, d decision, now time.Time) *entry {
 	if life == 0 {
 		return nil
 	}
-	e := &entry{key: key, tenant: r.tenant, requester: r.requester, decision: proto.Clone(d).(decision), at: now, until: now.Add(life), bytes: entryBytes + proto.Size(d)}
+	e := &entry{
+		key:       key,
+		tenant:    r.tenant,
+		requester: r.requester,
+		decision:  proto.Clone(d).(decision),
+		at:        now,
+		until:     now.Add(life),
+		bytes:     entryBytes + proto.Size(d),
+	}
 	if user := connect.GetUser(); user != "" && user != r.requester.user {
 		e.owners = append(e.owners, owner{user: user})
 	}

@@ -106,7 +106,14 @@ func (c *Client) Connect(l ports.LoginRequest, done func(ports.Identity, error))
 	token := l.Identity
 	// Without a token, only the backend can identify the client, so the request must not be
 	// approved during an outage.
-	r := &request{hook: "connect", trace: l.Trace, tenant: l.Tenant, requester: requester{tenant: l.Tenant, user: token.User}, optional: token.User != "", fresh: l.Renewal}
+	r := &request{
+		hook:      "connect",
+		trace:     l.Trace,
+		tenant:    l.Tenant,
+		requester: requester{tenant: l.Tenant, user: token.User},
+		optional:  token.User != "",
+		fresh:     l.Renewal,
+	}
 	r.isRaw = l.Raw != nil
 	if token.User == "" {
 		r.requester = requesterAt(l.Remote)
@@ -130,7 +137,13 @@ func (c *Client) Connect(l ports.LoginRequest, done func(ports.Identity, error))
 
 // Decide implements ports.Decider.
 func (c *Client) Decide(q ports.DecisionRequest, done func(data []byte, err error)) {
-	r := &request{trace: q.Trace, tenant: q.Tenant, requester: requester{tenant: q.Tenant, user: q.User}, session: q.Session, optional: !q.Required}
+	r := &request{
+		trace:     q.Trace,
+		tenant:    q.Tenant,
+		requester: requester{tenant: q.Tenant, user: q.User},
+		session:   q.Session,
+		optional:  !q.Required,
+	}
 	r.hook, r.message = "publish", CommandMessage(q, c.privateClaims(q.Session))
 	if q.Subscribe {
 		r.hook = "subscribe"
@@ -154,12 +167,18 @@ func (c *Client) Call(call ports.Call) bool {
 }
 
 func (c *Client) sendRPC(call ports.Call) {
-	c.submit(&request{hook: "rpc", trace: call.Trace, tenant: call.Tenant, requester: requester{tenant: call.Tenant, user: call.User}, session: call.Session,
-		message: RPCMessage(call, c.privateClaims(call.Session)),
+	c.submit(&request{
+		hook:      "rpc",
+		trace:     call.Trace,
+		tenant:    call.Tenant,
+		requester: requester{tenant: call.Tenant, user: call.User},
+		session:   call.Session,
+		message:   RPCMessage(call, c.privateClaims(call.Session)),
 		done: func(d decision, err error) {
 			answer, _ := d.(*appv1.RpcAnswer)
 			call.Respond(ports.Response{Data: answer.GetData(), Err: err})
-		}})
+		},
+	})
 }
 
 func (c *Client) privateClaims(session string) []byte {

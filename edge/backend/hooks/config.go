@@ -76,7 +76,9 @@ func CheckURL(text string) error {
 	case u.User != nil:
 		return errors.New("the URL must not contain credentials; use hooks.token instead")
 	case u.RawQuery != "" || u.Fragment != "":
-		return errors.New("the URL must not include a query or a fragment, because the hook's name is appended to its path")
+		return errors.New(
+			"the URL must not include a query or a fragment, because the hook's name is appended to its path",
+		)
 	case strings.HasPrefix(u.Scheme, "grpc") && strings.Contains(u.Path, hookPlaceholder):
 		return errors.New(hookPlaceholder + " can be used only in http and https URLs")
 	}
@@ -88,7 +90,8 @@ func checkSubject(u *url.URL) error {
 	hasPortOrUser := u.Port() != "" || u.User != nil
 	hasSuffix := u.Path != "" || u.RawQuery != "" || u.Fragment != ""
 	if hasPortOrUser || hasSuffix || names.CheckDotted(u.Host) != nil {
-		return errors.New("a nats:// URL must contain only a subject (for example, nats://shop.hooks), because hook requests use the node's own NATS connection")
+		return errors.New("a nats:// URL must contain only a subject (for example, nats://shop.hooks), " +
+			"because hook requests use the node's own NATS connection")
 	}
 	return nil
 }

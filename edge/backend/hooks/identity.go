@@ -40,7 +40,8 @@ func (c *Client) validate(r *request, res result) result {
 		return slices.DeleteFunc(list, func(name string) bool {
 			err := check(name)
 			if err != nil {
-				c.cfg.Log.Warn("hook response contains a grant with an invalid channel name; ignoring the grant", "hook", r.hook, "member", member, "err", err)
+				c.cfg.Log.Warn("hook response contains a grant with an invalid channel name; ignoring the grant",
+					"hook", r.hook, "member", member, "err", err)
 			}
 			return err != nil
 		})
@@ -62,7 +63,8 @@ func (c *Client) checkConnect(d *appv1.ConnectDecision) error {
 		}
 	}
 	if n := max(len(d.Subscribe), len(d.Publish), len(d.Channels)); n > maxGrants {
-		return fmt.Errorf("the \"subscribe\", \"publish\" or \"channels\" field contains %d entries; the limit is %d", n, maxGrants)
+		return fmt.Errorf("the \"subscribe\", \"publish\" or \"channels\" field contains %d entries; the limit is %d",
+			n, maxGrants)
 	}
 	if !c.filtersClaims() {
 		return codec.CheckClaims(d.Claims)

@@ -22,9 +22,19 @@ func LoginMessage(l ports.LoginRequest, headers []string) proto.Message {
 	if l.Refresh {
 		return &appv1.RefreshHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private}
 	}
-	m := &appv1.ConnectHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private,
-		Remote: l.Remote, ClientName: l.ClientName, ClientVersion: l.ClientVersion, Headers: listHeaders(l.Header, headers), Path: l.Path,
-		Data: l.Data, ClientHeaders: listClientHeaders(l.ClientHeader, headers)}
+	m := &appv1.ConnectHook{
+		Tenant:        l.Tenant,
+		User:          token.User,
+		Claims:        token.Claims,
+		AppClaims:     token.Private,
+		Remote:        l.Remote,
+		ClientName:    l.ClientName,
+		ClientVersion: l.ClientVersion,
+		Headers:       listHeaders(l.Header, headers),
+		Path:          l.Path,
+		Data:          l.Data,
+		ClientHeaders: listClientHeaders(l.ClientHeader, headers),
+	}
 	if l.Raw != nil {
 		m.Query, m.Subprotocols = l.Raw.Query, l.Raw.Subprotocols
 	}
@@ -34,15 +44,41 @@ func LoginMessage(l ports.LoginRequest, headers []string) proto.Message {
 // CommandMessage returns the SubscribeHook or PublishHook for a command.
 func CommandMessage(q ports.DecisionRequest, appClaims []byte) proto.Message {
 	if q.Subscribe {
-		return &appv1.SubscribeHook{Tenant: q.Tenant, User: q.User, Claims: q.Claims, AppClaims: appClaims, Session: q.Session, Channel: q.Channel, Path: q.Path}
+		return &appv1.SubscribeHook{
+			Tenant:    q.Tenant,
+			User:      q.User,
+			Claims:    q.Claims,
+			AppClaims: appClaims,
+			Session:   q.Session,
+			Channel:   q.Channel,
+			Path:      q.Path,
+		}
 	}
-	return &appv1.PublishHook{Tenant: q.Tenant, User: q.User, Claims: q.Claims, AppClaims: appClaims, Session: q.Session, Channel: q.Channel, Path: q.Path,
-		Data: q.Data, Event: q.Event, Ops: q.Ops}
+	return &appv1.PublishHook{
+		Tenant:    q.Tenant,
+		User:      q.User,
+		Claims:    q.Claims,
+		AppClaims: appClaims,
+		Session:   q.Session,
+		Channel:   q.Channel,
+		Path:      q.Path,
+		Data:      q.Data,
+		Event:     q.Event,
+		Ops:       q.Ops,
+	}
 }
 
 // RPCMessage returns the RpcHook for a call.
 func RPCMessage(call ports.Call, appClaims []byte) *appv1.RpcHook {
-	return &appv1.RpcHook{Tenant: call.Tenant, User: call.User, Session: call.Session, Method: call.Method, Data: call.Data, Path: call.Path, AppClaims: appClaims}
+	return &appv1.RpcHook{
+		Tenant:    call.Tenant,
+		User:      call.User,
+		Session:   call.Session,
+		Method:    call.Method,
+		Data:      call.Data,
+		Path:      call.Path,
+		AppClaims: appClaims,
+	}
 }
 
 // Denial returns the error that a client receives for the error in a decision.

@@ -22,8 +22,10 @@ func TestOverloadIsNoOutage(t *testing.T) {
 				return work(ctx, wait, refuseAll())
 			})
 			for range 5 {
-				if got := flood(c, shape[0], shape[1], shape[2]); got > 0 || subscribe(c, "accomplice", "secret") == nil {
-					t.Fatalf("users, sessions and channels %v: %d requests of the flood were approved, or the request after it", shape, got)
+				got := flood(c, shape[0], shape[1], shape[2])
+				if got > 0 || subscribe(c, "accomplice", "secret") == nil {
+					t.Fatalf("users, sessions and channels %v: %d requests of the flood were approved, "+
+						"or the request after it", shape, got)
 				}
 			}
 		})

@@ -37,7 +37,12 @@ func withModel(t *testing.T, test func(t *testing.T, start func(modelApp) *Clien
 	testkit.Bubble(t, func(t *testing.T) {
 		test(t, func(app modelApp) *Client {
 			r := &counted{outcomes: make(map[Outcome]int)}
-			c, err := New(Config{URL: "nats://model", Timeout: DefaultTimeout, MaxInFlight: DefaultMaxInFlight, AllowOutage: true}, r, r.report)
+			c, err := New(Config{
+				URL:         "nats://model",
+				Timeout:     DefaultTimeout,
+				MaxInFlight: DefaultMaxInFlight,
+				AllowOutage: true,
+			}, r, r.report)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -73,12 +78,19 @@ func flood(c *Client, users, sessions, channels int) int {
 	for i := range users * sessions * channels {
 		all.Add(1)
 		user := fmt.Sprint("eve", i%users)
-		c.Decide(ports.DecisionRequest{Tenant: "demo", User: user, Session: fmt.Sprint(user, " ", i/users%sessions), Subscribe: true, Channel: fmt.Sprint("c", i)}, func(_ []byte, err error) {
-			if err == nil {
-				approved.Add(1)
-			}
-			all.Done()
-		})
+		c.Decide(ports.DecisionRequest{
+			Tenant:    "demo",
+			User:      user,
+			Session:   fmt.Sprint(user, " ", i/users%sessions),
+			Subscribe: true,
+			Channel:   fmt.Sprint("c", i),
+		},
+			func(_ []byte, err error) {
+				if err == nil {
+					approved.Add(1)
+				}
+				all.Done()
+			})
 	}
 	all.Wait()
 	return int(approved.Load())
@@ -99,7 +111,8 @@ func TestHangingApplicationIsAnOutage(t *testing.T) {
 func TestSlowRequestIsNoOutage(t *testing.T) {
 	withModel(t, func(t *testing.T, start func(modelApp) *Client) {
 		var stuck atomic.Int32
-		c := start(func(ctx context.Context, channel string) result { // three workers; a request for "slow" blocks a worker forever
+		// Three workers; a request for "slow" blocks a worker forever.
+		c := start(func(ctx context.Context, channel string) result {
 			if stuck.Load() >= 3 {
 				return hang(ctx)
 			}
@@ -128,11 +141,15 @@ func TestClientThatBlocksTheApplicationIsNotApproved(t *testing.T) {
 			t.Error("a client with parallel requests was approved")
 		}
 		c = start(blocked)
-		if _, err := decide(c, ports.DecisionRequest{Tenant: "demo", User: "eve", Data: make([]byte, 2*largeRequestBytes)}); err == nil || subscribe(c, "eve", "secret") == nil {
+		_, err := decide(c, ports.DecisionRequest{Tenant: "demo", User: "eve", Data: make([]byte, 2*largeRequestBytes)})
+		if err == nil || subscribe(c, "eve", "secret") == nil {
 			t.Error("a client with a large request was approved")
 		}
 		c = start(blocked)
-		_, _ = login(c, ports.LoginRequest{Tenant: "demo", Handshake: ports.Handshake{Header: map[string]string{"Cookie": strings.Repeat("x", 5000)}}})
+		_, _ = login(c, ports.LoginRequest{
+			Tenant:    "demo",
+			Handshake: ports.Handshake{Header: map[string]string{"Cookie": strings.Repeat("x", 5000)}},
+		})
 		if _, err := login(c, ann); err == nil {
 			t.Error("a client was approved after an anonymous request with a large cookie")
 		}
@@ -183,7 +200,11 @@ func TestRequestThatBreaksItsConnection(t *testing.T) {
 	if err := subscribe(c, "eve", "reset"); codeOf(err) != 503 || r.reason != Disconnected {
 		t.Errorf("a reset: got %v, reason %q", err, r.reason)
 	}
-	large := ports.LoginRequest{Tenant: "demo", Identity: ports.Identity{User: "eve"}, Handshake: ports.Handshake{Header: map[string]string{"Cookie": strings.Repeat("x", 5000)}}}
+	large := ports.LoginRequest{
+		Tenant:    "demo",
+		Identity:  ports.Identity{User: "eve"},
+		Handshake: ports.Handshake{Header: map[string]string{"Cookie": strings.Repeat("x", 5000)}},
+	}
 	if _, err := login(c, large); codeOf(err) != 503 {
 		t.Errorf("502 for a large cookie: got %v, want code 503", err)
 	}
@@ -225,8 +246,13 @@ func TestClientThatCrashesTheApplicationIsNotApproved(t *testing.T) {
 func TestIgnoredNATSRequestIsNoOutage(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		r := &counted{outcomes: make(map[Outcome]int)}
-		c, err := New(Config{URL: "nats://shop.hooks", RequestNATS: func(string, string, []byte, func([]byte, error)) {},
-			Timeout: DefaultTimeout, MaxInFlight: DefaultMaxInFlight, AllowOutage: true}, r, r.report)
+		c, err := New(Config{
+			URL:         "nats://shop.hooks",
+			RequestNATS: func(string, string, []byte, func([]byte, error)) {},
+			Timeout:     DefaultTimeout,
+			MaxInFlight: DefaultMaxInFlight,
+			AllowOutage: true,
+		}, r, r.report)
 		if err != nil {
 			t.Fatal(err)
 		}

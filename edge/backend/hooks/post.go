@@ -55,7 +55,14 @@ func NewPoster(cfg Config, inOrder bool, r Recorder, report func(error)) (*Clien
 // Send schedules p and calls done exactly once. The error is nil if p.Read has accepted a response,
 // even a refusal. Otherwise it is the error for the client.
 func (c *Client) Send(p Post, done func(error)) {
-	r := &request{hook: p.Hook, message: wrapperspb.Bytes(p.Body), post: &p, trace: p.Trace, tenant: p.Tenant, session: p.Session}
+	r := &request{
+		hook:    p.Hook,
+		message: wrapperspb.Bytes(p.Body),
+		post:    &p,
+		trace:   p.Trace,
+		tenant:  p.Tenant,
+		session: p.Session,
+	}
 	r.requester = (requester{tenant: p.Tenant, user: p.User})
 	if p.Remote != "" {
 		r.requester = requesterAt(p.Remote)

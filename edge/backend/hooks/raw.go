@@ -41,8 +41,10 @@ func checkRaw(r *request, d decision) error {
 	switch d := d.(type) {
 	case *appv1.ConnectDecision:
 		asked, _ := r.message.(*appv1.ConnectHook)
-		if offered := asked.GetSubprotocols(); d.Error == nil && d.Subprotocol != "" && len(offered) > 0 && !slices.Contains(offered, d.Subprotocol) {
-			return fmt.Errorf("subprotocol %q: must be one of the request's subprotocols %q", names.Clip(d.Subprotocol), offered)
+		offered := asked.GetSubprotocols()
+		if d.Error == nil && d.Subprotocol != "" && len(offered) > 0 && !slices.Contains(offered, d.Subprotocol) {
+			return fmt.Errorf("subprotocol %q: must be one of the request's subprotocols %q",
+				names.Clip(d.Subprotocol), offered)
 		}
 		if d.Error == nil {
 			return checkGreeting(d, r.isRaw)
@@ -77,7 +79,9 @@ func checkAnswer(a *appv1.MessageAnswer) error {
 
 func checkGreeting(d *appv1.ConnectDecision, isAllowed bool) error {
 	if !isAllowed && greetingOf(d) != nil {
-		return errors.New(`the "replies" and "close" fields are valid only in the connect hook's response for a raw path`)
+		return errors.New(
+			`the "replies" and "close" fields are valid only in the connect hook's response for a raw path`,
+		)
 	}
 	return checkOutput(d.Replies, d.Close)
 }
@@ -124,7 +128,10 @@ func rawMessageOf(reply *appv1.MessageAnswer_Reply) session.RawMessage {
 
 // FarewellOf converts the close frame of a valid response.
 func FarewellOf(c *appv1.MessageAnswer_Close) ports.Farewell {
-	return ports.Farewell{Code: cmp.Or(uint16(c.Code), uint16(cause.ClientClosed)), Reason: apilimits.ClipCloseReason(c.Reason)}
+	return ports.Farewell{
+		Code:   cmp.Or(uint16(c.Code), uint16(cause.ClientClosed)),
+		Reason: apilimits.ClipCloseReason(c.Reason),
+	}
 }
 
 func checkContext(context string) error {

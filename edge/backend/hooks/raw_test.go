@@ -16,12 +16,16 @@ func TestGreetingNeedsRawPath(t *testing.T) {
 		if _, err := login(c, ports.LoginRequest{Tenant: "demo"}); err != ErrInvalidResponse {
 			t.Errorf("%s for another client: got %v, want an invalid response", body, err)
 		}
-		id, err := login(c, ports.LoginRequest{Tenant: "demo", Handshake: ports.Handshake{Raw: new(session.RawHandshake)}})
+		id, err := login(c, ports.LoginRequest{
+			Tenant:    "demo",
+			Handshake: ports.Handshake{Raw: new(session.RawHandshake)},
+		})
 		if err != nil || id.Greeting == nil {
 			t.Errorf("%s for a raw client: got %+v and the error %v, want a greeting", body, id, err)
 		}
 	}
-	if _, err := ApplyConnect(&appv1.ConnectDecision{Close: new(appv1.MessageAnswer_Close)}, ports.Identity{}, nil); err == nil {
+	_, err := ApplyConnect(&appv1.ConnectDecision{Close: new(appv1.MessageAnswer_Close)}, ports.Identity{}, nil)
+	if err == nil {
 		t.Error("a filter's decision with a close frame has admitted the client")
 	}
 }

@@ -34,7 +34,8 @@ func (t redirectTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.other.RoundTrip(r)
 }
 
-// checkRedirect removes the headers once a request has left the configured host, because any of them may be a credential.
+// checkRedirect removes the headers once a request has left the configured host, because any of them may be
+// a credential.
 func checkRedirect(next *http.Request, earlier []*http.Request) error {
 	isForeign := func(r *http.Request) bool { return !strings.EqualFold(r.URL.Hostname(), earlier[0].URL.Hostname()) }
 	switch {

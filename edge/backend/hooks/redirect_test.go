@@ -22,7 +22,11 @@ func TestRedirectKeepsCredentialsOnTheHost(t *testing.T) {
 			requests = append(requests, httptest.NewRequest(http.MethodPost, url, nil))
 		}
 		next, got := requests[len(requests)-1], "kept"
-		next.Header = http.Header{"X-Token": {"secret"}, "Referer": {"http://app/a?key=secret"}, "Content-Type": {"application/json"}}
+		next.Header = http.Header{
+			"X-Token":      {"secret"},
+			"Referer":      {"http://app/a?key=secret"},
+			"Content-Type": {"application/json"},
+		}
 		if checkRedirect(next, requests[:len(requests)-1]) != nil {
 			got = "refused"
 		} else if len(next.Header) == 1 && next.Header.Get("Content-Type") != "" {

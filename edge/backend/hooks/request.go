@@ -164,7 +164,10 @@ const probeHook = "ping"
 // contain any client input. The body is a well-formed hook request, in case a single
 // handler serves all hooks.
 func (c *Client) sendProbe(done func(result)) {
-	r := &request{hook: probeHook, message: &appv1.SubscribeHook{Tenant: "hawser", Session: probeHook, Channel: probeHook}}
+	r := &request{
+		hook:    probeHook,
+		message: &appv1.SubscribeHook{Tenant: "hawser", Session: probeHook, Channel: probeHook},
+	}
 	c.running.Go(func() { done(c.call(r, c.cfg.Timeout)) })
 }
 
@@ -196,7 +199,8 @@ func (r *request) deliver(d decision) {
 // recordResult updates the metrics, the log and the health state with the result of a request.
 func (c *Client) recordResult(r *request, res result, approved bool, took time.Duration) {
 	if res.hint != "" {
-		c.cfg.Log.Warn("hook request was rejected, possibly by the web framework before it reached the hook handler", "hook", r.hook, "hint", res.hint)
+		c.cfg.Log.Warn("hook request was rejected, possibly by the web framework before it reached the hook handler",
+			"hook", r.hook, "hint", res.hint)
 	}
 	if res.failure == nil {
 		outcome := Allowed

@@ -109,7 +109,8 @@ func isMisconfiguredTLS(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	// crypto/tls does not export the type of the alerts that it receives.
-	return untrusted || notTLS || errors.Is(err, http.ErrSchemeMismatch) || strings.Contains(err.Error(), "remote error: tls:")
+	return untrusted || notTLS || errors.Is(err, http.ErrSchemeMismatch) ||
+		strings.Contains(err.Error(), "remote error: tls:")
 }
 
 // isOutOfResources reports whether the node lacked the resources to open a socket. Clients

@@ -23,7 +23,11 @@ func TestSilentConnectionIsReplacedAfterATimeout(t *testing.T) {
 			s := startServer(t, scheme, "127.0.0.1:0")
 			transport := newTransport(t, scheme, s, "127.0.0.1")
 			if scheme == "http" { // several idle connections go stale together
-				for _, response := range []*http.Response{mustOpen(t, transport, "/"), mustOpen(t, transport, "/"), mustOpen(t, transport, "/")} {
+				for _, response := range []*http.Response{
+					mustOpen(t, transport, "/"),
+					mustOpen(t, transport, "/"),
+					mustOpen(t, transport, "/"),
+				} {
 					_, _ = io.Copy(io.Discard, response.Body)
 				}
 			}
@@ -154,8 +158,11 @@ func TestRedirectsAndLongHeaders(t *testing.T) {
 
 func TestProxyResolvesTheHost(t *testing.T) {
 	proxy := startServer(t, "http", "127.0.0.1:0")
-	transport, err := New(Config{URL: "http://app.invalid/hooks", Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: proxy.address()}),
-		LookupHost: func(context.Context, string) ([]string, error) { return nil, errors.New("resolved locally") }})
+	transport, err := New(Config{
+		URL:        "http://app.invalid/hooks",
+		Proxy:      http.ProxyURL(&url.URL{Scheme: "http", Host: proxy.address()}),
+		LookupHost: func(context.Context, string) ([]string, error) { return nil, errors.New("resolved locally") },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +174,9 @@ func TestProxyResolvesTheHost(t *testing.T) {
 
 func TestPingsObeyGRPCKeepaliveRules(t *testing.T) {
 	p := new(Transport).newPool(new(endpoint)).http
-	if p.HTTP2.SendPingTimeout < 5*time.Minute || p.IdleConnTimeout <= 0 || p.IdleConnTimeout >= p.HTTP2.SendPingTimeout {
-		t.Errorf("pings after %v with an idle timeout of %v: want at least 5m, and idle connections closed before", p.HTTP2.SendPingTimeout, p.IdleConnTimeout)
+	if p.HTTP2.SendPingTimeout < 5*time.Minute || p.IdleConnTimeout <= 0 ||
+		p.IdleConnTimeout >= p.HTTP2.SendPingTimeout {
+		t.Errorf("pings after %v with an idle timeout of %v: want at least 5m, and idle connections closed before",
+			p.HTTP2.SendPingTimeout, p.IdleConnTimeout)
 	}
 }

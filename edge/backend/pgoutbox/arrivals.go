@@ -41,7 +41,8 @@ const (
 			SELECT x::text::bigint, x::text::bigint FROM pg_snapshot_xip($3::text::pg_snapshot) x
 			WHERE pg_visible_in_snapshot(x, pg_current_snapshot())
 		) ended(first, last), LATERAL (
-			SELECT tenant, lane, id FROM hawser.outbox WHERE xact >= ended.first AND xact <= ended.last OFFSET 0) o` + lanesSQLEnd
+			SELECT tenant, lane, id FROM hawser.outbox WHERE xact >= ended.first AND xact <= ended.last OFFSET 0) o` +
+		lanesSQLEnd
 )
 
 // followArrivals brings t.arrivals up to date. It leaves the field nil if the schema has no column
@@ -58,7 +59,8 @@ func (t *term) followArrivals(ctx context.Context) (err error) {
 			send = t.db.sendAlone
 		}
 		err = t.addArrivals(ctx, send, arrivalsSQL, t.arrivals.snapshot)
-		if err == nil && t.arrivals != nil && t.arrivals.server != server { // after a failover, transaction IDs can be reused
+		if err == nil && t.arrivals != nil && t.arrivals.server != server {
+			// After a failover, transaction IDs can be reused.
 			return t.listRows(ctx)
 		}
 	}
@@ -84,7 +86,12 @@ func (t *term) listRows(ctx context.Context) error {
 	return err
 }
 
-func (t *term) addArrivals(ctx context.Context, send func(context.Context, func(*pgx.Batch)) error, sql string, args ...any) error {
+func (t *term) addArrivals(
+	ctx context.Context,
+	send func(context.Context, func(*pgx.Batch)) error,
+	sql string,
+	args ...any,
+) error {
 	a, total := t.arrivals, int64(0)
 	err := send(ctx, func(b *pgx.Batch) {
 		b.Queue(sql, append([]any{maxArrivals, maxLanes}, args...)...).Query(forEach(func(rows pgx.Rows) error {

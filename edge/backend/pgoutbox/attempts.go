@@ -37,11 +37,13 @@ func decodeCutoff(number int, now time.Time) time.Time {
 }
 
 const (
-	beginSQL = `UPDATE hawser.outbox SET number = $6 WHERE ` + unlockedRowsSQL + ` AND number >= 0 RETURNING tenant, lane`
+	beginSQL = `UPDATE hawser.outbox SET number = $6 WHERE ` + unlockedRowsSQL +
+		` AND number >= 0 RETURNING tenant, lane`
 	// postponedSQL finds the regions for which earlier rows of a lane wait. The byte after a space is "!".
 	postponedSQL = `SELECT s.tenant, s.lane, r.region FROM ` + rowKeysSQL + `, LATERAL (
 		SELECT DISTINCT params ->> 'region' AS region FROM hawser.outbox
-		WHERE tenant = s.tenant AND lane >= s.lane || '` + regionInfix + `' AND lane < s.lane || rtrim('` + regionInfix + `') || '!') r
+		WHERE tenant = s.tenant AND lane >= s.lane || '` + regionInfix + `' AND lane < s.lane || rtrim('` +
+		regionInfix + `') || '!') r
 	WHERE r.region IS NOT NULL`
 )
 
@@ -68,14 +70,15 @@ func (d *database) beginAttempts(ctx context.Context, batches []*batch) error {
 		return nil
 	}
 	return d.transact(ctx, func(q *pgx.Batch) {
-		q.Queue(beginSQL, append(keysOf(untried), cutoffEpoch-cutoff.Unix())...).Query(forEach(func(rows pgx.Rows) error {
-			var lane laneID
-			if err := rows.Scan(&lane.tenant, &lane.name); err != nil {
-				return err
-			}
-			byLane[lane].failure, byLane[lane].rows[0].attempt.Cutoff = nil, cutoff
-			return nil
-		}))
+		q.Queue(beginSQL, append(keysOf(untried), cutoffEpoch-cutoff.Unix())...).
+			Query(forEach(func(rows pgx.Rows) error {
+				var lane laneID
+				if err := rows.Scan(&lane.tenant, &lane.name); err != nil {
+					return err
+				}
+				byLane[lane].failure, byLane[lane].rows[0].attempt.Cutoff = nil, cutoff
+				return nil
+			}))
 		q.Queue(postponedSQL, keysOf(everywhere)...).Query(forEach(func(rows pgx.Rows) error {
 			var lane laneID
 			var region string

@@ -101,7 +101,8 @@ func TestAttempts(t *testing.T) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for _, region := range []string{"east", "north", "west"} {
-			if got, want := fmt.Sprint(f.effects[region]), "[refresh subscribe block unsubscribe disconnect]"; got != want {
+			got, want := fmt.Sprint(f.effects[region]), "[refresh subscribe block unsubscribe disconnect]"
+			if got != want {
 				t.Errorf("%s: got %s, want %s", region, got, want)
 			}
 		}

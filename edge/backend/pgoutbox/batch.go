@@ -46,7 +46,8 @@ func (b *batch) run(ctx context.Context) {
 	if slices.ContainsFunc(b.rows, func(r row) bool { return r.isCopied }) {
 		b.channel.isScanned = false // this lane may have run the row since its last scan
 	}
-	for began := time.Now(); b.done < min(len(b.rows), b.rowLimit()) && b.term.mayAct() && time.Since(began) < batchTime; {
+	for began := time.Now(); b.done < min(len(b.rows), b.rowLimit()) && b.term.mayAct() &&
+		time.Since(began) < batchTime; {
 		r := &b.rows[b.done]
 		// A purge erases the stamps of earlier rows, and its repeat would erase later rows, so it is settled alone.
 		isPurge := r.method == "purge"
@@ -68,7 +69,8 @@ func (b *batch) run(ctx context.Context) {
 		}
 		if failure != nil {
 			b.refused++
-			b.term.deps.Log.Warn("outbox row set aside in hawser.outbox_failed", "id", r.id, "tenant", b.tenant, "err", failure.Message)
+			b.term.deps.Log.Warn("outbox row set aside in hawser.outbox_failed",
+				"id", r.id, "tenant", b.tenant, "err", failure.Message)
 		}
 		if isPurge {
 			b.channel = knownEnd{}
@@ -83,13 +85,22 @@ func (b *batch) run(ctx context.Context) {
 func (b *batch) execute(ctx context.Context, w *write) *clientv1.Error {
 	switch allowed, invalid := b.term.cfg.Tenants, names.CheckTenant(b.tenant); {
 	case b.tenant == "":
-		return &clientv1.Error{Code: http.StatusBadRequest, Message: `params must be a JSON object with the field "tenant"`}
+		return &clientv1.Error{
+			Code:    http.StatusBadRequest,
+			Message: `params must be a JSON object with the field "tenant"`,
+		}
 	case invalid != nil:
 		return &clientv1.Error{Code: http.StatusBadRequest, Message: invalid.Error()}
 	case !slices.Contains(allowed, b.tenant) && !slices.Contains(allowed, api.AnyTenant):
-		return &clientv1.Error{Code: http.StatusForbidden, Message: fmt.Sprintf("tenant %q is not listed in outbox.tenants", b.tenant)}
+		return &clientv1.Error{
+			Code:    http.StatusForbidden,
+			Message: fmt.Sprintf("tenant %q is not listed in outbox.tenants", b.tenant),
+		}
 	case w.row.params == nil:
-		return &clientv1.Error{Code: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("params exceeds the limit of %d bytes", api.MaxRequestBytes)}
+		return &clientv1.Error{
+			Code:    http.StatusRequestEntityTooLarge,
+			Message: fmt.Sprintf("params exceeds the limit of %d bytes", api.MaxRequestBytes),
+		}
 	}
 	var params bytes.Buffer
 	if err := json.Compact(&params, w.row.params); err != nil { // PostgreSQL adds spaces, and allows deeper nesting
@@ -99,12 +110,21 @@ func (b *batch) execute(ctx context.Context, w *write) *clientv1.Error {
 	if failure := b.checkRepeatedPurge(ctx, r); failure != nil {
 		return failure
 	}
-	unreached, failure := b.term.deps.Execute(ctx, api.Command{Tenant: b.tenant, Method: r.method, Params: params.Bytes(), Writer: w, Attempt: r.attempt})
+	unreached, failure := b.term.deps.Execute(ctx, api.Command{
+		Tenant:  b.tenant,
+		Method:  r.method,
+		Params:  params.Bytes(),
+		Writer:  w,
+		Attempt: r.attempt,
+	})
 	switch {
 	case r.attempt.Region == "":
 		r.unreached = unreached
 	case failure == nil && len(unreached) > 0:
-		return &clientv1.Error{Code: http.StatusServiceUnavailable, Message: fmt.Sprintf("region %q has not confirmed the command", r.attempt.Region)}
+		return &clientv1.Error{
+			Code:    http.StatusServiceUnavailable,
+			Message: fmt.Sprintf("region %q has not confirmed the command", r.attempt.Region),
+		}
 	}
 	return failure
 }

@@ -32,7 +32,8 @@ type database struct {
 
 	token    string // the lease's token, which changes with every write of this node
 	leaseTID string // the physical position of the lease's row after that write
-	// formerEnd is the Unix time at which the lease that acquire has replaced would expire, or nil if it left no row in doubt.
+	// formerEnd is the Unix time at which the lease that acquire has replaced would expire, or nil if it
+	// left no row in doubt.
 	formerEnd *float64
 }
 
@@ -61,7 +62,8 @@ func dial(ctx context.Context, c *pgx.ConnConfig) (*database, error) {
 	}
 	d := &database{conn: conn, leaseTID: "(0,1)"}
 	err = d.sendBatch(ctx, func(b *pgx.Batch) {
-		const sql = "SELECT current_setting('server_encoding'), current_setting('default_transaction_isolation') = 'read committed'"
+		const sql = "SELECT current_setting('server_encoding'), current_setting('default_transaction_isolation') = " +
+			"'read committed'"
 		b.Queue(sql).QueryRow(scanInto(&d.encoding, &d.isReadCommitted))
 	})
 	if err != nil {
@@ -132,12 +134,15 @@ func (d *database) explain(err error) error {
 	}
 	switch c := d.conn.Config(); e.Code {
 	case "42P01", "3F000", "42703":
-		return fmt.Errorf(`%s in database %q; create the tables with "hawser outbox schema | psql"`, e.Message, c.Database)
+		return fmt.Errorf(`%s in database %q; create the tables with "hawser outbox schema | psql"`,
+			e.Message, c.Database)
 	case "42501":
 		if e.Routine == "check_enable_rls" {
 			return errRowSecurity
 		}
-		return fmt.Errorf("%s; role %q needs USAGE on the schema hawser, and SELECT, INSERT, UPDATE and DELETE on its tables", e.Message, c.User)
+		return fmt.Errorf(
+			"%s; role %q needs USAGE on the schema hawser, and SELECT, INSERT, UPDATE and DELETE on its tables",
+			e.Message, c.User)
 	}
 	return e
 }

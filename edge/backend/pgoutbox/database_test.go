@@ -20,9 +20,13 @@ func startMeasured(t *testing.T) (w world, worker *pgoutbox.Worker, measure func
 	w = startWorld(t, "shared_preload_libraries=pg_stat_statements")
 	w.db.Run(t, `CREATE EXTENSION pg_stat_statements; CREATE ROLE worker LOGIN PASSWORD '`+w.db.Password+`';
 		GRANT USAGE ON SCHEMA hawser TO worker; GRANT ALL ON ALL TABLES IN SCHEMA hawser TO worker`)
-	worker, _ = w.startWorkerAt(t, strings.Replace(w.db.URL(), "://postgres", "://worker", 1), w.healthyFabric(), func() {})
+	worker, _ = w.startWorkerAt(t, strings.Replace(w.db.URL(), "://postgres", "://worker", 1),
+		w.healthyFabric(), func() {})
 	return w, worker, func(aggregate string) float64 {
-		n, err := strconv.ParseFloat(w.db.Text(t, "SELECT "+aggregate+" FROM pg_stat_statements WHERE userid = 'worker'::regrole"), 64)
+		n, err := strconv.ParseFloat(
+			w.db.Text(t, "SELECT "+aggregate+" FROM pg_stat_statements WHERE userid = 'worker'::regrole"),
+			64,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,14 +44,17 @@ func TestOpenSnapshot(t *testing.T) {
 	w.addRows(t, "log.warm", 1)
 	w.db.AwaitEmpty(t)
 	expiry := w.db.Text(t, "SELECT expires_at FROM hawser.outbox_lease")
-	testkit.Eventually(t, "the lease is renewed", func() bool { return w.db.Text(t, "SELECT expires_at FROM hawser.outbox_lease") != expiry })
+	testkit.Eventually(t, "the lease is renewed", func() bool {
+		return w.db.Text(t, "SELECT expires_at FROM hawser.outbox_lease") != expiry
+	})
 	w.db.Run(t, "SELECT pg_stat_statements_reset()")
 	for n := range 20 {
 		w.db.Run(t, "SELECT hawser.publish('demo', 'log.1', to_jsonb($1::int))", n+1)
 		w.db.AwaitEmpty(t)
 	}
 	w.wantRows(t, "log.1", 20)
-	const polls = "max((shared_blks_hit + shared_blks_read) / calls) FILTER (WHERE calls >= 20)" // without the rare listing
+	// Without the rare listing.
+	const polls = "max((shared_blks_hit + shared_blks_read) / calls) FILTER (WHERE calls >= 20)"
 	if pages := measure(polls); pages > 150 {
 		t.Errorf("a statement reads %v pages on average", pages)
 	}
@@ -81,7 +88,9 @@ func TestLateCommit(t *testing.T) {
 	worker, _ := w.startWorkerAt(t, w.db.URL(), f, func() {})
 	late := w.openTransaction(t, "SELECT hawser.publish('demo', 'log.1', '2')")
 	w.addRows(t, "log.1", 1)
-	testkit.Eventually(t, "the first row has been found", func() bool { return worker.Stats().Lag > 100*time.Millisecond })
+	testkit.Eventually(t, "the first row has been found", func() bool {
+		return worker.Stats().Lag > 100*time.Millisecond
+	})
 	late("SELECT hawser.publish('demo', 'log.1', '3'); COMMIT")
 	close(resume)
 	w.db.AwaitEmpty(t)
@@ -105,7 +114,9 @@ func TestLockedRows(t *testing.T) {
 			awaitProblem(t, worker, "an open transaction has changed or locked the row")
 			w.db.Run(t, "SELECT hawser.publish('demo', $1, '2')", locked)
 			w.addRows(t, other, 5)
-			testkit.Eventually(t, "the other channel's rows are deleted", func() bool { return w.db.Text(t, "SELECT count(*) FROM hawser.outbox") == "3" })
+			testkit.Eventually(t, "the other channel's rows are deleted", func() bool {
+				return w.db.Text(t, "SELECT count(*) FROM hawser.outbox") == "3"
+			})
 			end(c.end)
 			w.db.AwaitEmpty(t)
 			stop()
@@ -147,7 +158,8 @@ func TestZeroValues(t *testing.T) {
 		const insert = `INSERT INTO hawser.outbox (method, params, created_at, tenant, lane, bytes, writer, number, copied)
 			SELECT $1, format($2, n)::jsonb, '0001-01-01', '', '', 0, '00000000-0000-0000-0000-000000000000', 0, false FROM generate_series(1, 5) n`
 		w.db.Run(t, insert, "publish", `{"tenant":"demo","channel":"log.1","data":%s}`)
-		w.db.Run(t, insert, "update", `{"tenant":"demo","channel":"sum.1","ops":[{"op":"increment","key":"a","data":%s}]}`)
+		w.db.Run(t, insert, "update",
+			`{"tenant":"demo","channel":"sum.1","ops":[{"op":"increment","key":"a","data":%s}]}`)
 		w.startWorker(t, w.healthyFabric(), func() {})
 		w.db.AwaitEmpty(t)
 		w.wantRows(t, "log.1", 5)
@@ -163,8 +175,10 @@ func TestApplicationRole(t *testing.T) {
 		text, _, _ = strings.Cut(text, "```")
 		return start + text
 	}
-	w.db.Run(t, "CREATE ROLE my_app; CREATE ROLE my_hawser LOGIN PASSWORD '"+w.db.Password+"';"+sqlOf("apps/outbox.md", "GRANT"))
-	worker, _ := w.startWorkerAt(t, strings.Replace(w.db.URL(), "://postgres", "://my_hawser", 1), w.healthyFabric(), func() {})
+	w.db.Run(t, "CREATE ROLE my_app; CREATE ROLE my_hawser LOGIN PASSWORD '"+w.db.Password+"';"+
+		sqlOf("apps/outbox.md", "GRANT"))
+	worker, _ := w.startWorkerAt(t, strings.Replace(w.db.URL(), "://postgres", "://my_hawser", 1),
+		w.healthyFabric(), func() {})
 	w.db.Run(t, sqlOf("reference/outbox.md", "ALTER TABLE")+"ALTER ROLE my_hawser NOBYPASSRLS")
 	awaitProblem(t, worker, "BYPASSRLS")
 	w.db.Run(t, "ALTER ROLE my_hawser BYPASSRLS")
@@ -174,18 +188,24 @@ func TestApplicationRole(t *testing.T) {
 		t.Fatal(err)
 	}
 	statements := []string{
-		`("method", "params") VALUES ($1, $2) RETURNING "hawser"."outbox"."id"`,                                                       // Django
-		`(method, params, created_at, writer) VALUES ($1, $2, NULL, NULL) RETURNING hawser.outbox.id`,                                 // SQLAlchemy
-		`("id","method","params") VALUES (DEFAULT,$1,$2) RETURNING "id","method","params"`,                                            // Sequelize
-		`("method","params") VALUES ($1,$2) RETURNING "hawser"."outbox"."id", "hawser"."outbox"."method", "hawser"."outbox"."params"`, // Prisma
+		// Django.
+		`("method", "params") VALUES ($1, $2) RETURNING "hawser"."outbox"."id"`,
+		// SQLAlchemy.
+		`(method, params, created_at, writer) VALUES ($1, $2, NULL, NULL) RETURNING hawser.outbox.id`,
+		// Sequelize.
+		`("id","method","params") VALUES (DEFAULT,$1,$2) RETURNING "id","method","params"`,
+		// Prisma.
+		`("method","params") VALUES ($1,$2) RETURNING "hawser"."outbox"."id", "hawser"."outbox"."method", "hawser"."outbox"."params"`,
 	}
 	for i, rest := range statements {
 		params := map[string]any{"tenant": "demo", "channels": []string{"log.1", "log.2", "log.3"}, "data": i + 1}
-		if tag, err := app.Exec(t.Context(), "INSERT INTO hawser.outbox "+rest, "broadcast", params); err != nil || tag.RowsAffected() != 1 {
+		tag, err := app.Exec(t.Context(), "INSERT INTO hawser.outbox "+rest, "broadcast", params)
+		if err != nil || tag.RowsAffected() != 1 {
 			t.Errorf("%s: got %v, %v; want one row", rest, tag, err)
 		}
 	}
-	if _, err := app.Exec(t.Context(), "SELECT hawser.publish('other', 'log.1', to_jsonb(r)) FROM (SELECT 1) r"); err == nil || !strings.Contains(err.Error(), "policy") {
+	_, err := app.Exec(t.Context(), "SELECT hawser.publish('other', 'log.1', to_jsonb(r)) FROM (SELECT 1) r")
+	if err == nil || !strings.Contains(err.Error(), "policy") {
 		t.Errorf("a row of another tenant: got %v, want a violation of the policy", err)
 	}
 	w.db.AwaitEmpty(t)
@@ -201,8 +221,10 @@ func TestASCIIDatabase(t *testing.T) {
 	url := strings.Replace(w.db.URL(), w.db.Address+"/postgres", w.db.Address+"/ascii", 1)
 	conn := harness.ConnectPostgres(t, url)
 	long := "x" + strings.Repeat("é", 200)
-	if _, err := conn.Exec(t.Context(), pgoutbox.Schema+`SELECT hawser.publish('demo', '`+long+`', '1'), hawser.publish('`+long+`', 'log.1', '1'),
-		hawser.enqueue('`+long+`', '{"tenant":"demo"}'), hawser.publish('demo', 'log.1', '1')`); err != nil {
+	_, err := conn.Exec(t.Context(),
+		pgoutbox.Schema+`SELECT hawser.publish('demo', '`+long+`', '1'), hawser.publish('`+long+`', 'log.1', '1'),
+		hawser.enqueue('`+long+`', '{"tenant":"demo"}'), hawser.publish('demo', 'log.1', '1')`)
+	if err != nil {
 		t.Fatal(err)
 	}
 	worker, _ := w.startWorkerAt(t, url, w.healthyFabric(), func() {})
@@ -213,7 +235,8 @@ func TestASCIIDatabase(t *testing.T) {
 func TestURLParameters(t *testing.T) {
 	w := startWorld(t)
 	base, _, _ := strings.Cut(w.db.URL(), "?")
-	_, stop := w.startWorkerAt(t, base+"?keepalives=1&keepalives_idle=30&gssencmode=disable&tcp_user_timeout=5", w.healthyFabric(), func() {})
+	_, stop := w.startWorkerAt(t, base+"?keepalives=1&keepalives_idle=30&gssencmode=disable&tcp_user_timeout=5",
+		w.healthyFabric(), func() {})
 	stop()
 	for _, parameter := range []string{"sslcrl", "gssencmode"} {
 		worker, _ := w.launchWorker(t, base+"?"+parameter+"=require", w.healthyFabric(), func() {})

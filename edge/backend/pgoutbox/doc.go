@@ -7,7 +7,8 @@
 //   - The lease is a row that names the one node that runs commands. A term lasts while a node holds it.
 //   - A lane consists of the rows for one channel, user or session. Its rows run one at a time.
 //   - A survey finds the lanes that have rows, and a batch is the first rows of one lane.
-//   - The arrivals are the lanes that new transactions have added rows to. A floor is the ID at which such a lane starts.
+//   - The arrivals are the lanes that new transactions have added rows to. A floor is the ID at which such
+//     a lane starts.
 //   - To settle a row is to delete it, or to move it to the table of failed rows.
 //   - A stamp is a row's writer and number. The channel stores it together with the row's effect.
 //   - A suspect row is one that may have taken effect before this term.

@@ -29,7 +29,8 @@ func TestLostStamps(t *testing.T) {
 	} {
 		t.Run(c.channel, func(t *testing.T) {
 			w.addRows(t, c.channel, 1)
-			w.db.Run(t, "UPDATE hawser.outbox SET created_at = now() - interval '1h'; DROP TABLE IF EXISTS backup; CREATE TABLE backup AS TABLE hawser.outbox")
+			w.db.Run(t, "UPDATE hawser.outbox SET created_at = now() - interval '1h'; DROP TABLE IF EXISTS backup; "+
+				"CREATE TABLE backup AS TABLE hawser.outbox")
 			w.addRows(t, c.channel, c.others)
 			first, stop := w.startWorkerAt(t, w.db.URL(), w.healthyFabric(), func() {})
 			w.db.AwaitEmpty(t)
@@ -42,7 +43,8 @@ func TestLostStamps(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			w.db.Run(t, "INSERT INTO hawser.outbox OVERRIDING SYSTEM VALUE TABLE backup; UPDATE hawser.outbox SET copied = false")
+			w.db.Run(t, "INSERT INTO hawser.outbox OVERRIDING SYSTEM VALUE TABLE backup; "+
+				"UPDATE hawser.outbox SET copied = false")
 			if c.want == 0 {
 				w.addRows(t, c.channel, 1) // the channel can tell that this row has not run
 			}
@@ -52,7 +54,8 @@ func TestLostStamps(t *testing.T) {
 			w.db.AwaitEmpty(t)
 			testkit.Eventually(t, "the lag is gone", func() bool { return second.Stats().Lag == 0 })
 			stop()
-			if n, problems := second.Stats().Unverified, second.Problems(); n != c.want || uint64(len(problems)) != c.want {
+			n, problems := second.Stats().Unverified, second.Problems()
+			if n != c.want || uint64(len(problems)) != c.want {
 				t.Errorf("got %d rows in doubt and the problems %q, want %d", n, problems, c.want)
 			}
 		})
@@ -67,7 +70,9 @@ func TestSlowedByOthers(t *testing.T) {
 		writes++
 		if writes%2 == 1 {
 			stored := make(chan struct{})
-			w.fabric.Publish("demo", "", &clientv1.Publication{Channel: "log.1"}, func(*clientv1.Position, error) { close(stored) })
+			w.fabric.Publish("demo", "", &clientv1.Publication{Channel: "log.1"}, func(*clientv1.Position, error) {
+				close(stored)
+			})
 			<-stored
 		}
 		send(done)

@@ -30,7 +30,8 @@ const readLeaseSQL = `SELECT coalesce((SELECT value FROM hawser.outbox_origins W
 func (d *database) readLease(ctx context.Context) (l lease, err error) {
 	var owner string
 	err = d.sendAlone(ctx, func(b *pgx.Batch) {
-		b.Queue(readLeaseSQL).QueryRow(scanInto(&owner, &l.exists, &l.name, &l.node, &l.process, &l.expiresUnix, &l.isLive))
+		b.Queue(readLeaseSQL).QueryRow(scanInto(&owner, &l.exists, &l.name, &l.node, &l.process,
+			&l.expiresUnix, &l.isLive))
 	})
 	l.owner = parseOwner(owner)
 	return l, err
@@ -62,8 +63,10 @@ type claim struct {
 func (d *database) acquire(ctx context.Context, c claim) (held bool, err error) {
 	d.token = rand.Text()
 	err = d.transact(ctx, func(b *pgx.Batch) {
-		b.Queue("SELECT date_part('epoch', max(expires_at)) FROM hawser.outbox_lease WHERE token <> ''").QueryRow(scanInto(&d.formerEnd))
-		b.Queue(acquireSQL, c.owner.name, c.node, c.process, d.token, leaseTime.Seconds(), c.former.process, c.preempts, c.owner.String()).
+		b.Queue("SELECT date_part('epoch', max(expires_at)) FROM hawser.outbox_lease WHERE token <> ''").
+			QueryRow(scanInto(&d.formerEnd))
+		b.Queue(acquireSQL, c.owner.name, c.node, c.process, d.token, leaseTime.Seconds(), c.former.process,
+			c.preempts, c.owner.String()).
 			QueryRow(scanInto(&d.leaseTID))
 	})
 	return err == nil && d.leaseTID != "", err
@@ -77,12 +80,13 @@ const ownLeaseSQL = `token = $1 AND ctid = coalesce(
 
 // queueLeaseCheck makes the batch fail unless this node still holds the lease.
 func (d *database) queueLeaseCheck(b *pgx.Batch) {
-	b.Queue("SELECT 1 FROM hawser.outbox_lease WHERE "+ownLeaseSQL, d.token, d.leaseTID).Exec(func(tag pgconn.CommandTag) error {
-		if tag.RowsAffected() == 0 {
-			return errLeaseLost
-		}
-		return nil
-	})
+	b.Queue("SELECT 1 FROM hawser.outbox_lease WHERE "+ownLeaseSQL, d.token, d.leaseTID).
+		Exec(func(tag pgconn.CommandTag) error {
+			if tag.RowsAffected() == 0 {
+				return errLeaseLost
+			}
+			return nil
+		})
 }
 
 const renewSQL = `UPDATE hawser.outbox_lease SET token = $3, expires_at = clock_timestamp() + make_interval(secs => $4)

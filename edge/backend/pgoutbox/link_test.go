@@ -34,7 +34,9 @@ func TestSlowLink(t *testing.T) {
 			node.Close()
 		}
 	})
-	w.db.Run(t, "SELECT hawser.publish('demo', 'log.' || n, to_jsonb(repeat('x', 40000))) FROM generate_series(1, 500) n")
-	worker, _ := w.startWorkerAt(t, strings.Replace(w.db.URL(), w.db.Address, listener.Addr().String(), 1), w.healthyFabric(), func() {})
+	w.db.Run(t,
+		"SELECT hawser.publish('demo', 'log.' || n, to_jsonb(repeat('x', 40000))) FROM generate_series(1, 500) n")
+	worker, _ := w.startWorkerAt(t, strings.Replace(w.db.URL(), w.db.Address, listener.Addr().String(), 1),
+		w.healthyFabric(), func() {})
 	testkit.Eventually(t, "rows run", func() bool { return worker.Stats().Applied >= 50 })
 }

@@ -98,22 +98,27 @@ func (w *Worker) checkOwner(c claim, isStranger bool) error {
 	}
 	switch isOwnLease := l.isFromCluster(c.owner.id); {
 	case isRecorded && l.owner.id != c.owner.id:
-		return foreignError(fmt.Sprintf("the table belongs to cluster %q with the ID %s, but this cluster has the ID %s", name, l.owner.id, c.owner.id))
+		return foreignError(fmt.Sprintf(
+			"the table belongs to cluster %q with the ID %s, but this cluster has the ID %s",
+			name, l.owner.id, c.owner.id))
 	case !l.exists:
 	case l.name != name: // it was moved to a cluster that runs release 0.4.0
 		return foreignError(fmt.Sprintf("the table belongs to cluster %q, not to %q", l.name, c.owner.name))
 	case isOwnLease && isStranger:
-		return foreignError(fmt.Sprintf("the table belongs to a machine that runs a copy of the data directory of node %q", l.node))
+		return foreignError(fmt.Sprintf(
+			"the table belongs to a machine that runs a copy of the data directory of node %q", l.node))
 	case isRecorded || isOwnLease: // the table is this cluster's
 	case isStranger || w.deps.ReleaseOf(l.node) == NoMember:
-		return foreignError(fmt.Sprintf("the table belongs to node %q of another cluster with the name %q", l.node, l.name))
+		return foreignError(fmt.Sprintf("the table belongs to node %q of another cluster with the name %q",
+			l.node, l.name))
 	}
 	return nil
 }
 
 // reportIntruder reports that a node of release 0.4.0, which ignores the owner, has had the lease.
 func (w *Worker) reportIntruder(node string) {
-	w.deps.Log.Warn("a node of another cluster has run rows of the outbox; remove outbox.url from that cluster", "other_node", node)
+	w.deps.Log.Warn("a node of another cluster has run rows of the outbox; remove outbox.url from that cluster",
+		"other_node", node)
 	w.status.update(func(s *status) { s.intruder, s.intruderAt = node, time.Now() })
 }
 

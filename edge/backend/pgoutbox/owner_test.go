@@ -16,7 +16,11 @@ import (
 
 // as returns a world whose workers are the node n1 of a cluster that also has the members "old" and "new".
 func (w world) as(id, name string) world {
-	members := map[string]pgoutbox.Release{"n1": pgoutbox.CurrentRelease, "new": pgoutbox.CurrentRelease, "old": pgoutbox.EarlierRelease}
+	members := map[string]pgoutbox.Release{
+		"n1":  pgoutbox.CurrentRelease,
+		"new": pgoutbox.CurrentRelease,
+		"old": pgoutbox.EarlierRelease,
+	}
 	w.adjust = func(d *pgoutbox.Deps) {
 		d.Cluster, d.Node, d.ClusterID = name, "n1", func() string { return id }
 		d.ReleaseOf = func(node string) pgoutbox.Release { return members[node] }
@@ -33,7 +37,8 @@ func (w world) holdLease(t *testing.T, node, process string) (stop func()) {
 	t.Cleanup(renewing.Wait)
 	renewing.Go(func() {
 		for range ticks.Each(ctx, 100*time.Millisecond) {
-			_ = w.db.Exec(t.Context(), "UPDATE hawser.outbox_lease SET expires_at = now() + '1h' WHERE process = $1", process)
+			_ = w.db.Exec(t.Context(),
+				"UPDATE hawser.outbox_lease SET expires_at = now() + '1h' WHERE process = $1", process)
 		}
 	})
 	return func() {
@@ -46,7 +51,9 @@ func (w world) holdLease(t *testing.T, node, process string) (stop func()) {
 func (w world) wantUntouched(t *testing.T) {
 	t.Helper()
 	w.addRows(t, "log.1", 1)
-	testkit.Stays(t, time.Second, "the row waits", func() bool { return w.db.Text(t, "SELECT count(*) FROM hawser.outbox") == "1" })
+	testkit.Stays(t, time.Second, "the row waits", func() bool {
+		return w.db.Text(t, "SELECT count(*) FROM hawser.outbox") == "1"
+	})
 	w.db.Run(t, "DELETE FROM hawser.outbox")
 }
 
@@ -64,12 +71,15 @@ func TestOwner(t *testing.T) {
 		if _, _, err := second.TakeOver(t.Context(), w.db.URL(), false); !errors.Is(err, pgoutbox.ErrInUse) {
 			t.Fatalf("taking an outbox that is in use: got %v, want ErrInUse", err)
 		}
-		if id, former, err := second.TakeOver(t.Context(), w.db.URL(), true); id != "staging" || former != "production" || err != nil {
+		id, former, err := second.TakeOver(t.Context(), w.db.URL(), true)
+		if id != "staging" || former != "production" || err != nil {
 			t.Fatalf("got %q, %q, %v", id, former, err)
 		}
 		awaitProblem(t, first, "with the ID staging")
 		w.addRows(t, "log.2", 3)
-		testkit.Eventually(t, "the new owner runs the rows", func() bool { return second.Stats().Applied == 3 && len(second.Problems()) == 0 })
+		testkit.Eventually(t, "the new owner runs the rows", func() bool {
+			return second.Stats().Applied == 3 && len(second.Problems()) == 0
+		})
 		if _, former, err := second.TakeOver(t.Context(), w.db.URL(), false); former != "staging" || err != nil {
 			t.Errorf("repeating the command: got %q, %v", former, err)
 		}
@@ -110,7 +120,9 @@ func TestOwnerOfReleasedOutbox(t *testing.T) {
 				release()
 			}
 			testkit.Eventually(t, "the worker is active", func() bool { return worker.Stats().Active })
-			if got := w.db.Text(t, "SELECT value || ' ' || cluster FROM hawser.outbox_origins, hawser.outbox_lease WHERE name = 'owner'"); got != "c1 hawser hawser" {
+			got := w.db.Text(t,
+				"SELECT value || ' ' || cluster FROM hawser.outbox_origins, hawser.outbox_lease WHERE name = 'owner'")
+			if got != "c1 hawser hawser" {
 				t.Errorf("got the owner and the lease's name %q", got)
 			}
 		})

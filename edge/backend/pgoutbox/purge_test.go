@@ -19,8 +19,10 @@ func TestRepeatedPurge(t *testing.T) {
 	const (
 		add     = `SELECT hawser.enqueue('purge', jsonb_build_object('tenant', 'demo', 'channel', c)) FROM unnest('{log.1,sum.1}'::text[]) c;`
 		copied  = "INSERT INTO hawser.outbox OVERRIDING SYSTEM VALUE TABLE backup;"
-		crashed = "UPDATE hawser.outbox SET copied = false; UPDATE hawser.outbox_lease SET token = 'crashed', expires_at = now()"
-		dumped  = "ALTER TABLE hawser.outbox DISABLE TRIGGER USER;" + copied + "ALTER TABLE hawser.outbox ENABLE TRIGGER USER"
+		crashed = "UPDATE hawser.outbox SET copied = false; UPDATE hawser.outbox_lease SET token = 'crashed', " +
+			"expires_at = now()"
+		dumped = "ALTER TABLE hawser.outbox DISABLE TRIGGER USER;" + copied +
+			"ALTER TABLE hawser.outbox ENABLE TRIGGER USER"
 	)
 	forEachSchema(t, func(t *testing.T, w world) {
 		w.adjust = w.enablePurges
@@ -32,7 +34,8 @@ func TestRepeatedPurge(t *testing.T) {
 			w.addRows(t, "sum.1", rows)
 			w.db.AwaitEmpty(t)
 			stop()
-			if got := w.db.Text(t, "SELECT count(*) FROM hawser.outbox_failed WHERE reason LIKE '%may have run%'"); got != setAside {
+			got := w.db.Text(t, "SELECT count(*) FROM hawser.outbox_failed WHERE reason LIKE '%may have run%'")
+			if got != setAside {
 				t.Errorf("%s: got %s rows set aside, want %s", sql, got, setAside)
 			}
 		}
@@ -43,7 +46,9 @@ func TestRepeatedPurge(t *testing.T) {
 		}
 		run("", 5, "0")
 		written := time.Now()
-		testkit.Eventually(t, "the data is clearly older than the purge", func() bool { return time.Since(written) > 2*time.Second })
+		testkit.Eventually(t, "the data is clearly older than the purge", func() bool {
+			return time.Since(written) > 2*time.Second
+		})
 
 		// The first purge runs despite a crash, and so does its repeat on an empty channel.
 		run(add+"CREATE TABLE backup AS TABLE hawser.outbox;"+crashed, 0, "0")

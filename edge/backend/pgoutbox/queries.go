@@ -47,7 +47,8 @@ type row struct {
 const fetchSQL = `SELECT b.i, o.id, o.writer::text, o.number, o.xmin::text, left(o.method, 100), coalesce(region, ''),
 		CASE WHEN region IS NOT NULL THEN (o.params - 'channel' - 'region')::text WHEN o.bytes <= $6 THEN o.params::text END,
 		o.copied OR age(o.xmin) >= age($7::xid) OR o.created_at < now() - make_interval(secs => $8),
-		age(o.xmin) >= age($7::xid) AND coalesce(o.created_at < to_timestamp($9), false) OR o.method = 'purge' AND ` + isFromDumpSQL + `,
+		age(o.xmin) >= age($7::xid) AND coalesce(o.created_at < to_timestamp($9), false) OR o.method = 'purge' AND ` +
+	isFromDumpSQL + `,
 		o.copied, date_part('epoch', o.created_at),
 		` + ageSQL + `
 	FROM unnest($1::text[], $2::text[], $3::bigint[], $4::int[]) WITH ORDINALITY AS b(tenant, lane, floor, count, i), LATERAL (
@@ -81,7 +82,10 @@ func (d *database) fetch(ctx context.Context, batches []*batch, firstTransaction
 		floors, counts = append(floors, b.floor), append(counts, b.rowLimit())
 	}
 	condition := ""
-	args := []any{tenants, lanes, floors, counts, batchBytes, api.MaxRequestBytes, firstTransaction, suspectAge.Seconds(), d.formerEnd, sessionMethods}
+	args := []any{
+		tenants, lanes, floors, counts, batchBytes, api.MaxRequestBytes, firstTransaction, suspectAge.Seconds(),
+		d.formerEnd, sessionMethods,
+	}
 	if a != nil {
 		condition, args = inSnapshotSQL, append(args, a.snapshot)
 	}
@@ -140,7 +144,8 @@ const settleSQL = `WITH deleted AS (
 		SELECT id, method, params, created_at, (outcome ->> 'code')::int, outcome ->> 'reason' FROM deleted WHERE outcome -> 'code' IS NOT NULL
 	), remaining AS (
 		INSERT INTO hawser.outbox (method, params, created_at, writer, number)
-		SELECT method, params || jsonb_build_object('region', region, 'channel', lane || '` + regionInfix + `' || region),
+		SELECT method, params || jsonb_build_object('region', region, 'channel', lane || '` +
+	regionInfix + `' || region),
 			created_at, gen_random_uuid(), number
 		FROM deleted, jsonb_array_elements_text(outcome -> 'regions') AS region
 	)
@@ -156,7 +161,12 @@ type outcome struct {
 
 // settle removes the rows that have run, and renews the lease as queueRenewal does. It returns the rows
 // that stay because they are locked.
-func (d *database) settle(ctx context.Context, finished []row, lease time.Duration, token string) (locked []row, err error) {
+func (d *database) settle(
+	ctx context.Context,
+	finished []row,
+	lease time.Duration,
+	token string,
+) (locked []row, err error) {
 	outcomes := map[string]outcome{}
 	for _, r := range finished {
 		o := outcome{Regions: r.unreached}

@@ -73,20 +73,25 @@ func (w *Worker) Problems() (all []string) {
 		all = append(all, "the outbox database is unusable: "+s.outage.Error())
 	}
 	if s.Lag > maxLag {
-		text := fmt.Sprintf("the outbox lags by %v; its oldest row is for %q of tenant %q", s.Lag.Round(time.Second), s.oldest.name, s.oldest.tenant)
+		text := fmt.Sprintf("the outbox lags by %v; its oldest row is for %q of tenant %q",
+			s.Lag.Round(time.Second), s.oldest.name, s.oldest.tenant)
 		if s.stall != "" {
 			text += ": " + s.stall
 		}
 		all = append(all, shorten(text))
 	}
 	if s.Failed > 0 {
-		all = append(all, shorten(fmt.Sprintf("the outbox has set rows aside (%d in hawser.outbox_failed); the latest reason is: %s", s.Failed, s.failedReason)))
+		all = append(all, shorten(fmt.Sprintf(
+			"the outbox has set rows aside (%d in hawser.outbox_failed); the latest reason is: %s",
+			s.Failed, s.failedReason)))
 	}
 	if time.Since(s.doubtAt) < doubtTime {
-		all = append(all, shorten(fmt.Sprintf("the outbox may have run rows twice (%d since the node started); the latest is %s", s.Unverified, s.doubt)))
+		all = append(all, shorten(fmt.Sprintf(
+			"the outbox may have run rows twice (%d since the node started); the latest is %s", s.Unverified, s.doubt)))
 	}
 	if time.Since(s.intruderAt) < doubtTime {
-		all = append(all, shorten(fmt.Sprintf("the outbox may have lost rows to node %q of another cluster, which runs release 0.4.0; "+
+		all = append(all, shorten(fmt.Sprintf("the outbox may have lost rows to node %q of another cluster, "+
+			"which runs release 0.4.0; "+
 			"remove outbox.url from that cluster", s.intruder)))
 	}
 	return all

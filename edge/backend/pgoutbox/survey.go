@@ -97,7 +97,8 @@ func (d *database) survey(ctx context.Context, cursors map[string]cursor) (map[s
 // isEmpty costs the database less than a survey. The order makes the planner use the index for a large table.
 func (d *database) isEmpty(ctx context.Context) (isEmpty bool, err error) {
 	err = d.sendAlone(ctx, func(b *pgx.Batch) {
-		b.Queue("SELECT (SELECT tenant FROM hawser.outbox ORDER BY tenant LIMIT 1) IS NULL").QueryRow(scanInto(&isEmpty))
+		b.Queue("SELECT (SELECT tenant FROM hawser.outbox ORDER BY tenant LIMIT 1) IS NULL").
+			QueryRow(scanInto(&isEmpty))
 	})
 	return isEmpty, err
 }

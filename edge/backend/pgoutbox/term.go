@@ -189,7 +189,8 @@ func (t *term) settle(ctx context.Context, retriesLocked bool, lease time.Durati
 		rows, kept = slices.Concat(t.locked, t.unsettled), nil
 	}
 	var locked []row
-	if isFirst := t.renewAt.IsZero(); len(rows) > 0 || isFirst { // the first call tests the privileges before any row runs
+	if isFirst := t.renewAt.IsZero(); len(rows) > 0 || isFirst {
+		// The first call tests the privileges before any row runs.
 		locked, err = t.db.settle(ctx, rows, lease, token)
 	} else {
 		err = t.db.sendAlone(ctx, func(b *pgx.Batch) { t.db.queueRenewal(b, lease, token) })

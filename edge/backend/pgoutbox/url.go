@@ -67,7 +67,8 @@ func CheckURL(url string) error {
 func checkSupported(c *pgx.ConnConfig) error {
 	for _, name := range unsupportedParameters {
 		if c.RuntimeParams[name] != "" {
-			return fmt.Errorf("hawser does not support the parameter %s with this value; remove it from outbox.url", name)
+			return fmt.Errorf("hawser does not support the parameter %s with this value; remove it from outbox.url",
+				name)
 		}
 	}
 	return nil

@@ -26,7 +26,12 @@ type Config struct {
 // Channels stores publications conditionally. See fabric.Fabric for the contracts.
 type Channels interface {
 	Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error)
-	PublishAfter(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error))
+	PublishAfter(
+		tenant, key, stamp string,
+		after *clientv1.Position,
+		p *clientv1.Publication,
+		done func(*clientv1.Position, error),
+	)
 }
 
 // Deps holds the dependencies of a Worker. All fields are required.

@@ -48,12 +48,21 @@ type faultyFabric struct {
 	write      func(send func(callback), done callback)
 }
 
-func (f faultyFabric) Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
+func (f faultyFabric) Checkpoint(
+	ctx context.Context,
+	tenant, channel string,
+	since *clientv1.Position,
+) (*clusterv1.Checkpoint, error) {
 	f.beforeRead()
 	return f.fabric.Load().Checkpoint(context.WithoutCancel(ctx), tenant, channel, since)
 }
 
-func (f faultyFabric) PublishAfter(tenant, _, stamp string, after *clientv1.Position, p *clientv1.Publication, done callback) {
+func (f faultyFabric) PublishAfter(
+	tenant, _, stamp string,
+	after *clientv1.Position,
+	p *clientv1.Publication,
+	done callback,
+) {
 	f.write(func(done callback) { f.fabric.Load().PublishAfter(tenant, rand.Text(), stamp, after, p, done) }, done)
 }
 
@@ -76,7 +85,9 @@ func startWorld(t *testing.T, settings ...string) world {
 func startFabric(t *testing.T) *fabric.Fabric {
 	cfg := fabric.DefaultConfig()
 	cfg.NodeID, cfg.Classes = "n1", history.Classes{{Rule: rules[0]}, {Rule: rules[1]}}
-	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) {
+		o.JetStream, o.StoreDir = true, t.TempDir()
+	}).ClientURL()
 	f, err := fabric.Open(t.Context(), cfg, struct{ fabric.Receiver }{}) // nobody subscribes
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +113,12 @@ func (w world) startWorker(t *testing.T, f faultyFabric, beforeStep func()) (sto
 	return stop
 }
 
-func (w world) startWorkerAt(t *testing.T, url string, f faultyFabric, beforeStep func()) (worker *pgoutbox.Worker, stop func()) {
+func (w world) startWorkerAt(
+	t *testing.T,
+	url string,
+	f faultyFabric,
+	beforeStep func(),
+) (worker *pgoutbox.Worker, stop func()) {
 	worker, stop = w.launchWorker(t, url, f, beforeStep)
 	if !testkit.Poll(func() bool { return worker.Stats().Active }) {
 		t.Fatalf("the worker is not active: %q", worker.Problems())
@@ -111,10 +127,16 @@ func (w world) startWorkerAt(t *testing.T, url string, f faultyFabric, beforeSte
 }
 
 // launchWorker is like startWorkerAt, but does not wait for the lease.
-func (w world) launchWorker(t *testing.T, url string, f faultyFabric, beforeStep func()) (_ *pgoutbox.Worker, stop func()) {
+func (w world) launchWorker(
+	t *testing.T,
+	url string,
+	f faultyFabric,
+	beforeStep func(),
+) (_ *pgoutbox.Worker, stop func()) {
 	logger := slog.New(slog.DiscardHandler)
 	deps := pgoutbox.Deps{
-		Execute:   api.New(api.Config{}, api.Deps{Recorder: metrics.New(prometheus.NewRegistry()), Logger: logger}, api.Access{Rules: rules}).Execute,
+		Execute: api.New(api.Config{}, api.Deps{Recorder: metrics.New(prometheus.NewRegistry()), Logger: logger},
+			api.Access{Rules: rules}).Execute,
 		ClusterID: func() string { return "c1" },
 		Node:      rand.Text(),
 		ReleaseOf: func(string) pgoutbox.Release { return pgoutbox.EarlierRelease },
@@ -153,7 +175,8 @@ func (w world) wantRows(t *testing.T, channel string, n int) {
 		return
 	}
 	pages := make(chan *clientv1.History, 1)
-	w.fabric.History("demo", &clientv1.GetHistory{Channel: channel, Limit: 1000}, func(h *clientv1.History, _ error) { pages <- h })
+	w.fabric.History("demo", &clientv1.GetHistory{Channel: channel, Limit: 1000},
+		func(h *clientv1.History, _ error) { pages <- h })
 	all := (<-pages).GetPublications()
 	for i, p := range all {
 		if string(p.Data) != fmt.Sprint(i+1) {
@@ -203,7 +226,9 @@ func TestFormerWorker(t *testing.T) {
 			if strings.HasSuffix(channel, "write") {
 				testkit.Eventually(t, "the late write has a result", responded.Load)
 			} else {
-				testkit.Stays(t, 200*time.Millisecond, "the former worker writes nothing", func() bool { return !responded.Load() })
+				testkit.Stays(t, 200*time.Millisecond, "the former worker writes nothing", func() bool {
+					return !responded.Load()
+				})
 			}
 			thawLoop()
 			stop()
@@ -265,7 +290,8 @@ func (w world) openTransaction(t *testing.T, sql string) (end func(statement str
 
 // useReleasedSchema replaces the schema with that of release 0.4.0.
 func (w world) useReleasedSchema(t *testing.T) {
-	w.db.Run(t, "DROP SCHEMA hawser CASCADE;"+harness.MustRead(t, harness.FromRoot("tests/outbox/testdata/schema-1.sql")))
+	w.db.Run(t,
+		"DROP SCHEMA hawser CASCADE;"+harness.MustRead(t, harness.FromRoot("tests/outbox/testdata/schema-1.sql")))
 }
 
 func forEachSchema(t *testing.T, test func(*testing.T, world)) {

@@ -28,7 +28,8 @@ const (
 var (
 	errEnding    = api.NewError(http.StatusServiceUnavailable, "this node's lease on the outbox has expired")
 	errContended = api.NewError(http.StatusServiceUnavailable, contended)
-	errWrongLane = api.NewError(http.StatusBadRequest, "the row's channel was changed after its insertion; insert a new row instead")
+	errWrongLane = api.NewError(http.StatusBadRequest,
+		"the row's channel was changed after its insertion; insert a new row instead")
 )
 
 // write stores the effect of one row at most once. It lives as long as the row's command.
@@ -56,7 +57,8 @@ func (w *write) Publish(tenant, key string, p *clientv1.Publication, done callba
 			stored(nil, nil)
 			return
 		}
-		// History loses its oldest publications first, so an earlier stamp of the writer proves that the row has not run.
+		// History loses its oldest publications first, so an earlier stamp of the writer proves that the
+		// row has not run.
 		w.isUnverified = after != nil && !found && w.mayHaveRun() && w.row.createdAt.Before(w.channel.reach)
 		w.term.deps.Channels.PublishAfter(tenant, key, stamp, after, p, stored)
 	}))
@@ -87,13 +89,17 @@ func (w *write) writerName() string {
 }
 
 // store calls send with the channel's end until the result is not error 412.
-func (w *write) store(channel string, send func(after *clientv1.Position, stored callback)) (at *clientv1.Position, err error) {
+func (w *write) store(
+	channel string,
+	send func(after *clientv1.Position, stored callback),
+) (at *clientv1.Position, err error) {
 	if channel != w.name {
 		return nil, errWrongLane
 	}
 	c := &w.channel
 	switch {
-	case w.row.suspect && !c.isScanned, w.row.id == w.unknownID && time.Since(w.row.createdAt) > rescanAge && time.Since(c.scannedAt) > rescanAge:
+	case w.row.suspect && !c.isScanned,
+		w.row.id == w.unknownID && time.Since(w.row.createdAt) > rescanAge && time.Since(c.scannedAt) > rescanAge:
 		err = w.findEnd(new(clientv1.Position))
 		c.isScanned = err == nil
 	case !c.isKnown:
@@ -117,7 +123,8 @@ func (w *write) store(channel string, send func(after *clientv1.Position, stored
 	if err == nil && !w.isRecognized && w.mayBeDuplicate() {
 		w.reportUnverified()
 	}
-	if e := statusOf(err); e.Code == http.StatusForbidden { // for example, the tenant is suspended in the channel's home region
+	if e := statusOf(err); e.Code == http.StatusForbidden {
+		// For example, the tenant is suspended in the channel's home region.
 		return nil, api.NewError(http.StatusServiceUnavailable, e.Message)
 	}
 	return at, err
@@ -145,7 +152,8 @@ func (w *write) sendOnce(send func(after *clientv1.Position, stored callback)) (
 		case at == nil:
 		case c.retained > 0:
 			c.position = at
-		// The position of an update is no substitute for a confirmed lease, because it may be that of a successor's update.
+		// The position of an update is no substitute for a confirmed lease, because it may be that of a
+		// successor's update.
 		case at.Incarnation == c.position.GetIncarnation():
 			w.isRecognized = at.Seq <= c.position.GetSeq()
 		default: // unlike a publication, an update succeeds in a new epoch

@@ -75,7 +75,9 @@ func (b *backend) monitor() {
 	defer b.transport.Close()
 	health := newClient(b.httpClient, b.transport.Origin()+"/grpc.health.v1.Health/Check", 1<<10)
 	for first := true; ; first = false {
-		healthy, err := b.transport.Check(b.ctx, func(ctx context.Context) error { return checkHealth(ctx, health, b.token) })
+		healthy, err := b.transport.Check(b.ctx, func(ctx context.Context) error {
+			return checkHealth(ctx, health, b.token)
+		})
 		if first {
 			close(b.checkedCh)
 		}
@@ -192,7 +194,8 @@ func (b *backend) schema(ctx context.Context, service protoreflect.FullName, out
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if r.connections == b.transport.Connections() && (time.Since(r.at) < minReflectionInterval || r.schema != nil && r.schema != outdated) {
+	if r.connections == b.transport.Connections() &&
+		(time.Since(r.at) < minReflectionInterval || r.schema != nil && r.schema != outdated) {
 		return r.schema, r.err
 	}
 	s, err := loadByReflection(ctx, b, b.transport.Origin(), b.token, service)

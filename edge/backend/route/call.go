@@ -99,7 +99,9 @@ func (c *call) invoke() (data []byte, metadata []http.Header, err error) {
 	request := connect.NewRequest(&raw{message})
 	c.setMetadata(request.Header())
 	if method.IsStreamingServer() {
-		metadata, err = c.forwardStream(procedure, request, func(message []byte) ([]byte, error) { return s.decode(message, method, packed) })
+		metadata, err = c.forwardStream(procedure, request, func(message []byte) ([]byte, error) {
+			return s.decode(message, method, packed)
+		})
 		return nil, metadata, err
 	}
 	response, err := procedure.CallUnary(ctx, request)
@@ -122,7 +124,10 @@ func orTimeout(ctx context.Context, err error) error {
 }
 
 // prepare finds the method and encodes its request.
-func (c *call) prepare(ctx context.Context, outdated *schema) (s *schema, method protoreflect.MethodDescriptor, message []byte, packed bool, err error) {
+func (c *call) prepare(
+	ctx context.Context,
+	outdated *schema,
+) (s *schema, method protoreflect.MethodDescriptor, message []byte, packed bool, err error) {
 	e := c.route
 	if s, err = e.backend.schema(ctx, e.service, outdated); err != nil {
 		return nil, nil, nil, false, err

@@ -70,8 +70,19 @@ func statusOf(err error) (code uint32, temporary bool) {
 }
 
 func TestUnusableSchemaIsAPermanentError(t *testing.T) {
-	dangling, _ := proto.Marshal(&descriptorpb.FileDescriptorProto{Name: new("shop.proto"), Package: new("shop.v1"), Service: []*descriptorpb.ServiceDescriptorProto{
-		{Name: new("Shop"), Method: []*descriptorpb.MethodDescriptorProto{{Name: new("Order"), InputType: new("Missing"), OutputType: new("Missing")}}}}})
+	dangling, _ := proto.Marshal(&descriptorpb.FileDescriptorProto{
+		Name:    new("shop.proto"),
+		Package: new("shop.v1"),
+		Service: []*descriptorpb.ServiceDescriptorProto{
+			{
+				Name: new("Shop"),
+				Method: []*descriptorpb.MethodDescriptorProto{{
+					Name:       new("Order"),
+					InputType:  new("Missing"),
+					OutputType: new("Missing"),
+				}},
+			}},
+	})
 	for name, handler := range map[string]http.HandlerFunc{
 		"no reflection": func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Grpc-Status", "12") },
 		"denied":        func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Grpc-Status", "16") },
@@ -83,10 +94,15 @@ func TestUnusableSchemaIsAPermanentError(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			routes, _ := table(t, startRaw(t, "/ServerReflectionInfo", handler), func(r *Route) { r.Authenticates = true })
+			routes, _ := table(t, startRaw(t, "/ServerReflectionInfo", handler), func(r *Route) {
+				r.Authenticates = true
+			})
 			a := ask(t, routes, "shop.order", `{}`)
-			if code, temporary := statusOf(a.Err); code != 500 || temporary || !strings.Contains(a.Err.Error(), "descriptor_file") || a.Close != cause.Overload {
-				t.Errorf("got %+v, want a permanent error 500 that names descriptor_file and does not blame the client", a)
+			code, temporary := statusOf(a.Err)
+			if code != 500 || temporary || !strings.Contains(a.Err.Error(), "descriptor_file") ||
+				a.Close != cause.Overload {
+				t.Errorf("got %+v, want a permanent error 500 that names descriptor_file and does not blame the client",
+					a)
 			}
 			testkit.Eventually(t, "the backend is reported as unusable", func() bool {
 				all := routes.Unusable()
@@ -119,17 +135,29 @@ func TestStalledStreamHoldsNoWholeMessage(t *testing.T) {
 	}), func(r *Route) { r.Descriptors = shoptest.Descriptors(t) })
 	answers := begin(t, routes, "shop.prices", `{}`, 1)
 	<-answers
-	testkit.Stays(t, 100*time.Millisecond, "the second message waits at the service", func() bool { return written.Load() <= 1 })
+	testkit.Stays(t, 100*time.Millisecond, "the second message waits at the service", func() bool {
+		return written.Load() <= 1
+	})
 	routes.ControlStream(t, 7, 2, false)
-	if second, third, end := <-answers, <-answers, <-answers; !second.More || !third.More || end.More || end.Err != nil {
-		t.Errorf("got the errors %v, %v and %v, want two messages and then the end without further credit", second.Err, third.Err, end.Err)
+	second, third, end := <-answers, <-answers, <-answers
+	if !second.More || !third.More || end.More || end.Err != nil {
+		t.Errorf("got the errors %v, %v and %v, want two messages and then the end without further credit",
+			second.Err, third.Err, end.Err)
 	}
 }
 
 func TestStreamsOfOneUserLeaveRoomAcrossReloads(t *testing.T) {
 	var route Route
-	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0").Address, func(r *Route) { r.Descriptors = shoptest.Descriptors(t); route = *r })
-	endless := ports.Call{User: "eve", Method: "shop.prices", Data: []byte(`{"item": "endless", "messages": 1}`), Stream: 1}
+	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0").Address, func(r *Route) {
+		r.Descriptors = shoptest.Descriptors(t)
+		route = *r
+	})
+	endless := ports.Call{
+		User:   "eve",
+		Method: "shop.prices",
+		Data:   []byte(`{"item": "endless", "messages": 1}`),
+		Stream: 1,
+	}
 	var streams []<-chan ports.Response
 	for conn := range route.MaxInFlight {
 		endless.Conn = conn
@@ -159,7 +187,13 @@ func TestStreamsOfOneUserLeaveRoomAcrossReloads(t *testing.T) {
 
 func TestEndStreamsSparesUnaryCalls(t *testing.T) {
 	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, nil)
-	unary := callAs(routes, ports.Call{Conn: t, ID: 1, Method: "shop.order", Data: []byte(`{"item": "slow"}`), Stream: 1})
+	unary := callAs(routes, ports.Call{
+		Conn:   t,
+		ID:     1,
+		Method: "shop.order",
+		Data:   []byte(`{"item": "slow"}`),
+		Stream: 1,
+	})
 	stream := begin(t, routes, "shop.prices", `{"item": "endless", "messages": 2}`, 1)
 	<-stream
 	why := status.Temporary(status.Unavailable, "moved")
@@ -177,8 +211,15 @@ func TestEndStreamsSparesUnaryCalls(t *testing.T) {
 
 func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 	var pending []func([]byte, error)
-	routes, err := New([]Route{{RPC: "login.*", Subject: "login.*", Authenticates: true}, {RPC: "billing.*", Subject: "costs.*", MaxInFlight: 10}},
-		Deps{Request: func(_, _, _, _, _, _ string, _ []byte, done func([]byte, error)) { pending = append(pending, done) }})
+	routes, err := New([]Route{
+		{RPC: "login.*", Subject: "login.*", Authenticates: true},
+		{RPC: "billing.*", Subject: "costs.*", MaxInFlight: 10},
+	},
+		Deps{
+			Request: func(_, _, _, _, _, _ string, _ []byte, done func([]byte, error)) {
+				pending = append(pending, done)
+			},
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +232,8 @@ func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 		t.Errorf("got %d requests, want 6 of one user and 1 of the other", len(pending))
 	}
 	for _, method := range []string{"billing.quote", "without.route"} {
-		if a := <-callAs(routes, ports.Call{Conn: "new", Method: method, Unauthenticated: true}); a.Err != session.ErrUnauthenticated {
+		a := <-callAs(routes, ports.Call{Conn: "new", Method: method, Unauthenticated: true})
+		if a.Err != session.ErrUnauthenticated {
 			t.Errorf("%s before the login: got %v", method, a.Err)
 		}
 	}
@@ -209,14 +251,22 @@ func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 }
 
 func TestServiceNamesTheUser(t *testing.T) {
-	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, func(r *Route) { r.Authenticates = true })
-	for item, want := range map[string]string{"user:ann": "ann", "trailer:j%C3%BCrgen": "jürgen", "user:": "", "tea": ""} {
+	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, func(r *Route) {
+		r.Authenticates = true
+	})
+	for item, want := range map[string]string{
+		"user:ann":            "ann",
+		"trailer:j%C3%BCrgen": "jürgen",
+		"user:":               "",
+		"tea":                 "",
+	} {
 		if a := ask(t, routes, "shop.order", `{"item": "`+item+`"}`); !a.Authenticated || a.User != want {
 			t.Errorf("%s: got %+v, want the user %q", item, a, want)
 		}
 	}
 	for _, item := range []string{"user:a%0Ab", "user:%FF", "user:100%", "user:" + strings.Repeat("x", 256)} {
-		if a := ask(t, routes, "shop.order", `{"item": "`+item+`"}`); a.Authenticated || codeOf(a.Err) != 500 || a.Close == 0 {
+		a := ask(t, routes, "shop.order", `{"item": "`+item+`"}`)
+		if a.Authenticated || codeOf(a.Err) != 500 || a.Close == 0 {
 			t.Errorf("%s: got %+v, want error 500 and a close", item, a)
 		}
 	}
@@ -230,9 +280,16 @@ func TestTraceReachesTheServiceUnchanged(t *testing.T) {
 	const id = "0af7651916cd43dd8448eb211c80319c"
 	for _, flags := range []string{"00", "01", "03"} {
 		parent := "00-" + id + "-b7ad6b7169203331-" + flags
-		a := <-callAs(routes, ports.Call{Conn: t, Method: "shop.order", Data: []byte(`{"item": "metadata"}`), Trace: parent + " vendor=a"})
+		a := <-callAs(routes, ports.Call{
+			Conn:   t,
+			Method: "shop.order",
+			Data:   []byte(`{"item": "metadata"}`),
+			Trace:  parent + " vendor=a",
+		})
 		var reply struct{ Metadata map[string]string }
-		if err := json.Unmarshal(a.Data, &reply); err != nil || reply.Metadata["traceparent"] != parent || reply.Metadata["tracestate"] != "vendor=a" || reply.Metadata["x-request-id"] != id {
+		err := json.Unmarshal(a.Data, &reply)
+		if err != nil || reply.Metadata["traceparent"] != parent || reply.Metadata["tracestate"] != "vendor=a" ||
+			reply.Metadata["x-request-id"] != id {
 			t.Errorf("flags %s: got %s, %v", flags, a.Data, a.Err)
 		}
 	}
@@ -241,15 +298,32 @@ func TestTraceReachesTheServiceUnchanged(t *testing.T) {
 func TestMethodNames(t *testing.T) {
 	service := &descriptorpb.ServiceDescriptorProto{Name: new("Shop")}
 	for _, name := range []string{"GetOrderStatus", "GetHTTPUrl", "list_all", "SignIn", "Signin"} {
-		service.Method = append(service.Method, &descriptorpb.MethodDescriptorProto{Name: new(name), InputType: new(".E"), OutputType: new(".E")})
+		service.Method = append(service.Method, &descriptorpb.MethodDescriptorProto{
+			Name:       new(name),
+			InputType:  new(".E"),
+			OutputType: new(".E"),
+		})
 	}
-	s, err := newSchema([]*descriptorpb.FileDescriptorProto{{Name: new("s.proto"), MessageType: []*descriptorpb.DescriptorProto{{Name: new("E")}},
-		Service: []*descriptorpb.ServiceDescriptorProto{service}}})
+	s, err := newSchema([]*descriptorpb.FileDescriptorProto{{
+		Name:        new("s.proto"),
+		MessageType: []*descriptorpb.DescriptorProto{{Name: new("E")}},
+		Service:     []*descriptorpb.ServiceDescriptorProto{service},
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[protoreflect.Name]protoreflect.Name{"get_order_status": "GetOrderStatus", "getOrderStatus": "GetOrderStatus",
-		"get-order-status": "GetOrderStatus", "get_http_url": "GetHTTPUrl", "listAll": "list_all", "signIn": "SignIn", "signin": "Signin", "sign_in": "", "get_order": "", "_": ""} {
+	for name, want := range map[protoreflect.Name]protoreflect.Name{
+		"get_order_status": "GetOrderStatus",
+		"getOrderStatus":   "GetOrderStatus",
+		"get-order-status": "GetOrderStatus",
+		"get_http_url":     "GetHTTPUrl",
+		"listAll":          "list_all",
+		"signIn":           "SignIn",
+		"signin":           "Signin",
+		"sign_in":          "",
+		"get_order":        "",
+		"_":                "",
+	} {
 		var got protoreflect.Name
 		if m, err := s.method("Shop", name); err == nil {
 			got = m.Name()

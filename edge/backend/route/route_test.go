@@ -50,7 +50,13 @@ func (c *counted) well() bool {
 // table returns a Table with a single route, which forwards shop.* to the given server.
 func table(t *testing.T, address string, change func(*Route)) (*Table, *counted) {
 	t.Helper()
-	r := Route{RPC: "shop.*", Service: "grpc://" + address + "/shop.v1.Shop", Token: "hush", Timeout: testkit.Patience, MaxInFlight: 10}
+	r := Route{
+		RPC:         "shop.*",
+		Service:     "grpc://" + address + "/shop.v1.Shop",
+		Token:       "hush",
+		Timeout:     testkit.Patience,
+		MaxInFlight: 10,
+	}
 	if change != nil {
 		change(&r)
 	}
@@ -67,8 +73,18 @@ func table(t *testing.T, address string, change func(*Route)) (*Table, *counted)
 func begin(t *testing.T, routes *Table, method, data string, stream int) <-chan ports.Response {
 	t.Helper()
 	answers := make(chan ports.Response, 1000)
-	if !routes.Call(ports.Call{Conn: t, ID: 7, Tenant: "demo", Session: "s1", User: "ann", Method: method, Data: []byte(data), Stream: stream,
-		Respond: func(a ports.Response) { answers <- a }, HasRoom: func(int) bool { return true }}) {
+	if !routes.Call(ports.Call{
+		Conn:    t,
+		ID:      7,
+		Tenant:  "demo",
+		Session: "s1",
+		User:    "ann",
+		Method:  method,
+		Data:    []byte(data),
+		Stream:  stream,
+		Respond: func(a ports.Response) { answers <- a },
+		HasRoom: func(int) bool { return true },
+	}) {
 		t.Fatalf("%s has no route", method)
 	}
 	return answers
@@ -100,19 +116,26 @@ func TestOrder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", test.with...).Address, test.change)
-			if a := ask(t, routes, "shop.order", `{"item": "tea", "count": 2}`); a.Err != nil || string(a.Data) != `{"text":"2 × tea","metadata":{}}` {
+			a := ask(t, routes, "shop.order", `{"item": "tea", "count": 2}`)
+			if a.Err != nil || string(a.Data) != `{"text":"2 × tea","metadata":{}}` {
 				t.Fatalf("got %s, %v, want 2 × tea", a.Data, a.Err)
 			}
 			var reply struct{ Metadata map[string]string }
 			if a := ask(t, routes, "shop.order", `{"item": "metadata"}`); json.Unmarshal(a.Data, &reply) != nil {
 				t.Fatalf("got %s, %v, want the metadata", a.Data, a.Err)
 			}
-			for name, want := range map[string]string{"hw-user": "ann", "hw-tenant": "demo", "hw-session": "s1", "authorization": "Bearer hush"} {
+			for name, want := range map[string]string{
+				"hw-user":       "ann",
+				"hw-tenant":     "demo",
+				"hw-session":    "s1",
+				"authorization": "Bearer hush",
+			} {
 				if reply.Metadata[name] != want {
 					t.Errorf("metadata %s: got %q, want %q", name, reply.Metadata[name], want)
 				}
 			}
-			if trace, id := reply.Metadata["traceparent"], reply.Metadata["x-request-id"]; trace != "" || len(id) != 32 {
+			trace, id := reply.Metadata["traceparent"], reply.Metadata["x-request-id"]
+			if trace != "" || len(id) != 32 {
 				t.Errorf("got traceparent %q and x-request-id %q, want only an id", trace, id)
 			}
 			if routes.Call(ports.Call{Method: "billing.pay"}) {
@@ -127,7 +150,10 @@ func TestOrder(t *testing.T) {
 func TestAny(t *testing.T) {
 	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, nil)
 	packed := func(name string) string {
-		text, err := proto.Marshal(&anypb.Any{TypeUrl: "type.googleapis.com/" + name, Value: []byte("\x0a\x03tea\x10\x02")})
+		text, err := proto.Marshal(&anypb.Any{
+			TypeUrl: "type.googleapis.com/" + name,
+			Value:   []byte("\x0a\x03tea\x10\x02"),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -135,13 +161,22 @@ func TestAny(t *testing.T) {
 	}
 	a := ask(t, routes, "shop.Order", packed("shop.v1.OrderRequest"))
 	reply := new(anypb.Any)
-	if err := proto.Unmarshal(a.Data, reply); err != nil || reply.TypeUrl != "type.googleapis.com/shop.v1.OrderReply" || !strings.Contains(string(reply.Value), "2 × tea") {
+	err := proto.Unmarshal(a.Data, reply)
+	if err != nil || reply.TypeUrl != "type.googleapis.com/shop.v1.OrderReply" ||
+		!strings.Contains(string(reply.Value), "2 × tea") {
 		t.Errorf("got %q, %v", a.Data, a.Err)
 	}
-	if a := ask(t, routes, "shop.order", `{"@type": "type.googleapis.com/shop.v1.OrderRequest", "item": "tea"}`); !strings.Contains(string(a.Data), "0 × tea") {
+	if a := ask(t, routes, "shop.order",
+		`{"@type": "type.googleapis.com/shop.v1.OrderRequest", "item": "tea"}`); !strings.Contains(string(a.Data),
+		"0 × tea") {
 		t.Errorf("as JSON: got %s, %v", a.Data, a.Err)
 	}
-	for _, data := range []string{packed("shop.v1.Price"), `{"@type": "type.googleapis.com/shop.v1.Price"}`, `{"@type": "google.com/secret.Type"}`, "tea"} {
+	for _, data := range []string{
+		packed("shop.v1.Price"),
+		`{"@type": "type.googleapis.com/shop.v1.Price"}`,
+		`{"@type": "google.com/secret.Type"}`,
+		"tea",
+	} {
 		if a := ask(t, routes, "shop.order", data); codeOf(a.Err) != 400 {
 			t.Errorf("%q: got %s, %v, want code 400", data, a.Data, a.Err)
 		}
@@ -151,7 +186,9 @@ func TestAny(t *testing.T) {
 // TestRefusals verifies that a service's errors are mapped to error codes of the client
 // protocol.
 func TestRefusals(t *testing.T) {
-	routes, counted := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, func(r *Route) { r.Authenticates = true })
+	routes, counted := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, func(r *Route) {
+		r.Authenticates = true
+	})
 	for _, test := range []struct {
 		method, data string
 		code         uint32
@@ -189,8 +226,12 @@ func TestLimits(t *testing.T) {
 	if a := ask(t, routes, "shop.order", `{"item": "slow"}`); codeOf(a.Err) != 504 {
 		t.Errorf("slow: got %v, want code 504", a.Err)
 	}
-	streams := []<-chan ports.Response{begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5), begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5)}
-	if a := ask(t, routes, "shop.order", `{}`); codeOf(a.Err) != 503 || !strings.Contains(a.Err.Error(), "in progress") {
+	streams := []<-chan ports.Response{
+		begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5),
+		begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 5),
+	}
+	a := ask(t, routes, "shop.order", `{}`)
+	if codeOf(a.Err) != 503 || !strings.Contains(a.Err.Error(), "in progress") {
 		t.Errorf("the third: got %v, want code 503", a.Err)
 	}
 	for _, answers := range streams {
@@ -223,7 +264,8 @@ func TestStream(t *testing.T) {
 			}
 			routes.ControlStream(t, 7, 2, false)
 		}
-		if a, want := <-answers, fmt.Sprintf(`{"item":"tea","cents":"%d","padding":""}`, i); string(a.Data) != want || !a.More {
+		a, want := <-answers, fmt.Sprintf(`{"item":"tea","cents":"%d","padding":""}`, i)
+		if string(a.Data) != want || !a.More {
 			t.Fatalf("got %s, %v, want %s", a.Data, a.Err, want)
 		}
 	}
@@ -249,7 +291,8 @@ func TestStream(t *testing.T) {
 	answers = begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 9)
 	<-answers
 	s.Kill()
-	if end := <-answers; codeOf(end.Err) != 503 || !strings.Contains(end.Err.Error(), "lost while the response was being streamed") {
+	end := <-answers
+	if codeOf(end.Err) != 503 || !strings.Contains(end.Err.Error(), "lost while the response was being streamed") {
 		t.Errorf("a shop that dies: got %v, want code 503", end.Err)
 	}
 }
@@ -259,7 +302,9 @@ func TestStream(t *testing.T) {
 func TestReload(t *testing.T) {
 	s := shoptest.Start(t, "127.0.0.1:0", "reflection")
 	var right Route
-	routes, counted := table(t, s.Address, func(r *Route) { right, r.Service = *r, strings.Replace(r.Service, "Shop", "Shpo", 1) })
+	routes, counted := table(t, s.Address, func(r *Route) {
+		right, r.Service = *r, strings.Replace(r.Service, "Shop", "Shpo", 1)
+	})
 	testkit.Eventually(t, "the mistake is told", func() bool {
 		counted.mu.Lock()
 		defer counted.mu.Unlock()
@@ -289,5 +334,7 @@ func TestRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "a shop that does not serve gets no calls", func() bool { return !works() })
-	testkit.Eventually(t, "the backend is reported as unusable", func() bool { return strings.Contains(fmt.Sprint(routes.Unusable()), "other than SERVING") })
+	testkit.Eventually(t, "the backend is reported as unusable", func() bool {
+		return strings.Contains(fmt.Sprint(routes.Unusable()), "other than SERVING")
+	})
 }

@@ -20,7 +20,11 @@ var pollBackoff = backoff.Policy{First: 2 * time.Millisecond, Max: 100 * time.Mi
 // forwardStream forwards the messages of a streaming RPC to the client. Before sending each
 // message, it waits until the client can accept the message. It returns the response's
 // headers and trailers.
-func (c *call) forwardStream(procedure *client, request *connect.Request[raw], decode func([]byte) ([]byte, error)) ([]http.Header, error) {
+func (c *call) forwardStream(
+	procedure *client,
+	request *connect.Request[raw],
+	decode func([]byte) ([]byte, error),
+) ([]http.Header, error) {
 	c.streaming.Store(true)
 	if err := c.route.limiter.checkStream(c.caller()); err != nil {
 		return nil, err

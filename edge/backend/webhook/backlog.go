@@ -27,10 +27,11 @@ const (
 // failing. readLoop skips these events, and catchUpLoop reads them when the queue has room
 // for them again. If several backlogs cover an event, it belongs to the most specific one.
 type backlog struct {
-	from   position // journal position of the first event in this backlog that has not been queued
-	scope  scope
-	origin *origin // source of one of the backlog's events; this field and the scope field are unset until an event is read
-	active bool    // whether the current pass over the journal is queuing this backlog's events
+	from  position // journal position of the first event in this backlog that has not been queued
+	scope scope
+	// Source of one of the backlog's events; this field and the scope field are unset until an event is read.
+	origin *origin
+	active bool // whether the current pass over the journal is queuing this backlog's events
 }
 
 // findBacklog returns the backlog that an event belongs to, or nil. The "nested" result is

@@ -19,10 +19,12 @@ func TestFullQueue(t *testing.T) {
 		bad      func(i uint64) (tenant, user, session string)
 		goodUser string
 	}{
-		"session":   {func(uint64) (string, string, string) { return "demo", "ann", "bad" }, "bob"},
-		"user":      {func(i uint64) (string, string, string) { return "demo", "deleted", fmt.Sprint("bad", i%150) }, "bob"},
+		"session": {func(uint64) (string, string, string) { return "demo", "ann", "bad" }, "bob"},
+		"user": {func(i uint64) (string, string, string) { return "demo", "deleted", fmt.Sprint("bad", i%150) },
+			"bob"},
 		"anonymous": {func(i uint64) (string, string, string) { return "demo", "", fmt.Sprint("bad", i) }, "bob"},
-		"tenant":    {func(i uint64) (string, string, string) { return "acme", fmt.Sprint(i), fmt.Sprint("bad", i) }, ""},
+		"tenant": {func(i uint64) (string, string, string) { return "acme", fmt.Sprint(i), fmt.Sprint("bad", i) },
+			""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -32,13 +34,15 @@ func TestFullQueue(t *testing.T) {
 			n := w.begin(t, x.Receiver)
 			for i := range uint64(connections) {
 				tenant, user, session := c.bad(i)
-				w.write("node-1", as(tenant, user, opened(session, i+1, i+1, "")), as(tenant, user, closed(session, i+1, i+1, 1000)))
+				w.write("node-1", as(tenant, user, opened(session, i+1, i+1, "")),
+					as(tenant, user, closed(session, i+1, i+1, 1000)))
 			}
 			w.write("node-1", as("demo", c.goodUser, opened("good", 1000, 1, "")))
 			x.await(t, 1)
 			await(t, "the status names the failure and the backlog", func() bool {
 				all, err := n.Statuses(t.Context())
-				return err == nil && all[0].Down == "" && strings.Contains(all[0].Failing, "status 500") && all[0].Backlogs > 0
+				return err == nil && all[0].Down == "" &&
+					strings.Contains(all[0].Failing, "status 500") && all[0].Backlogs > 0
 			})
 			if waiting := n.Stats().Waiting; waiting > w.capacity {
 				t.Errorf("%d events are in memory", waiting)
@@ -95,7 +99,8 @@ func TestBacklogCatchesUp(t *testing.T) {
 	connect := func() {
 		connections++
 		session := fmt.Sprint("bad", connections%40)
-		w.write("node-1", opened(session, connections, connections, ""), closed(session, connections, connections, 1000))
+		w.write("node-1", opened(session, connections, connections, ""),
+			closed(session, connections, connections, 1000))
 	}
 	for range 200 {
 		connect()

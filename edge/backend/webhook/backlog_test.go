@@ -21,7 +21,8 @@ func as(tenant, user string, r *clusterv1.JournalRecord) *clusterv1.JournalRecor
 func rejectBad(x *target) (repaired *atomic.Bool) {
 	repaired = new(atomic.Bool)
 	x.reply(func(w http.ResponseWriter, _ *http.Request, all []message) bool {
-		if repaired.Load() || !slices.ContainsFunc(all, func(m message) bool { return strings.HasPrefix(m.Data.Session, "bad") }) {
+		if repaired.Load() ||
+			!slices.ContainsFunc(all, func(m message) bool { return strings.HasPrefix(m.Data.Session, "bad") }) {
 			return true
 		}
 		w.WriteHeader(http.StatusInternalServerError)
@@ -67,7 +68,10 @@ func TestReleasedMark(t *testing.T) {
 	}
 	w.start(t, x.Receiver)
 	x.await(t, 2)
-	await(t, "the mark is saved", func() bool { m := w.mark(t); return m.Waiting == 0 && m.Next == storedPosition{3, 0} })
+	await(t, "the mark is saved", func() bool {
+		m := w.mark(t)
+		return m.Waiting == 0 && m.Next == storedPosition{3, 0}
+	})
 	if len(x.of("owed")) != 1 || len(x.of("next")) != 1 || eventsIn(w.mark(t).Dead) != 1 {
 		t.Errorf("got the events %+v and the mark %+v", x.events(), w.mark(t))
 	}
@@ -78,7 +82,11 @@ func TestMarkFits(t *testing.T) {
 	far := storedPosition{1 << 30, 1 << 61}
 	plain, exact := new(checkpoint), &checkpoint{Failing: strings.Repeat("x", maxStatusBytes), Deferred: maxBacklogs}
 	plain.setProgress(progress{Next: far, Owed: slices.Repeat([]storedPosition{far}, maxOwed)})
-	p := progress{Next: far, Owed: slices.Repeat([]storedPosition{far}, maxOwedWithBacklogs), Backlogs: make(map[string]storedPosition)}
+	p := progress{
+		Next:     far,
+		Owed:     slices.Repeat([]storedPosition{far}, maxOwedWithBacklogs),
+		Backlogs: make(map[string]storedPosition),
+	}
 	for i := range maxBacklogs {
 		p.Backlogs[origin{tenant: fmt.Sprint(i)}.idOf(tenantScope)] = far
 	}

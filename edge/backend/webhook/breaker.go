@@ -44,7 +44,8 @@ func (b *breaker) addFailures(n int, now time.Time) {
 	if b.failures == 0 {
 		b.since = now
 	}
-	if b.failures += n; b.isOpen() {
+	b.failures += n
+	if b.isOpen() {
 		b.startProbe(now)
 	}
 }

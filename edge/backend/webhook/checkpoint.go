@@ -46,17 +46,20 @@ type checkpoint struct {
 	Oldest    time.Time `json:"oldest,omitzero"`
 	Down      string    `json:"down,omitempty"` // why the receiver is not accepting any events
 	DownSince time.Time `json:"down_since,omitzero"`
-	Failing   string    `json:"failing,omitempty"`  // describes the users whose events are failing, unless the receiver is down
-	Deferred  int       `json:"deferred,omitempty"` // number of sessions, channels, users and tenants whose events were left in the journal
+	// Describes the users whose events are failing, unless the receiver is down.
+	Failing string `json:"failing,omitempty"`
+	// number of sessions, channels, users and tenants whose events were left in the journal.
+	Deferred int `json:"deferred,omitempty"`
 }
 
 // progress identifies the undelivered events. There are three sets: the events from
 // position Next onward, the events listed in Owed, and the events of each backlog, starting
 // at the position stored in Backlogs.
 type progress struct {
-	Next     storedPosition            `json:"next"`
-	Owed     []storedPosition          `json:"owed,omitempty"`
-	Backlogs map[string]storedPosition `json:"backlogs"` // position of each backlog's first undelivered event, keyed by the result of origin.idOf
+	Next storedPosition   `json:"next"`
+	Owed []storedPosition `json:"owed,omitempty"`
+	// position of each backlog's first undelivered event, keyed by the result of origin.idOf.
+	Backlogs map[string]storedPosition `json:"backlogs"`
 }
 
 // getProgress returns the delivery progress stored in the checkpoint, preferring the Exact
@@ -137,7 +140,13 @@ func (m *checkpoint) addDeadLetter(e *event) {
 		last.To, last.last, last.Events = storePosition(e.at), e.number, last.Events+1
 		return
 	}
-	m.Dead = append(m.Dead, deadRange{From: storePosition(e.at), To: storePosition(e.at), Events: 1, First: e.time, last: e.number})
+	m.Dead = append(m.Dead, deadRange{
+		From:   storePosition(e.at),
+		To:     storePosition(e.at),
+		Events: 1,
+		First:  e.time,
+		last:   e.number,
+	})
 	if len(m.Dead) > maxDead {
 		slices.SortFunc(m.Dead, func(a, b deadRange) int { return a.From.position().compare(b.From.position()) })
 		a, b := m.Dead[0], m.Dead[1]

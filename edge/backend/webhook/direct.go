@@ -80,7 +80,8 @@ func (d *directSender) add(direct Direct, now time.Time) {
 	}
 	if !admitted {
 		d.dropped.Add(1)
-		d.log.Warn("dropping webhook events because the receiver does not accept them fast enough", "webhook", d.receiver.Name)
+		d.log.Warn("dropping webhook events because the receiver does not accept them fast enough",
+			"webhook", d.receiver.Name)
 		return
 	}
 	e.at = position{batch: d.queue.pushed}
@@ -150,7 +151,8 @@ func (d *directSender) dropExpired(now time.Time) {
 // recordOutcome is the courier's onOutcome function.
 func (d *directSender) recordOutcome(r *request, f *failure) {
 	if f != nil {
-		d.log.Warn("a webhook request failed; its event is retried for a limited time", "webhook", d.receiver.Name, "err", f.err)
+		d.log.Warn("a webhook request failed; its event is retried for a limited time",
+			"webhook", d.receiver.Name, "err", f.err)
 		return
 	}
 	d.bytes -= len(r.events[0].body)

@@ -38,7 +38,8 @@ func (q *queue) recordSuccess(r *request, now time.Time) {
 // the whole receiver.
 func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 	q.countInFlight(r, -1)
-	if q.unreachable = f.unreachable; f.unreachable {
+	q.unreachable = f.unreachable
+	if f.unreachable {
 		for _, l := range r.lanes {
 			q.requeue(l)
 		}
@@ -103,12 +104,14 @@ func (q *queue) countFailure(r *request, f *failure, now time.Time) {
 		}
 		return
 	}
-	if r.events[0].tries++; l.failed {
+	r.events[0].tries++
+	if l.failed {
 		return
 	}
 	l.failed = true
 	u.breaker.addFailures(1, now)
-	if u.failedLanes++; u.failedLanes == 1 {
+	u.failedLanes++
+	if u.failedLanes == 1 {
 		u.failedSince, q.failing[u] = now, true
 		countForTenant()
 	}

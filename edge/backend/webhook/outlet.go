@@ -31,11 +31,12 @@ func (o *outlet) enqueue(e *event, now time.Time) {
 // in flight.
 type courier struct {
 	// Set by the owner of the outlet, before open.
-	outlet       *outlet
-	mu           *sync.Mutex // guards the outlet
-	receiver     Receiver
-	onOutcome    func(*request, *failure) // called with mu held after the queue is updated; the failure is nil on success
-	countAborted bool                     // whether a request that the courier aborts counts as failed
+	outlet   *outlet
+	mu       *sync.Mutex // guards the outlet
+	receiver Receiver
+	// Called with mu held after the queue is updated; the failure is nil on success.
+	onOutcome    func(*request, *failure)
+	countAborted bool // whether a request that the courier aborts counts as failed
 
 	// Immutable after open.
 	counts     *counts

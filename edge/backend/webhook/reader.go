@@ -53,8 +53,14 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 			}
 			kind, at := r.ledger.add(b, record), position{batch, i}
 			if r.receiver.isEventAccepted(kind, record.GetTenant()) &&
-				!yield(candidate{origin: originOfSession(record), at: at, build: func() *event { return newEvent(kind, b, record, at) },
-					kind: kind, cause: cause.Code(record.GetCause()), timeMs: record.GetTimeMs()}) {
+				!yield(candidate{
+					origin: originOfSession(record),
+					at:     at,
+					build:  func() *event { return newEvent(kind, b, record, at) },
+					kind:   kind,
+					cause:  cause.Code(record.GetCause()),
+					timeMs: record.GetTimeMs(),
+				}) {
 				return
 			}
 		}
@@ -66,17 +72,31 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 		}
 		for _, c := range r.channels.add(b, memberHolds...) {
 			at := position{batch, c.index}
-			next := candidate{origin: originOfChannel(c), at: at, build: func() *event { return newChannelEvent(c, nil, b, at) },
-				kind: c.kind, channel: c.channel, timeMs: b.GetTimeMs()}
-			if r.receiver.isEventAccepted(c.kind, c.tenant) && next.applyFormat(r.receiver, c.describe(written)) && !yield(next) {
+			next := candidate{
+				origin:  originOfChannel(c),
+				at:      at,
+				build:   func() *event { return newChannelEvent(c, nil, b, at) },
+				kind:    c.kind,
+				channel: c.channel,
+				timeMs:  b.GetTimeMs(),
+			}
+			if r.receiver.isEventAccepted(c.kind, c.tenant) &&
+				next.applyFormat(r.receiver, c.describe(written)) && !yield(next) {
 				return
 			}
 		}
 		for _, c := range memberChanges {
 			at := position{batch, c.index}
-			next := candidate{origin: originOfMember(c.entry), at: at, build: func() *event { return newMemberEvent(c, b, at) },
-				kind: c.kind, channel: c.entry.GetChannel(), timeMs: b.GetTimeMs()}
-			if r.receiver.isEventAccepted(c.kind, c.entry.GetTenant()) && next.applyFormat(r.receiver, c.describe(written)) && !yield(next) {
+			next := candidate{
+				origin:  originOfMember(c.entry),
+				at:      at,
+				build:   func() *event { return newMemberEvent(c, b, at) },
+				kind:    c.kind,
+				channel: c.entry.GetChannel(),
+				timeMs:  b.GetTimeMs(),
+			}
+			if r.receiver.isEventAccepted(c.kind, c.entry.GetTenant()) &&
+				next.applyFormat(r.receiver, c.describe(written)) && !yield(next) {
 				return
 			}
 		}
@@ -93,7 +113,14 @@ func (r *eventReader) readStateChanges(batch uint64, b *clusterv1.JournalBatch, 
 		at := position{batch, c.index}
 		build := func() *event { return newChannelEvent(c, &statePosition{s.GetIncarnation(), s.GetSeq()}, b, at) }
 		if r.receiver.WatchesState(c.tenant, c.channel) &&
-			!yield(candidate{origin: originOfChannel(c), at: at, build: build, kind: c.kind, channel: c.channel, timeMs: b.GetTimeMs()}) {
+			!yield(candidate{
+				origin:  originOfChannel(c),
+				at:      at,
+				build:   build,
+				kind:    c.kind,
+				channel: c.channel,
+				timeMs:  b.GetTimeMs(),
+			}) {
 			return
 		}
 	}

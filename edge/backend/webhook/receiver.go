@@ -81,7 +81,8 @@ func ParseSecret(text string) ([]byte, error) {
 		return nil, errors.New("the part of the secret after whsec_ must be valid base64")
 	}
 	if len(key) < 24 || len(key) > 64 {
-		return nil, fmt.Errorf("the secret must decode to between 24 and 64 bytes, but it decodes to %d bytes", len(key))
+		return nil, fmt.Errorf("the secret must decode to between 24 and 64 bytes, but it decodes to %d bytes",
+			len(key))
 	}
 	return key, nil
 }

@@ -12,9 +12,15 @@ import (
 // TestOutageIsProbedGently verifies that a receiver that rejects all events is reported as
 // down and receives few requests. Once it recovers, all events must be delivered promptly.
 func TestOutageIsProbedGently(t *testing.T) {
-	all := map[string]failure{"500": faults["500"].failure, "503": faults["503"].failure, "unreachable": {err: errors.New("refused"), unreachable: true}}
+	all := map[string]failure{
+		"500":         faults["500"].failure,
+		"503":         faults["503"].failure,
+		"unreachable": {err: errors.New("refused"), unreachable: true},
+	}
 	for name, fault := range all {
-		for _, shape := range []struct{ tenants, users, batch int }{{1, 0, 1}, {1, 500, 1}, {1, 500, 20}, {50, 500, 1}} {
+		for _, shape := range []struct{ tenants, users, batch int }{
+			{1, 0, 1}, {1, 500, 1}, {1, 500, 20}, {50, 500, 1},
+		} {
 			recovered := false
 			s := newSimulation(shape.batch, func(*event) (*failure, time.Duration) {
 				if recovered {
@@ -37,7 +43,8 @@ func TestOutageIsProbedGently(t *testing.T) {
 				most = 20
 			}
 			if early > 25 || s.requests-early > most || s.down == nil {
-				t.Errorf("%s, %+v: %d requests in the first minute and %d in the next ten; down: %v", name, shape, early, s.requests-early, s.down)
+				t.Errorf("%s, %+v: %d requests in the first minute and %d in the next ten; down: %v",
+					name, shape, early, s.requests-early, s.down)
 			}
 			recovered = true
 			s.run(t, 2*time.Minute)

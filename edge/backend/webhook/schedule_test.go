@@ -12,9 +12,10 @@ import (
 // simulation drives a queue with a simulated clock and receiver.
 type simulation struct {
 	*queue
-	now       time.Time
-	respond   func(e *event) (*failure, time.Duration) // a batch gets the response of its first failing event
-	wakeAt    time.Time                                // like the real sender, the simulation sleeps until then unless the queue changes
+	now     time.Time
+	respond func(e *event) (*failure, time.Duration) // a batch gets the response of its first failing event
+	// Like the real sender, the simulation sleeps until then unless the queue changes.
+	wakeAt    time.Time
 	inFlight  []flight
 	requests  int
 	queued    map[string]time.Time     // keyed by lane
@@ -127,7 +128,8 @@ func TestFailuresAreIsolated(t *testing.T) {
 						}
 					}
 					if len(s.delivered) != 10 || s.down != nil || s.failingError() == nil {
-						t.Errorf("%d of 10 events were delivered; down: %v; failing: %v", len(s.delivered), s.down, s.failingError())
+						t.Errorf("%d of 10 events were delivered; down: %v; failing: %v",
+							len(s.delivered), s.down, s.failingError())
 					}
 				})
 			}
@@ -180,7 +182,8 @@ func TestRetryAfter(t *testing.T) {
 	s.run(t, 70*time.Second)
 	s.open("demo", "ann", "second")
 	s.run(t, time.Second)
-	if first, second := s.delivered["first"], s.delivered["second"]; first < 59*time.Second || second == 0 || s.requests != 4 {
+	first, second := s.delivered["first"], s.delivered["second"]
+	if first < 59*time.Second || second == 0 || s.requests != 4 {
 		t.Errorf("the events waited for %v and %v, with %d requests in all", first, second, s.requests)
 	}
 }

@@ -86,8 +86,9 @@ type Service struct {
 	tenantDirects      *tenantDirects
 
 	mu        sync.Mutex
-	receivers []Receiver         // guarded by mu
-	senders   map[string]*sender // guarded by mu; keyed by receiver name, including receivers that have been removed from the configuration
+	receivers []Receiver // guarded by mu
+	// Guarded by mu; keyed by receiver name, including receivers that have been removed from the configuration.
+	senders map[string]*sender
 }
 
 // sender delivers events to one receiver, or to all receivers of a tenantSender. It is reused
@@ -357,9 +358,10 @@ type Status struct {
 	Down      string    // why the receiver is not accepting any events; empty if it is healthy
 	DownSince time.Time
 	Failing   string // describes the users whose events are failing, unless the receiver is down
-	Backlogs  int    // number of sessions, users or tenants whose events were left in the journal because delivery is failing
-	Dead      int    // number of dead letters
-	Replaying int    // number of dead letters that are being replayed
+	// number of sessions, users or tenants whose events were left in the journal because delivery is failing.
+	Backlogs  int
+	Dead      int // number of dead letters
+	Replaying int // number of dead letters that are being replayed
 }
 
 // Statuses returns the status of each receiver, in configuration order. The receivers of tenants
@@ -427,5 +429,6 @@ func (s *Service) Replay(ctx context.Context, name string) (events int, err erro
 			return events, err
 		}
 	}
-	return 0, fmt.Errorf("webhook %s: cannot start the replay because the delivery progress keeps changing; try again", name)
+	return 0, fmt.Errorf("webhook %s: cannot start the replay because the delivery progress keeps changing; try again",
+		name)
 }

@@ -59,7 +59,8 @@ func (r *tenantReceiver) accepts(c candidate) bool {
 	case r.Format != nil && !r.Format.Accepts(c.change):
 		return false
 	}
-	return !NeedsChannels(c.kind) || slices.ContainsFunc(r.Channels, func(p string) bool { return names.Match(p, c.channel) })
+	return !NeedsChannels(c.kind) ||
+		slices.ContainsFunc(r.Channels, func(p string) bool { return names.Match(p, c.channel) })
 }
 
 // tenantSender delivers events to the tenants' receivers of one kind, using one journal reader.
@@ -74,7 +75,11 @@ type tenantSender struct {
 
 func (s *Service) newTenantSender(reader Receiver) *tenantSender {
 	base := s.newSender(reader, nil)
-	return &tenantSender{sender: base, byTenant: make(map[string][]*tenantReceiver), byID: make(map[string]*tenantReceiver)}
+	return &tenantSender{
+		sender:   base,
+		byTenant: make(map[string][]*tenantReceiver),
+		byID:     make(map[string]*tenantReceiver),
+	}
 }
 
 // SetTenantReceivers replaces a tenant's own receivers, which must already be validated. They get

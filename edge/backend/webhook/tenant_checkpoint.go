@@ -84,7 +84,9 @@ func (t *tenantTerm) snapshot(now time.Time) tenantCheckpoint {
 			m.Late = append(m.Late, late)
 		}
 	}
-	slices.SortFunc(m.Late, func(a, b lateReceiver) int { return cmp.Or(a.Oldest.Compare(b.Oldest), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(m.Late, func(a, b lateReceiver) int {
+		return cmp.Or(a.Oldest.Compare(b.Oldest), cmp.Compare(a.ID, b.ID))
+	})
 	m.Late = m.Late[:min(len(m.Late), maxLate)]
 	if len(m.Pending) > maxPending { // the next sender repeats some events instead
 		m.Next[0] = min(m.Next[0], slices.Sorted(maps.Values(m.Pending))[maxPending])

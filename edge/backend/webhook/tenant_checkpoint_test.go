@@ -40,7 +40,8 @@ func TestReleasedTenantCheckpoint(t *testing.T) {
 	for i, session := range []string{"sent", "pending", "rejected", "next"} {
 		w.write("node-1", as("acme", session, opened(session, uint64(i+1), 1, "")))
 	}
-	const released = `{"stream":"one","next":[4,0],"pending":{"` + acmeID + `":2},"node":"node-1","saved":"2026-01-02T15:04:05Z"}`
+	const released = `{"stream":"one","next":[4,0],"pending":{"` + acmeID +
+		`":2},"node":"node-1","saved":"2026-01-02T15:04:05Z"}`
 	if _, err := w.Save(t.Context(), "+tenants", []byte(released), 0); err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,12 @@ type activeDirect struct {
 }
 
 func newTenantDirects(base *sender) *tenantDirects {
-	return &tenantDirects{base: base, wake: make(chan struct{}, 1), receivers: map[string]*Receiver{}, active: map[string]*activeDirect{}}
+	return &tenantDirects{
+		base:      base,
+		wake:      make(chan struct{}, 1),
+		receivers: map[string]*Receiver{},
+		active:    map[string]*activeDirect{},
+	}
 }
 
 // setReceivers takes a tenant's receiver with a Format, or none.
@@ -49,7 +54,8 @@ func (td *tenantDirects) setReceivers(tenant string, formatted []Receiver) {
 	td.mu.Lock()
 	defer td.mu.Unlock()
 	before := td.receivers[tenant]
-	if delete(td.receivers, tenant); len(formatted) > 0 {
+	delete(td.receivers, tenant)
+	if len(formatted) > 0 {
 		td.receivers[tenant] = &formatted[0]
 	}
 	if a := td.active[tenant]; a != nil && !reflect.DeepEqual(before, td.receivers[tenant]) {
@@ -67,7 +73,13 @@ func (td *tenantDirects) open(receiver string, e Direct) *directSender {
 		return nil
 	}
 	if a == nil {
-		d := newDirectSender(&sender{receiver: *r, log: td.base.log, capacity: td.base.capacity, tls: td.base.tls, counts: td.base.counts})
+		d := newDirectSender(&sender{
+			receiver: *r,
+			log:      td.base.log,
+			capacity: td.base.capacity,
+			tls:      td.base.tls,
+			counts:   td.base.counts,
+		})
 		d.budget = &td.budget
 		ctx, end := context.WithCancel(context.Background()) // run ends all senders before it returns
 		a = &activeDirect{directSender: d, end: end}
@@ -89,7 +101,9 @@ func (td *tenantDirects) run(ctx context.Context) {
 		case <-td.wake:
 			td.supervise(&senders, nil)
 		case <-ticker.C:
-			td.supervise(&senders, func(a *activeDirect) bool { return time.Since(a.used) >= outletLinger && a.waiting() == 0 })
+			td.supervise(&senders, func(a *activeDirect) bool {
+				return time.Since(a.used) >= outletLinger && a.waiting() == 0
+			})
 		case <-ctx.Done():
 			td.supervise(&senders, func(*activeDirect) bool { return true })
 			return
@@ -104,7 +118,8 @@ func (td *tenantDirects) supervise(senders *sync.WaitGroup, mustEnd func(*active
 	for _, run := range td.unstarted {
 		senders.Go(run)
 	}
-	if td.unstarted = nil; mustEnd == nil {
+	td.unstarted = nil
+	if mustEnd == nil {
 		return
 	}
 	for tenant, a := range td.active {

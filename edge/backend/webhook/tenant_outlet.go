@@ -54,7 +54,8 @@ func (t *tenantTerm) offer(ctx context.Context, r *tenantReceiver, c candidate) 
 		t.push(o, r, c)
 	default:
 		o.behind, o.from = true, c.at
-		t.log.Warn("a tenant's webhook has fallen behind; its further events wait in the session journal", "tenant", r.tenant, "webhook", r.Name)
+		t.log.Warn("a tenant's webhook has fallen behind; its further events wait in the session journal",
+			"tenant", r.tenant, "webhook", r.Name)
 	}
 }
 
@@ -157,7 +158,8 @@ func (t *tenantTerm) abandonExpired(o *tenantOutlet, r *tenantReceiver, now time
 	if n > 0 {
 		t.dead.Add(uint64(n))
 		t.queued, t.changed = t.queued-n, true
-		t.log.Warn("events were dropped because a tenant's webhook rejected them for too long", "tenant", r.tenant, "webhook", r.Name)
+		t.log.Warn("events were dropped because a tenant's webhook rejected them for too long",
+			"tenant", r.tenant, "webhook", r.Name)
 	}
 }
 
@@ -167,7 +169,8 @@ func (t *tenantTerm) recordOutcome(o *tenantOutlet, r *tenantReceiver, q *reques
 	if f == nil {
 		t.queued -= len(q.events)
 	} else {
-		t.log.Warn("a request to a tenant's webhook failed; its events remain queued", "tenant", r.tenant, "webhook", r.Name, "err", f.err)
+		t.log.Warn("a request to a tenant's webhook failed; its events remain queued",
+			"tenant", r.tenant, "webhook", r.Name, "err", f.err)
 	}
 	wakeup.Send(o.room)
 }

@@ -41,7 +41,8 @@ func (n *node) countOutlets() int {
 func (w *world) writeSessions(tenant string, from, to int) {
 	for i := from; i < to; i++ {
 		session, user := fmt.Sprint(tenant, i), fmt.Sprint("user", i)
-		w.write("node-1", as(tenant, user, opened(session, uint64(i), 1, "")), as(tenant, user, closed(session, uint64(i), 1, 1000)))
+		w.write("node-1", as(tenant, user, opened(session, uint64(i), 1, "")),
+			as(tenant, user, closed(session, uint64(i), 1, 1000)))
 	}
 }
 
@@ -96,7 +97,10 @@ func TestTenantFailover(t *testing.T) {
 	healthy.await(t, 20)
 	await(t, "the status of the failing receiver", func() bool {
 		all, err := first.Statuses(t.Context())
-		return err == nil && slices.ContainsFunc(all, func(s Status) bool { return s.Name == "broken/crm" && s.Waiting == 20 && s.Down != "" })
+		return err == nil &&
+			slices.ContainsFunc(all, func(s Status) bool {
+				return s.Name == "broken/crm" && s.Waiting == 20 && s.Down != ""
+			})
 	})
 	first.end()
 
@@ -131,14 +135,16 @@ func TestTenantChanges(t *testing.T) {
 	}
 	n.SetTenantReceivers("acme", 1, []Receiver{repaired.Receiver})
 	repaired.checkSessions(t, "acme", 3)
-	await(t, "the responses", func() bool { return n.Stats().Waiting == 0 }) // a change would cancel the requests and queue their events again
+	// A change would cancel the requests and queue their events again.
+	await(t, "the responses", func() bool { return n.Stats().Waiting == 0 })
 
 	n.SetTenantReceivers("acme", 1, []Receiver{broken.Receiver})
 	w.writeSessions("acme", 3, 6)
 	await(t, "queued events", func() bool { return n.Stats().Waiting == 6 })
 	created := time.Now().Add(time.Hour).UnixMilli()
 	n.SetTenantReceivers("acme", created, []Receiver{successor.Receiver})
-	late, own := as("acme", "ann", closed("old", 7, 1, uint32(cause.TenantRemoved))), as("acme", "ann", opened("new", 8, 1, ""))
+	late := as("acme", "ann", closed("old", 7, 1, uint32(cause.TenantRemoved)))
+	own := as("acme", "ann", opened("new", 8, 1, ""))
 	late.TimeMs, own.TimeMs = created, created
 	w.write("node-1", as("acme", "ann", opened("old", 7, 1, "")), late, own)
 	await(t, "the new tenant's event", func() bool { return len(successor.of("new")) == 1 && n.Stats().Waiting == 0 })
@@ -150,9 +156,17 @@ func TestTenantFilters(t *testing.T) {
 	x.Channels = []string{"room.*"}
 	w.beginTenants(t, map[string]*target{"acme": x})
 	w.mu.Lock()
-	w.batches = append(w.batches, &clusterv1.JournalBatch{Node: "node-1", Incarnation: 1, TimeMs: time.Now().UnixMilli(),
-		Holds:   []*clusterv1.JournalHold{{Tenant: "acme", Channel: "room.1"}, {Tenant: "acme", Channel: "hall"}, {Tenant: "other", Channel: "room.2"}},
-		Members: []*clusterv1.JournalMember{{Tenant: "acme", Channel: "room.1", Session: "s", User: "ann"}}})
+	w.batches = append(w.batches, &clusterv1.JournalBatch{
+		Node:        "node-1",
+		Incarnation: 1,
+		TimeMs:      time.Now().UnixMilli(),
+		Holds: []*clusterv1.JournalHold{
+			{Tenant: "acme", Channel: "room.1"},
+			{Tenant: "acme", Channel: "hall"},
+			{Tenant: "other", Channel: "room.2"},
+		},
+		Members: []*clusterv1.JournalMember{{Tenant: "acme", Channel: "room.1", Session: "s", User: "ann"}},
+	})
 	w.mu.Unlock()
 	w.write("node-1", as("acme", "ann", opened("last", 1, 1, "")))
 	await(t, "the last event", func() bool { return len(x.of("last")) == 1 })
@@ -206,7 +220,8 @@ func TestTenantDirect(t *testing.T) {
 	active := len(n.tenantDirects.active)
 	n.tenantDirects.mu.Unlock()
 	n.end()
-	if active > 0 || n.Stats().Waiting != 0 || n.tenantDirects.budget.bytes != 0 || !slices.Equal(second.of("client"), []string{"1"}) {
+	if active > 0 || n.Stats().Waiting != 0 || n.tenantDirects.budget.bytes != 0 ||
+		!slices.Equal(second.of("client"), []string{"1"}) {
 		t.Errorf("got %d senders, %+v and the events %q, want only event 1", active, n.Stats(), second.of("client"))
 	}
 }
@@ -215,12 +230,19 @@ func TestTenantDirect(t *testing.T) {
 func TestTenantDirectBudget(t *testing.T) {
 	td, body := New(newWorld().start(t).deps, nil).tenantDirects, make([]byte, 1<<20)
 	for i := range 12 * 16 {
-		e := Direct{Tenant: fmt.Sprint(i / 16), Source: fmt.Sprint(i), Lane: fmt.Sprint(i), Encode: func() []byte { return body }}
+		e := Direct{
+			Tenant: fmt.Sprint(i / 16),
+			Source: fmt.Sprint(i),
+			Lane:   fmt.Sprint(i),
+			Encode: func() []byte { return body },
+		}
 		td.setReceivers(e.Tenant, []Receiver{{Name: "app"}})
 		td.open("app", e).add(e, time.Now())
 	}
-	if last := td.active["11"].waiting(); td.budget.bytes > maxTenantDirectBytes || last < 2 || td.base.dropped.Load() == 0 {
-		t.Errorf("got %d bytes and %d events of the last tenant, want at most the limit and several events", td.budget.bytes, last)
+	last := td.active["11"].waiting()
+	if td.budget.bytes > maxTenantDirectBytes || last < 2 || td.base.dropped.Load() == 0 {
+		t.Errorf("got %d bytes and %d events of the last tenant, want at most the limit and several events",
+			td.budget.bytes, last)
 	}
 }
 
@@ -242,7 +264,10 @@ func TestTenantFormat(t *testing.T) {
 	await(t, "the checkpoint", func() bool { _, number, _ := w.Load(t.Context(), formattedName); return number > 0 })
 	w.mu.Lock()
 	for step := range 3 { // the channels are occupied, are left, and reach the end of their delay
-		b := &clusterv1.JournalBatch{Node: "node-1", TimeMs: time.Now().Add(time.Duration(step) * FormatVacateDelay).UnixMilli()}
+		b := &clusterv1.JournalBatch{
+			Node:   "node-1",
+			TimeMs: time.Now().Add(time.Duration(step) * FormatVacateDelay).UnixMilli(),
+		}
 		for i := range channels {
 			b.Holds = append(b.Holds, &clusterv1.JournalHold{Tenant: "demo", Channel: fmt.Sprint(i), Ended: step > 0})
 		}

@@ -122,13 +122,14 @@ func (s *sender) findFirstBatch(ctx context.Context, extent Extent, configured t
 	if time.Since(configured) > maxStartDelay { // the receiver is not new, but its checkpoint was deleted
 		return first, nil
 	}
-	err := s.journal.Follow(ctx, first-min(extent.Last, maxStartBatches), func(batch uint64, b *clusterv1.JournalBatch) error {
-		if batch < first && b.GetTimeMs() <= configured.UnixMilli() {
-			return nil
-		}
-		first = min(first, batch)
-		return errCaughtUp
-	})
+	err := s.journal.Follow(ctx, first-min(extent.Last, maxStartBatches),
+		func(batch uint64, b *clusterv1.JournalBatch) error {
+			if batch < first && b.GetTimeMs() <= configured.UnixMilli() {
+				return nil
+			}
+			first = min(first, batch)
+			return errCaughtUp
+		})
 	if errors.Is(err, errCaughtUp) {
 		err = nil
 	}

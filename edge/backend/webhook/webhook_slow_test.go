@@ -51,7 +51,8 @@ func TestFaults(t *testing.T) {
 				}
 				x.await(t, 2*sessions)
 				for i := range sessions {
-					if got, want := x.of(fmt.Sprint("s", i)), []string{SessionOpened, SessionClosed}; !slices.Equal(got, want) {
+					got, want := x.of(fmt.Sprint("s", i)), []string{SessionOpened, SessionClosed}
+					if !slices.Equal(got, want) {
 						t.Errorf("session %d: got %q, want %q", i, got, want)
 					}
 				}
@@ -99,17 +100,22 @@ func TestBadEvent(t *testing.T) {
 	w, x := newWorld(), newTarget(t)
 	x.Batch, x.GiveUp = 10, time.Second
 	x.reply(func(w http.ResponseWriter, _ *http.Request, all []message) bool {
-		if slices.ContainsFunc(all, func(m message) bool { return m.Data.Session == "bad" && m.Type == SessionOpened }) {
+		if slices.ContainsFunc(all,
+			func(m message) bool { return m.Data.Session == "bad" && m.Type == SessionOpened }) {
 			w.WriteHeader(http.StatusBadRequest)
 			return false
 		}
 		return true
 	})
 	n := w.begin(t, x.Receiver)
-	w.write("node-1", opened("a", 1, 1, ""), opened("bad", 2, 1, ""), opened("b", 3, 1, ""), closed("a", 1, 1, 1000), closed("bad", 2, 1, 1000))
+	w.write("node-1", opened("a", 1, 1, ""), opened("bad", 2, 1, ""), opened("b", 3, 1, ""), closed("a", 1, 1, 1000),
+		closed("bad", 2, 1, 1000))
 	await(t, "the others come", func() bool { return len(x.of("a")) == 2 && len(x.of("b")) == 1 })
 	await(t, "the bad one is given up, and the next of its session comes", func() bool { return len(x.of("bad")) == 1 })
-	await(t, "the mark has the dead letter", func() bool { all, err := n.Statuses(t.Context()); return err == nil && all[0].Dead == 1 })
+	await(t, "the mark has the dead letter", func() bool {
+		all, err := n.Statuses(t.Context())
+		return err == nil && all[0].Dead == 1
+	})
 	x.reply(nil)
 	if events, err := n.Replay(t.Context(), "crm"); events != 1 || err != nil {
 		t.Fatalf("replay: %d events, %v, want 1", events, err)
@@ -137,7 +143,8 @@ func TestTwoSenders(t *testing.T) {
 		nodes[round%2].leads.Store(round%3 > 0)
 		nodes[(round+1)%2].leads.Store(true)
 		for i := range uint64(sessions) {
-			w.write("node-1", opened(fmt.Sprint("s", i), round*sessions+i+1, round+1, ""), closed(fmt.Sprint("s", i), round*sessions+i+1, round+1, 1000))
+			w.write("node-1", opened(fmt.Sprint("s", i), round*sessions+i+1, round+1, ""),
+				closed(fmt.Sprint("s", i), round*sessions+i+1, round+1, 1000))
 		}
 		await(t, "some events come", func() bool { return len(x.events()) > int(round)*sessions })
 	}

@@ -21,7 +21,8 @@ func TestSessionOfALostNode(t *testing.T) {
 	w.write("node-1", closed("before", 1, 1, 4420), closed("s", 2, 1, 4420))
 	w.write("node-2", closed("s", 1, 2, 1000))
 	x.await(t, 5)
-	if got, want := x.of("s"), []string{SessionOpened, SessionMoved, SessionReplaced, SessionClosed}; !slices.Equal(got, want) {
+	got, want := x.of("s"), []string{SessionOpened, SessionMoved, SessionReplaced, SessionClosed}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got, want := x.of("before"), []string{SessionClosed}; !slices.Equal(got, want) {
@@ -39,7 +40,8 @@ func TestChannels(t *testing.T) {
 		state clusterv1.JournalState
 		want  string
 	}{
-		{"n1", []*clusterv1.JournalHold{{Tenant: "demo", Channel: "room.1"}, {Tenant: "demo", Channel: "news"}}, 1, "channel.occupied room.1"},
+		{"n1", []*clusterv1.JournalHold{{Tenant: "demo", Channel: "room.1"}, {Tenant: "demo", Channel: "news"}}, 1,
+			"channel.occupied room.1"},
 		{"n1", []*clusterv1.JournalHold{{Tenant: "demo", Channel: "room.1"}}, 1, ""},
 		{"n2", []*clusterv1.JournalHold{{Tenant: "demo", Channel: "room.1"}}, 1, ""},
 		{"n1", []*clusterv1.JournalHold{{Tenant: "demo", Channel: "room.1", Ended: true}}, 1, ""},
@@ -48,7 +50,13 @@ func TestChannels(t *testing.T) {
 	} {
 		number++
 		got := ""
-		for _, change := range c.add(&clusterv1.JournalBatch{Node: step.node, Incarnation: 1, Number: number, Holds: step.holds, State: step.state}) {
+		for _, change := range c.add(&clusterv1.JournalBatch{
+			Node:        step.node,
+			Incarnation: 1,
+			Number:      number,
+			Holds:       step.holds,
+			State:       step.state,
+		}) {
 			got += change.kind + " " + change.channel
 		}
 		if got != step.want {
@@ -60,9 +68,14 @@ func TestChannels(t *testing.T) {
 // TestAppClaims verifies that an event includes the backend-only claims from the journal
 // record, and omits them if they are absent or invalid.
 func TestAppClaims(t *testing.T) {
-	for claims, want := range map[string]string{`{"role":"admin"}`: `"app_claims":{"role":"admin"}`, "": `"node":"n1"}`, "{broken": `"node":"n1"}`} {
+	for claims, want := range map[string]string{
+		`{"role":"admin"}`: `"app_claims":{"role":"admin"}`,
+		"":                 `"node":"n1"}`,
+		"{broken":          `"node":"n1"}`,
+	} {
 		r := &clusterv1.JournalRecord{Tenant: "demo", Session: "s", AppClaims: []byte(claims)}
-		if e := newEvent(SessionOpened, &clusterv1.JournalBatch{Node: "n1"}, r, position{1, 0}); !strings.Contains(string(e.body), want) {
+		e := newEvent(SessionOpened, &clusterv1.JournalBatch{Node: "n1"}, r, position{1, 0})
+		if !strings.Contains(string(e.body), want) {
 			t.Errorf("%q: got %s, want %s", claims, e.body, want)
 		}
 	}
@@ -74,8 +87,10 @@ func TestSign(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := sign([][]byte{secret, make([]byte, 24)}, "msg_p5jXN8AQM9LWM0D4loKWxJek", time.Unix(1614265330, 0), []byte(`{"test": 2432232314}`))
-	if first, _, _ := strings.Cut(got, " "); first != "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=" || len(got) != 2*len(first)+1 {
+	got := sign([][]byte{secret, make([]byte, 24)}, "msg_p5jXN8AQM9LWM0D4loKWxJek", time.Unix(1614265330, 0),
+		[]byte(`{"test": 2432232314}`))
+	first, _, _ := strings.Cut(got, " ")
+	if first != "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=" || len(got) != 2*len(first)+1 {
 		t.Errorf("got %q", got)
 	}
 }

@@ -104,17 +104,40 @@ func (w *world) mark(t testing.TB) *checkpoint {
 func (w *world) write(node string, records ...*clusterv1.JournalRecord) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.batches = append(w.batches, &clusterv1.JournalBatch{Node: node, Incarnation: 1, Number: w.first + uint64(len(w.batches)), TimeMs: time.Now().UnixMilli(), Records: records})
+	w.batches = append(w.batches, &clusterv1.JournalBatch{
+		Node:        node,
+		Incarnation: 1,
+		Number:      w.first + uint64(len(w.batches)),
+		TimeMs:      time.Now().UnixMilli(),
+		Records:     records,
+	})
 }
 
 func opened(session string, conn, generation uint64, from string) *clusterv1.JournalRecord {
-	return &clusterv1.JournalRecord{Kind: clusterv1.JournalKind_JOURNAL_KIND_OPEN, Conn: conn, Tenant: "demo", Session: session, User: "ann",
-		Generation: generation, TimeMs: time.Now().UnixMilli(), Resumed: from != "", From: from}
+	return &clusterv1.JournalRecord{
+		Kind:       clusterv1.JournalKind_JOURNAL_KIND_OPEN,
+		Conn:       conn,
+		Tenant:     "demo",
+		Session:    session,
+		User:       "ann",
+		Generation: generation,
+		TimeMs:     time.Now().UnixMilli(),
+		Resumed:    from != "",
+		From:       from,
+	}
 }
 
 func closed(session string, conn, generation uint64, code uint32) *clusterv1.JournalRecord {
-	return &clusterv1.JournalRecord{Kind: clusterv1.JournalKind_JOURNAL_KIND_CLOSE, Conn: conn, Tenant: "demo", Session: session, User: "ann",
-		Generation: generation, TimeMs: time.Now().UnixMilli(), Cause: code}
+	return &clusterv1.JournalRecord{
+		Kind:       clusterv1.JournalKind_JOURNAL_KIND_CLOSE,
+		Conn:       conn,
+		Tenant:     "demo",
+		Session:    session,
+		User:       "ann",
+		Generation: generation,
+		TimeMs:     time.Now().UnixMilli(),
+		Cause:      code,
+	}
 }
 
 // node is a simulated process that can act as the sender.
@@ -129,8 +152,16 @@ func (w *world) start(t testing.TB, receivers ...Receiver) *node {
 	t.Helper()
 	n := new(node)
 	n.leads.Store(true)
-	n.Service = New(Deps{Node: "node-1", IsLeader: n.leads.Load, Journal: w, Checkpoints: w, Logger: slog.New(slog.DiscardHandler),
-		capacity: w.capacity, tls: w.tls, Condition: func(string, string) Condition { return quiet{} }}, receivers)
+	n.Service = New(Deps{
+		Node:        "node-1",
+		IsLeader:    n.leads.Load,
+		Journal:     w,
+		Checkpoints: w,
+		Logger:      slog.New(slog.DiscardHandler),
+		capacity:    w.capacity,
+		tls:         w.tls,
+		Condition:   func(string, string) Condition { return quiet{} },
+	}, receivers)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { defer close(done); n.Run(ctx) }()
@@ -155,16 +186,25 @@ func (quiet) Report(error, ...any) {}
 // target is a test receiver that records the events it accepts.
 type target struct {
 	Receiver
-	mu     sync.Mutex
-	got    []message                                                // guarded by mu
-	answer func(http.ResponseWriter, *http.Request, []message) bool // guarded by mu; returns false to discard the events; if nil, the response is 204
+	mu  sync.Mutex
+	got []message // guarded by mu
+	// Guarded by mu; returns false to discard the events; if nil, the response is 204.
+	answer func(http.ResponseWriter, *http.Request, []message) bool
 }
 
 func newTarget(t testing.TB) *target {
 	x := new(target)
 	server := httptest.NewServer(x)
 	t.Cleanup(server.Close)
-	x.Receiver = Receiver{Name: "crm", URL: server.URL, Secrets: [][]byte{make([]byte, 24)}, Batch: 1, Concurrency: 4, Timeout: 5 * time.Second, GiveUp: time.Hour}
+	x.Receiver = Receiver{
+		Name:        "crm",
+		URL:         server.URL,
+		Secrets:     [][]byte{make([]byte, 24)},
+		Batch:       1,
+		Concurrency: 4,
+		Timeout:     5 * time.Second,
+		GiveUp:      time.Hour,
+	}
 	return x
 }
 

@@ -38,7 +38,13 @@ type node struct {
 
 func startNode(t *testing.T, address string) *node {
 	t.Helper()
-	n := &node{Server: balancer.New(balancer.Node{Status: func() balancer.Status { return balancer.Status{} }, Refused: func(error) {}}, slog.New(slog.DiscardHandler)), served: make(chan error, 1)}
+	n := &node{
+		Server: balancer.New(balancer.Node{
+			Status:  func() balancer.Status { return balancer.Status{} },
+			Refused: func(error) {},
+		}, slog.New(slog.DiscardHandler)),
+		served: make(chan error, 1),
+	}
 	var ln net.Listener
 	testkit.Eventually(t, "the port is free", func() (ok bool) {
 		var err error
@@ -76,8 +82,12 @@ func build(t *testing.T) (program string) {
 	// the build time by a quarter.
 	const quick = "/...=-N -l -dwarf=false"
 	client := testkit.Program{
-		Main:    "grpcclient.go",
-		Flags:   []string{"-modfile=testdata/grpcclient.mod", "-gcflags=github.com/envoyproxy" + quick, "-gcflags=google.golang.org/grpc" + quick},
+		Main: "grpcclient.go",
+		Flags: []string{
+			"-modfile=testdata/grpcclient.mod",
+			"-gcflags=github.com/envoyproxy" + quick,
+			"-gcflags=google.golang.org/grpc" + quick,
+		},
 		Environ: []string{"CGO_ENABLED=0"}, // reuses the non-race build cache; compiling the imports takes minutes
 	}
 	if err := client.Build(program); err != nil {
@@ -153,13 +163,23 @@ type world struct {
 
 func (w *world) add(t *testing.T, id string) {
 	w.nodes[id] = startNode(t, testkit.Host(t)+":0")
-	w.state.Nodes = append(w.state.Nodes, &clusterv1.Node{Id: id, Weight: 100, HealthPermille: 1000, State: clusterv1.NodeState_NODE_STATE_ACTIVE})
+	w.state.Nodes = append(w.state.Nodes, &clusterv1.Node{
+		Id:             id,
+		Weight:         100,
+		HealthPermille: 1000,
+		State:          clusterv1.NodeState_NODE_STATE_ACTIVE,
+	})
 }
 
 func (w *world) ring() (points *ring.Ring, told xds.Ring) {
 	points = ring.NewView(w.state).Ring
 	for _, n := range w.state.GetNodes() {
-		told.Nodes = append(told.Nodes, xds.Node{ID: n.GetId(), Clients: w.nodes[n.GetId()].at, Applications: w.nodes[n.GetId()].at, Points: points.Points(n.GetId())})
+		told.Nodes = append(told.Nodes, xds.Node{
+			ID:           n.GetId(),
+			Clients:      w.nodes[n.GetId()].at,
+			Applications: w.nodes[n.GetId()].at,
+			Points:       points.Points(n.GetId()),
+		})
 	}
 	return points, told
 }
@@ -223,7 +243,13 @@ func testSchema(t *testing.T, program string) {
 		nodes []xds.Node
 		ready int
 	}{
-		"a drain":     {[]xds.Node{{ID: "n1", Clients: at, Applications: at, Points: 160}, {ID: "n2", Clients: netip.MustParseAddrPort("10.0.0.2:8080")}}, 2},
+		"a drain": {
+			[]xds.Node{
+				{ID: "n1", Clients: at, Applications: at, Points: 160},
+				{ID: "n2", Clients: netip.MustParseAddrPort("10.0.0.2:8080")},
+			},
+			2,
+		},
 		"all drain":   {[]xds.Node{{ID: "n1", Clients: at, Applications: at}}, 2},
 		"one address": {[]xds.Node{{ID: "n1", Clients: at, Points: 1}, {ID: "n2", Clients: at, Points: 1}}, 1},
 		"none":        {nil, 0},
@@ -243,10 +269,12 @@ func testSchema(t *testing.T, program string) {
 				t.Fatal(err)
 			}
 		}
-		if got := strings.Count(text.String(), `"healthStatus":"HEALTHY"`); got != tt.ready || strings.Count(text.String(), `"lbPolicy":"RING_HASH"`) == 0 {
+		got := strings.Count(text.String(), `"healthStatus":"HEALTHY"`)
+		if got != tt.ready || strings.Count(text.String(), `"lbPolicy":"RING_HASH"`) == 0 {
 			t.Errorf("%s: got %d endpoints that are ready, want %d:\n%s", name, got, tt.ready, text)
 		}
-		if want := `"tcpKeepalive":{"keepaliveProbes":5,"keepaliveTime":10,"keepaliveInterval":1}`; !strings.Contains(text.String(), want) {
+		want := `"tcpKeepalive":{"keepaliveProbes":5,"keepaliveTime":10,"keepaliveInterval":1}`
+		if !strings.Contains(text.String(), want) {
 			t.Errorf("%s: the clusters lack %s:\n%s", name, want, text)
 		}
 	}
@@ -267,7 +295,11 @@ func testPools(t *testing.T, program string) {
 		`{"pathSeparatedPrefix":"/ws/acme","queryParameters":[{"name":"session","presentMatch":true}]},"route":{"cluster":"home-gold","timeout":"0s"`,
 		`{"pathSeparatedPrefix":"/ws/acme","headers":[{"name":":method","stringMatch":{"exact":"GET"}}]},"route":{"cluster":"any-gold"`,
 		`{"pathSeparatedPrefix":"/ws/acme"},"route":{"cluster":"any-gold","timeout":"0s","retryPolicy":{"retryOn":"connect-failure","numRetries":2`,
-		`{"prefix":"/"},"route":{"cluster":"any",`, `"serviceName":"clients-gold"`, `"minimumRingSize":"80"`, `"retriableStatusCodes":[503]`, `"substitution":"\\1/\\2"`,
+		`{"prefix":"/"},"route":{"cluster":"any",`,
+		`"serviceName":"clients-gold"`,
+		`"minimumRingSize":"80"`,
+		`"retriableStatusCodes":[503]`,
+		`"substitution":"\\1/\\2"`,
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("want %s in\n%s", want, text)
@@ -281,7 +313,12 @@ func testPools(t *testing.T, program string) {
 // testFiles uses Envoy's types to validate the files that "hawser front" writes.
 func testFiles(t *testing.T, program string) {
 	const shipped = "../../../deploy/front/"
-	for _, name := range []string{shipped + "envoy.yaml", shipped + "envoy-xds.yaml", "testdata/envoy-pools.yaml", "testdata/envoy-xds-pools.yaml"} {
+	for _, name := range []string{
+		shipped + "envoy.yaml",
+		shipped + "envoy-xds.yaml",
+		"testdata/envoy-pools.yaml",
+		"testdata/envoy-xds-pools.yaml",
+	} {
 		source, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

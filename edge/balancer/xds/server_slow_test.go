@@ -30,7 +30,8 @@ func TestUnready(t *testing.T) {
 	late := dial()
 	_ = late.Send(new(request)) // Receive returns the error
 	for name, c := range map[string]*conn{"old": old, "late": late} {
-		if _, err := c.Receive(); connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "alone") {
+		_, err := c.Receive()
+		if connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "alone") {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

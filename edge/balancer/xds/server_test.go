@@ -91,9 +91,17 @@ func TestSilentClient(t *testing.T) {
 		s.Set(ofNodes(2 + n))
 	}
 	say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: "of another stream"})
-	say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: first.GetNonce(), VersionInfo: first.GetVersionInfo()})
+	say(t, c, &request{
+		ResourceNames: []string{"clients"},
+		ResponseNonce: first.GetNonce(),
+		VersionInfo:   first.GetVersionInfo(),
+	})
 	last := hear(t, c, 6)
-	say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: last.GetNonce(), VersionInfo: last.GetVersionInfo()})
+	say(t, c, &request{
+		ResourceNames: []string{"clients"},
+		ResponseNonce: last.GetNonce(),
+		VersionInfo:   last.GetVersionInfo(),
+	})
 	s.Set(ofNodes(6)) // unchanged, so no response is sent
 	s.Set(ofNodes(7))
 	hear(t, c, 7)
@@ -111,7 +119,11 @@ func TestRefusal(t *testing.T) {
 		c := dial()
 		say(t, c, &request{ResourceNames: []string{"clients"}})
 		refused := hear(t, c, 1)
-		say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: refused.GetNonce(), ErrorDetail: &xdsv1.Status{Message: "no\nthanks"}})
+		say(t, c, &request{
+			ResourceNames: []string{"clients"},
+			ResponseNonce: refused.GetNonce(),
+			ErrorDetail:   &xdsv1.Status{Message: "no\nthanks"},
+		})
 		clients = append(clients, c)
 	}
 	s.Set(ofNodes(2))
@@ -120,7 +132,11 @@ func TestRefusal(t *testing.T) {
 		taken = append(taken, hear(t, c, 2)) // the server has read the rejection by now
 	}
 	for i, c := range clients {
-		say(t, c, &request{ResourceNames: []string{"clients"}, ResponseNonce: taken[i].GetNonce(), VersionInfo: taken[i].GetVersionInfo()})
+		say(t, c, &request{
+			ResourceNames: []string{"clients"},
+			ResponseNonce: taken[i].GetNonce(),
+			VersionInfo:   taken[i].GetVersionInfo(),
+		})
 	}
 	s.Set(ofNodes(3)) // this response is sent only after the previous one is acknowledged
 	for _, c := range clients {
@@ -188,7 +204,8 @@ func TestSaturatedNodes(t *testing.T) {
 		}
 		for i, e := range assignment.GetEndpoints()[0].GetLbEndpoints() {
 			if e.GetHealthStatus() != tt.want[i] {
-				t.Errorf("%v are saturated: n%d has status %d, want %d", tt.saturated, i, e.GetHealthStatus(), tt.want[i])
+				t.Errorf("%v are saturated: n%d has status %d, want %d",
+					tt.saturated, i, e.GetHealthStatus(), tt.want[i])
 			}
 		}
 		if now[clusterType].version != newSnapshot(ofNodes(2), nil)[clusterType].version {
@@ -206,7 +223,8 @@ func TestCircuitBreakers(t *testing.T) {
 			t.Fatal(err)
 		}
 		l := c.GetCircuitBreakers().GetThresholds()[0]
-		if min(l.GetMaxConnections().GetValue(), l.GetMaxPendingRequests().GetValue(), l.GetMaxRequests().GetValue()) < 10_000_000 {
+		if min(l.GetMaxConnections().GetValue(), l.GetMaxPendingRequests().GetValue(),
+			l.GetMaxRequests().GetValue()) < 10_000_000 {
 			t.Errorf("%s: got %v", name, l)
 		}
 	}

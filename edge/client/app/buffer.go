@@ -28,7 +28,12 @@ type buffer struct {
 }
 
 func newBuffer(life context.Context) *buffer {
-	return &buffer{life: life, written: make(chan struct{}, 1), room: make(chan struct{}, 1), closed: make(chan struct{})}
+	return &buffer{
+		life:    life,
+		written: make(chan struct{}, 1),
+		room:    make(chan struct{}, 1),
+		closed:  make(chan struct{}),
+	}
 }
 
 // Write adds p to the pending text. It blocks while the buffer is full.
@@ -45,7 +50,8 @@ func (b *buffer) Write(p []byte) (n int, err error) {
 		b.pending = append(b.pending, p[n:n+fits]...)
 		b.mu.Unlock()
 		wakeup.Send(b.written)
-		if n += fits; n == len(p) {
+		n += fits
+		if n == len(p) {
 			return n, nil
 		}
 		select {
@@ -60,7 +66,8 @@ func (b *buffer) Write(p []byte) (n int, err error) {
 func (b *buffer) close(failed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.status = "done"; failed {
+	b.status = "done"
+	if failed {
 		b.status = "cancelled"
 	}
 	close(b.closed)
@@ -77,8 +84,10 @@ func (b *buffer) take() (text, status string) {
 			end = i
 		}
 	}
-	if text = string(b.pending[:end]); !utf8.ValidString(text) {
-		text = string([]rune(text)) // replaces each invalid byte, so the result does not depend on how the text was split
+	text = string(b.pending[:end])
+	if !utf8.ValidString(text) {
+		// Replaces each invalid byte, so the result does not depend on how the text was split.
+		text = string([]rune(text))
 	}
 	b.pending = append(b.pending[:0], b.pending[end:]...)
 	wakeup.Send(b.room)

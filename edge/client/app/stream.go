@@ -58,7 +58,11 @@ type Answer struct {
 // Stream keeps the key's lease while generate is silent. It retries temporary failures for 30
 // seconds without duplicating text. Repeating the whole call with the same text is harmless too,
 // whereas different text fails with an *Error with code 409 or 410.
-func (c *Client) Stream(ctx context.Context, a Answer, generate func(ctx context.Context, w io.Writer) error) (err error) {
+func (c *Client) Stream(
+	ctx context.Context,
+	a Answer,
+	generate func(ctx context.Context, w io.Writer) error,
+) (err error) {
 	if a.TTL < 0 || !utf8.ValidString(a.Channel) || !utf8.ValidString(a.Key) {
 		return errors.New("app: invalid Answer: TTL must not be negative, and Channel and Key must be UTF-8")
 	}
@@ -134,7 +138,8 @@ func (s *stream) sendAll(ctx context.Context) error {
 		if err := s.send(ctx, ops...); err != nil {
 			return err
 		}
-		if s.offset += uint64(len(text)); status != "" {
+		s.offset += uint64(len(text))
+		if status != "" {
 			return nil
 		}
 		if err := s.text.wait(time.Until(next), renewInterval); err != nil {
@@ -144,7 +149,14 @@ func (s *stream) sendAll(ctx context.Context) error {
 }
 
 func (s *stream) appendOperation(text string) *clientv1.Operation {
-	op := &clientv1.Operation{Op: "append", Key: s.answer.Key, Text: text, Offset: new(s.offset), Fence: s.fence, Cancellable: s.answer.Cancellable}
+	op := &clientv1.Operation{
+		Op:          "append",
+		Key:         s.answer.Key,
+		Text:        text,
+		Offset:      new(s.offset),
+		Fence:       s.fence,
+		Cancellable: s.answer.Cancellable,
+	}
 	if s.answer.TTL > 0 {
 		op.TtlMs = uint64(max(s.answer.TTL.Milliseconds(), 1))
 	}
@@ -180,5 +192,6 @@ func (s *stream) send(ctx context.Context, ops ...*clientv1.Operation) error {
 // distinguishes that case from a cancellation.
 func isDone(err error) bool {
 	var rejected *Error
-	return errors.As(err, &rejected) && rejected.Code == http.StatusGone && strings.HasSuffix(rejected.Message, "is done")
+	return errors.As(err, &rejected) && rejected.Code == http.StatusGone &&
+		strings.HasSuffix(rejected.Message, "is done")
 }

@@ -44,7 +44,8 @@ func unpack(t *testing.T, archive []byte) map[string][]byte {
 // directory.
 func TestPackage(t *testing.T) {
 	files := unpack(t, Package())
-	if !strings.Contains(string(files["package.json"]), `"version": "`+Version()+`"`) || !bytes.Equal(files["dist/hawser.min.js"], Module) {
+	if !strings.Contains(string(files["package.json"]), `"version": "`+Version()+`"`) ||
+		!bytes.Equal(files["dist/hawser.min.js"], Module) {
 		t.Errorf("version %q: want that of package.json, and the module in dist", Version())
 	}
 	root, err := os.ReadFile("../../../LICENSE")
@@ -56,7 +57,8 @@ func TestPackage(t *testing.T) {
 		t.Skip("npm is not installed, which makes the package to compare with")
 	}
 	dir := t.TempDir()
-	pack := exec.CommandContext(t.Context(), npm, "pack", "--loglevel=error", "--ignore-scripts", "--offline", "--pack-destination", dir)
+	pack := exec.CommandContext(t.Context(), npm, "pack", "--loglevel=error", "--ignore-scripts", "--offline",
+		"--pack-destination", dir)
 	pack.Stderr = os.Stderr
 	if err := pack.Run(); err != nil {
 		t.Fatal(err)

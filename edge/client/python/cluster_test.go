@@ -30,7 +30,11 @@ func TestCluster(t *testing.T) {
 	t.Parallel()
 	const clients, channels = 60, 3
 	python := find(t)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: patient + config, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Config: patient + config,
+		Errors: harness.EvictionErrors,
+	})
 	args := []string{"-m", "tests.listeners", strconv.Itoa(clients), strconv.Itoa(channels)}
 	for _, n := range c.Nodes {
 		args = append(args, "ws://"+n.Edge+"/ws/demo")
@@ -64,7 +68,8 @@ func TestCluster(t *testing.T) {
 	if answer := l.ask(end); json.Unmarshal(answer, &saw) != nil {
 		t.Fatalf("got %s, want what the clients saw", answer)
 	}
-	t.Logf("%d publications to %d clients, %d moves to another node, %d connections lost", p.Published(), clients, saw.Moves, saw.Losses)
+	t.Logf("%d publications to %d clients, %d moves to another node, %d connections lost",
+		p.Published(), clients, saw.Moves, saw.Losses)
 	if saw.Moves == 0 || saw.Losses == 0 || len(saw.Wrong) > 0 {
 		t.Errorf("got %+v: want the drain to be a move, the crash a loss, and nothing wrong", saw)
 	}

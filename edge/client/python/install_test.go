@@ -35,11 +35,13 @@ func TestInstall(t *testing.T) {
 	if err := os.CopyFS(source, os.DirFS(room)); err != nil { // setuptools writes to the source directory
 		t.Fatal(err)
 	}
-	install := exec.CommandContext(t.Context(), pip, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--no-deps", "--target", target, source)
+	install := exec.CommandContext(t.Context(), pip, "-m", "pip", "install", "--no-index", "--no-build-isolation",
+		"--no-deps", "--target", target, source)
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	use := exec.CommandContext(t.Context(), pip, "-c", "import hawser.api, importlib.metadata as m; print(hawser.__version__, m.version('hawser'))")
+	use := exec.CommandContext(t.Context(), pip,
+		"-c", "import hawser.api, importlib.metadata as m; print(hawser.__version__, m.version('hawser'))")
 	use.Dir, use.Env = target, append(os.Environ(), "PYTHONPATH="+target)
 	out, err := use.CombinedOutput()
 	if versions := strings.Fields(string(out)); err != nil || len(versions) != 2 || versions[0] != versions[1] {

@@ -27,7 +27,8 @@ import (
 // config is the nodes' configuration. Channels under "fire" have no history, and clients
 // cannot access channels under "closed".
 const config = `
-auth: {allow_anonymous: true, hmac_secret: "a secret of the tests, of 32 bytes or more", resume_secret: "` + harness.Secret + `"}
+auth: {allow_anonymous: true, hmac_secret: "a secret of the tests, of 32 bytes or more", resume_secret: "` +
+	harness.Secret + `"}
 edge: {accept_rate: 0}
 channels:
   - {pattern: "fire.>", subscribe: allow, publish: allow, publish_to: channel}
@@ -52,7 +53,8 @@ func find(t *testing.T) string {
 	if err != nil {
 		t.Skip("python3 is not installed")
 	}
-	if out, err := exec.CommandContext(t.Context(), python, "-c", "import sys; sys.exit(sys.version_info < (3, 10))").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), python, "-c", "import sys; sys.exit(sys.version_info < (3, 10))").
+		CombinedOutput(); err != nil {
 		t.Skipf("python3 is older than 3.10, which the SDK needs: %v %s", err, out)
 	}
 	return python
@@ -64,7 +66,8 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*testkit.Patience)
 	defer cancel()
-	c := exec.CommandContext(ctx, find(t), append([]string{"-X", "dev", "-W", "error", "-m", "unittest", "-v"}, modules...)...)
+	c := exec.CommandContext(ctx, find(t),
+		append([]string{"-X", "dev", "-W", "error", "-m", "unittest", "-v"}, modules...)...)
 	c.Dir = room
 	c.Env = append(os.Environ(), environ...)
 	harness.Tie(c)
@@ -94,11 +97,15 @@ func TestNode(t *testing.T) {
 	t.Parallel()
 	find(t)
 	key := sha256.Sum256([]byte("a-key-of-the-tests"))
-	h := harness.Start(t, harness.Setup{Config: config, Args: []string{"--applications.listen=127.0.0.1:0", "--edge.stream_secret=required",
-		"--applications.keys=test:demo:publish+read+users+purge:" + hex.EncodeToString(key[:])}})
+	h := harness.Start(t, harness.Setup{
+		Config: config,
+		Args: []string{"--applications.listen=127.0.0.1:0", "--edge.stream_secret=required",
+			"--applications.keys=test:demo:publish+read+users+purge:" + hex.EncodeToString(key[:])},
+	})
 	serveRPC(t, harness.ConnectApp(t, h.NATS))
 	api := h.Log.Find("application API listening")["app"]
-	environ := append(startProxies(t, h.Edge), "HAWSER_URL=ws://"+h.Edge+"/ws/demo", fmt.Sprintf("HAWSER_API=http://%v", api))
+	environ := append(startProxies(t, h.Edge), "HAWSER_URL=ws://"+h.Edge+"/ws/demo",
+		fmt.Sprintf("HAWSER_API=http://%v", api))
 	t.Run("asyncio", func(t *testing.T) { unittest(t, []string{"tests.test_node", "tests.test_tutorial"}, environ...) })
 	t.Run("channels", func(t *testing.T) { unittest(t, []string{"tests.test_node_channels"}, environ...) })
 	t.Run("uvloop", func(t *testing.T) {
@@ -124,7 +131,11 @@ func startProxies(t *testing.T, node string) []string {
 		}
 		proxy.ServeHTTP(w, r)
 	})
-	servers := []*httptest.Server{httptest.NewTLSServer(proxy), httptest.NewTLSServer(httpOnly), httptest.NewServer(httpOnly)}
+	servers := []*httptest.Server{
+		httptest.NewTLSServer(proxy),
+		httptest.NewTLSServer(httpOnly),
+		httptest.NewServer(httpOnly),
+	}
 	var urls []string
 	for _, server := range servers {
 		t.Cleanup(server.Close)

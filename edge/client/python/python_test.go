@@ -46,7 +46,8 @@ func TestCauses(t *testing.T) {
 	want.WriteString(causesHead)
 	for _, row := range cause.All() {
 		if row.Code < cause.NodeLost { // used only in records; clients never see these codes
-			fmt.Fprintf(&want, "    %d: Cause(%s, %s, %s),\n", row.Code, strconv.Quote(row.Name), strconv.Quote(string(row.Advice)), strconv.Quote(row.Sentence))
+			fmt.Fprintf(&want, "    %d: Cause(%s, %s, %s),\n",
+				row.Code, strconv.Quote(row.Name), strconv.Quote(string(row.Advice)), strconv.Quote(row.Sentence))
 		}
 	}
 	want.WriteString("}\n")

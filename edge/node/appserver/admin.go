@@ -21,7 +21,8 @@ func (sv *Server) liftTokenDemand(ctx context.Context, tenant, user string) (*ap
 	case err != nil:
 		return nil, api.Errorf(api.ReasonUnavailable, "the demand was not lifted everywhere: %v", err)
 	case !done.GetTokensRevoked():
-		return nil, api.Errorf(api.ReasonConflict, "the demand is lifted, but the nodes that run release 0.4.0 enforce it until they are upgraded")
+		return nil, api.Errorf(api.ReasonConflict,
+			"the demand is lifted, but the nodes that run release 0.4.0 enforce it until they are upgraded")
 	}
 	return &api.LiftedTokenDemand{Lifted: done.GetSessions() > 0}, nil
 }

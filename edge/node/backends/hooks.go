@@ -147,7 +147,11 @@ func (hk *Hooks) clientConfig(h config.Hooks) hooks.Config {
 }
 
 func (hk *Hooks) newClient(c hooks.Config, outage string) (*hooks.Client, error) {
-	failing := hk.env.Conditions.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
+	failing := hk.env.Conditions.New(conditions.Kind{
+		Began: "hook requests are failing",
+		Over:  "hook requests are no longer failing",
+		Quiet: time.Minute,
+	},
 		"url", names.RedactURLs(c.URL), "outage", outage)
 	return hooks.New(c, hk.env.Metrics, func(err error) { failing.Report(err) })
 }
@@ -155,7 +159,10 @@ func (hk *Hooks) newClient(c hooks.Config, outage string) (*hooks.Client, error)
 // Troubles implements component.TroubleReporter.
 func (hk *Hooks) Troubles(now time.Time) []*clusterv1.Trouble {
 	if err := hk.hookTrouble(now); err != nil {
-		return []*clusterv1.Trouble{{What: "hook requests are failing: " + err.Error(), Runbook: "the-application-does-not-decide"}}
+		return []*clusterv1.Trouble{{
+			What:    "hook requests are failing: " + err.Error(),
+			Runbook: "the-application-does-not-decide",
+		}}
 	}
 	return nil
 }
@@ -190,7 +197,9 @@ func (hk *Hooks) newTenantHookReporter(tenant, url string) func(error) {
 
 // requestHookOverNATS sends a hook request over NATS. It implements hooks.NATSRequestFunc.
 func (hk *Hooks) requestHookOverNATS(subject, trace string, data []byte, done func([]byte, error)) {
-	hk.deps.Fabric.RequestBackend(subject, trace, data, func(reply []byte, err error) { done(reply, classifyNATSError(err)) })
+	hk.deps.Fabric.RequestBackend(subject, trace, data, func(reply []byte, err error) {
+		done(reply, classifyNATSError(err))
+	})
 }
 
 // classifyNATSError distinguishes errors that originated on this node from errors that the

@@ -85,7 +85,8 @@ func releaseOf(member *clusterv1.Node) pgoutbox.Release {
 func streamRules(cfg config.Config) (rules []config.ChannelRule) {
 	written := cfg.Rules()
 	for _, class := range cfg.Streams() {
-		if i := slices.IndexFunc(written, func(r config.ChannelRule) bool { return r.Pattern == class.Pattern }); i >= 0 {
+		i := slices.IndexFunc(written, func(r config.ChannelRule) bool { return r.Pattern == class.Pattern })
+		if i >= 0 {
 			class.StateAge = written[i].StateAge // a class with a home in another region has no retention
 		}
 		rules = append(rules, class.Rule)
@@ -145,7 +146,8 @@ func (ob *Outbox) takeOver(ctx context.Context, force bool) (*api.OutboxOwner, e
 	owner, former, err := ob.worker.TakeOver(ctx, url, force)
 	switch {
 	case errors.Is(err, pgoutbox.ErrInUse):
-		return nil, api.Errorf(api.ReasonConflict, "%v; stop that cluster first, or confirm with --yes that it should lose the outbox", err)
+		return nil, api.Errorf(api.ReasonConflict,
+			"%v; stop that cluster first, or confirm with --yes that it should lose the outbox", err)
 	case err != nil:
 		return nil, api.Errorf(api.ReasonUnavailable, "cannot take over the outbox: %v", err)
 	}

@@ -58,8 +58,9 @@ func (s backupSettings) Compare(saved *backup.Configuration) (*backup.Comparison
 		var unset []string
 		unset, c.Missing = next.TakeSecrets(current)
 		if len(unset) > 0 {
-			c.Warnings = append(c.Warnings, "these secrets were set at the time of the backup, but neither the backup nor the cluster has them: "+
-				strings.Join(unset, ", "))
+			c.Warnings = append(c.Warnings,
+				"these secrets were set at the time of the backup, but neither the backup nor the cluster has them: "+
+					strings.Join(unset, ", "))
 		}
 	}
 	next.Auth.ResumeSecret = cmp.Or(next.Auth.ResumeSecret, current.Auth.ResumeSecret) // as in every change
@@ -80,14 +81,18 @@ func (s backupSettings) compareLocal(saved *backup.Configuration) (warnings []st
 	values, secrets := s.env.Config().LocalValues()
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if was, isSaved := saved.Local[key]; isSaved && was != values[key] {
-			warnings = append(warnings, fmt.Sprintf("%s is %q on %s, but %.100q in the backup; a restore cannot change it, so set it on each node if you need it",
+			warnings = append(warnings, fmt.Sprintf("%s is %q on %s, but %.100q in the backup; "+
+				"a restore cannot change it, so set it on each node if you need it",
 				key, values[key], s.env.Node, was))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(saved.LocalSecrets)) {
 		if saved.LocalSecrets[key] != secrets[key] {
-			warnings = append(warnings, fmt.Sprintf("%.64s on %s differs from the backup, and a restore cannot change it; "+
-				"to use the old secret, get it with hawser backup verify --save-settings DIR and set it on each node", key, s.env.Node))
+			warnings = append(warnings,
+				fmt.Sprintf("%.64s on %s differs from the backup, and a restore cannot change it; "+
+					"to use the old secret, get it with hawser backup verify --save-settings DIR and set it "+
+					"on each node",
+					key, s.env.Node))
 		}
 	}
 	return warnings

@@ -56,8 +56,9 @@ type Balancers struct {
 	dropped *prometheus.CounterVec
 	probe   *balancer.Probe // nil if edge.balancer_listen is not set or the machine is simulated
 
-	server     *balancer.Server // set by Start; nil if edge.balancer_listen is not set
-	undrains   atomic.Bool      // whether to ask HAProxy to take this node out of drain mode; see balancer.MayHaveDrained
+	server *balancer.Server // set by Start; nil if edge.balancer_listen is not set
+	// Whether to ask HAProxy to take this node out of drain mode; see balancer.MayHaveDrained.
+	undrains   atomic.Bool
 	capacities capacities
 }
 
@@ -77,10 +78,12 @@ func New(env component.Env, deps Deps) *Balancers {
 	env.Registry.MustRegister(b.dropped)
 	b.drops = make(map[balancer.Limit]*host.Failures)
 	for limit, message := range map[balancer.Limit]string{
-		balancer.LimitConnections: "closing health check connections because edge.balancer_listen has reached its connection limit",
-		balancer.LimitXDS:         "rejecting xDS clients because edge.balancer_listen has reached one of its limits",
+		balancer.LimitConnections: "closing health check connections because edge.balancer_listen has reached its " +
+			"connection limit",
+		balancer.LimitXDS: "rejecting xDS clients because edge.balancer_listen has reached one of its limits",
 	} {
-		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook}, b.env.Conditions, "node", cfg.Node.ID)
+		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook},
+			b.env.Conditions, "node", cfg.Node.ID)
 		b.dropped.WithLabelValues(string(limit))
 	}
 	if at, ok := l.Edge.Addr().(*net.TCPAddr); ok && l.Balancer != nil && !b.env.IsSimulated {
@@ -101,7 +104,12 @@ func (b *Balancers) Start(ctx context.Context) (stop func(), err error) {
 	if l.Balancer == nil {
 		return nil, nil
 	}
-	server := balancer.New(balancer.Node{Status: b.balancerStatus, Part: b.CheckPart, Refused: b.newXDSRejectionReporter(), Dropped: b.recordDrop}, b.env.Log)
+	server := balancer.New(balancer.Node{
+		Status:  b.balancerStatus,
+		Part:    b.CheckPart,
+		Refused: b.newXDSRejectionReporter(),
+		Dropped: b.recordDrop,
+	}, b.env.Log)
 	b.env.Life.Go(func() { b.env.Life.Fail(server.Serve(l.Balancer)) })
 	b.env.Life.Go(func() { b.publishRing(ctx, cfg, l.Edge, l.App, server) })
 	b.env.Life.Go(func() {
@@ -123,7 +131,10 @@ func (b *Balancers) DescribeLinks(a *clusterv1.LinksAnswer) {
 		return
 	}
 	for _, c := range b.server.Callers() {
-		a.Balancers = append(a.Balancers, &clusterv1.BalancerLink{Address: c.Addr.String(), SilentMs: uint64(c.Silent.Milliseconds())})
+		a.Balancers = append(a.Balancers, &clusterv1.BalancerLink{
+			Address:  c.Addr.String(),
+			SilentMs: uint64(c.Silent.Milliseconds()),
+		})
 	}
 }
 
@@ -165,7 +176,10 @@ func (b *Balancers) Troubles(now time.Time) []*clusterv1.Trouble {
 	drops := b.drops
 	all := slices.Concat(drops[balancer.LimitConnections].Troubles(now), drops[balancer.LimitXDS].Troubles(now))
 	if err := b.clientPortErr(); err != nil {
-		all = append(all, &clusterv1.Trouble{What: "health checks are failing: " + err.Error(), Runbook: balancerRunbook})
+		all = append(all, &clusterv1.Trouble{
+			What:    "health checks are failing: " + err.Error(),
+			Runbook: balancerRunbook,
+		})
 	}
 	return all
 }

@@ -69,7 +69,8 @@ func (b *Balancers) StoreLoads(loads *clusterv1.Loads) {
 // (SSE).
 func (b *Balancers) divertsClients() bool {
 	now := time.Now()
-	return b.deps.Edge().Saturated(now) && b.capacities.hasCapacityElsewhere(now, b.deps.Member.View().PoolOf(b.env.Node), b.env.Node)
+	return b.deps.Edge().Saturated(now) &&
+		b.capacities.hasCapacityElsewhere(now, b.deps.Member.View().PoolOf(b.env.Node), b.env.Node)
 }
 
 // AcceptsClients returns the result of the /ws/health check. The check passes if the node

@@ -14,7 +14,12 @@ import (
 
 // publishRing sends the placement ring, and every later change to it, to the xDS clients
 // until ctx is done.
-func (b *Balancers) publishRing(ctx context.Context, cfg config.Config, clients, applications net.Listener, asked *balancer.Server) {
+func (b *Balancers) publishRing(
+	ctx context.Context,
+	cfg config.Config,
+	clients, applications net.Listener,
+	asked *balancer.Server,
+) {
 	t := &place.RingPublisher{
 		Ports:      place.Listeners{Clients: portOf(clients)},
 		LocalNodes: b.deps.LocalNodes,
@@ -32,7 +37,9 @@ func (b *Balancers) publishRing(ctx context.Context, cfg config.Config, clients,
 		t.Ports.Applications = portOf(applications)
 	}
 	if t.LocalNodes == nil && config.IsLocal(b.deps.Addrs.Peer) { // there is no NAT on loopback
-		t.LocalNodes = map[string]place.Listeners{b.env.Node: {Clients: b.deps.Addrs.Edge, Applications: b.deps.Addrs.App}}
+		t.LocalNodes = map[string]place.Listeners{
+			b.env.Node: {Clients: b.deps.Addrs.Edge, Applications: b.deps.Addrs.App},
+		}
 	}
 	t.Run(ctx, asked.SetRing)
 }

@@ -46,7 +46,13 @@ var (
 
 // StartControl starts sending heartbeats.
 func (m *Member) StartControl(deps ControlDeps) (ct *Control, err error) {
-	ct = &Control{env: m.env, deps: deps, member: m.member, leader: m.deps.Leader, clock: host.NewClock(m.env.Node, m.env.Conditions)}
+	ct = &Control{
+		env:    m.env,
+		deps:   deps,
+		member: m.member,
+		leader: m.deps.Leader,
+		clock:  host.NewClock(m.env.Node, m.env.Conditions),
+	}
 	ct.monitor, err = m.member.StartDetector(deps.Heartbeat, m.events.Event, detector.Deps{
 		OnEvicted:  func(reason string) { LogEviction(m.env, deps.System, reason) },
 		OnReplaced: ct.onReplaced,

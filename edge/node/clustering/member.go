@@ -78,7 +78,9 @@ func (m *Member) Removed() <-chan error { return m.removed }
 
 // Run implements component.Runner.
 func (m *Member) Run(ctx context.Context) {
-	component.RunAll(ctx, m.member.FollowRing, m.member.FollowRole, func(ctx context.Context) { m.removed <- m.member.AwaitRemoval(ctx) })
+	component.RunAll(ctx, m.member.FollowRing, m.member.FollowRole, func(ctx context.Context) {
+		m.removed <- m.member.AwaitRemoval(ctx)
+	})
 }
 
 // RunUntilStop implements component.ServingRunner.
@@ -86,7 +88,9 @@ func (m *Member) RunUntilStop(ctx context.Context) { m.member.Enter(ctx) }
 
 // ListenToPeers implements component.PeerListener.
 func (m *Member) ListenToPeers() (stop func(), err error) {
-	return membership.ListenAll(m.member.Listen, func() (func(), error) { return m.member.ListenEvents(m.events.Event) })
+	return membership.ListenAll(m.member.Listen, func() (func(), error) {
+		return m.member.ListenEvents(m.events.Event)
+	})
 }
 
 // AddRoutes implements component.RouteAdder.

@@ -26,7 +26,13 @@ type Standing struct {
 
 // LoadStanding determines whether this node is still a member of its cluster. The inherited state is
 // nil unless the process continues an earlier one.
-func LoadStanding(ctx context.Context, env component.Env, addrs machine.Addrs, inherited *pausev1.State, web *http.Client) (s Standing, err error) {
+func LoadStanding(
+	ctx context.Context,
+	env component.Env,
+	addrs machine.Addrs,
+	inherited *pausev1.State,
+	web *http.Client,
+) (s Standing, err error) {
 	cfg := env.Config()
 	s.config = membershipConfig(cfg, addrs, env.Version)
 	s.config.HasNATSRoutes = len(cfg.NATS.Routes) > 0
@@ -95,7 +101,8 @@ func NATSRoutes(c config.Config, last *ring.View) []string {
 		return routes
 	}
 	for _, route := range membership.NATSRoutes(last, c.Node.ID) {
-		if !slices.ContainsFunc(routes, func(r string) bool { return strings.HasSuffix(r, strings.TrimPrefix(route, "nats:")) }) {
+		if !slices.ContainsFunc(routes,
+			func(r string) bool { return strings.HasSuffix(r, strings.TrimPrefix(route, "nats:")) }) {
 			routes = append(routes, route)
 		}
 	}

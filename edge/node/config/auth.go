@@ -21,9 +21,9 @@ type Auth struct {
 	HMACPrevious Secret `yaml:"hmac_previous" reload:"live"`
 	// PublicKeys are PEM files that contain the public keys for verifying tokens. Use RSA
 	// keys for the RS and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and
-	// Ed25519 keys for EdDSA. Each entry is a file path, or the PEM text itself. If the tokens include a key ID, write the
-	// entry as KID=FILE, where KID is the key ID. If jwks_url is also set, every entry must
-	// specify a key ID.
+	// Ed25519 keys for EdDSA. Each entry is a file path, or the PEM text itself. If the tokens include a
+	// key ID, write the entry as KID=FILE, where KID is the key ID. If jwks_url is also set, every entry
+	// must specify a key ID.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
 	// JWKSURL is the URL of an identity provider's signing keys (RFC 7517). The URL must
 	// use HTTPS unless its host is a loopback address. You can find the URL in the jwks_uri

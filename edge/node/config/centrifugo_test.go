@@ -10,13 +10,19 @@ import (
 func TestCentrifugoSection(t *testing.T) {
 	long := Secret(strings.Repeat("s", minSecretBytes))
 	for want, change := range map[string]func(*Config){
-		"":                                 func(*Config) {},
-		`centrifugo.tenant "": required`:   func(c *Config) { c.Centrifugo.Tenant = "" },
-		"must be an http or https URL":     func(c *Config) { c.Centrifugo.Proxies = []centrifugonode.Proxy{{Type: "rpc", URL: "grpc://a:1"}} },
-		"channel_regex":                    func(c *Config) { c.Centrifugo.Namespaces = []centrifugonode.Namespace{{ChannelRegex: "("}} },
-		"must be a single name":            func(c *Config) { c.Centrifugo.Tenant = "a.b" },
-		"must differ from auth.hmac":       func(c *Config) { c.Auth.HMACSecret = long },
-		"requires centrifugo.token_secret": func(c *Config) { c.Centrifugo.TokenSecret, c.Centrifugo.TokenPreviousSecret = "", long },
+		"":                               func(*Config) {},
+		`centrifugo.tenant "": required`: func(c *Config) { c.Centrifugo.Tenant = "" },
+		"must be an http or https URL": func(c *Config) {
+			c.Centrifugo.Proxies = []centrifugonode.Proxy{{Type: "rpc", URL: "grpc://a:1"}}
+		},
+		"channel_regex": func(c *Config) {
+			c.Centrifugo.Namespaces = []centrifugonode.Namespace{{ChannelRegex: "("}}
+		},
+		"must be a single name":      func(c *Config) { c.Centrifugo.Tenant = "a.b" },
+		"must differ from auth.hmac": func(c *Config) { c.Auth.HMACSecret = long },
+		"requires centrifugo.token_secret": func(c *Config) {
+			c.Centrifugo.TokenSecret, c.Centrifugo.TokenPreviousSecret = "", long
+		},
 		`token_secret "": required unless`: func(c *Config) { c.Centrifugo.TokenSecret = "" },
 	} {
 		c := Default()
@@ -32,7 +38,8 @@ func TestCentrifugoSection(t *testing.T) {
 
 func TestCentrifugoWarnings(t *testing.T) {
 	c := Default()
-	c.Edge.Listen, c.Centrifugo = "192.0.2.1:8080", centrifugonode.Section{Tenant: "shop", TokenSecret: "short", APIKey: "short"}
+	c.Edge.Listen = "192.0.2.1:8080"
+	c.Centrifugo = centrifugonode.Section{Tenant: "shop", TokenSecret: "short", APIKey: "short"}
 	if got := c.Centrifugo.Warnings(c.Surroundings()); len(got) != 3 {
 		t.Errorf("got %q, want warnings about the secret, the key and the rule", got)
 	}

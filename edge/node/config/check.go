@@ -33,7 +33,8 @@ func (k *checker) checkNode(n Node) {
 	if len(n.ID) > maxNodeIDBytes || isMalformedID {
 		k.fail("node.id", n.ID, "must consist of at most %d letters, digits, underscores and hyphens", maxNodeIDBytes)
 	}
-	if len(n.Release) > maxReleaseBytes || strings.ContainsFunc(n.Release, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	if len(n.Release) > maxReleaseBytes ||
+		strings.ContainsFunc(n.Release, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		k.fail("node.release", n.Release, "must be at most %d ASCII characters without spaces", maxReleaseBytes)
 	}
 	if n.DataDir == "" {
@@ -48,45 +49,59 @@ func (k *checker) checkEdge(e Edge, servesTLS bool) {
 		}
 	}
 	if e.PongTimeout >= e.PingInterval {
-		k.fail("edge.pong_timeout", e.PongTimeout, "must be less than edge.ping_interval (%s), so that each pong is due before the next ping", textfile.Duration(e.PingInterval))
+		k.fail("edge.pong_timeout", e.PongTimeout,
+			"must be less than edge.ping_interval (%s), so that each pong is due before the next ping",
+			textfile.Duration(e.PingInterval))
 	}
 	k.checkNetworks("edge.proxy_protocol_from", e.ProxyProtocolFrom)
 	k.checkNetworks("edge.forwarded_from", e.ForwardedFrom)
 	if e.BalancerTimeout > 0 && e.BalancerTimeout <= e.PingInterval+e.PongTimeout {
-		k.fail("edge.balancer_timeout", e.BalancerTimeout, "must be greater than edge.ping_interval (%s) plus edge.pong_timeout (%s); otherwise the load balancer closes idle connections before the node can ping them",
+		k.fail("edge.balancer_timeout", e.BalancerTimeout,
+			"must be greater than edge.ping_interval (%s) plus edge.pong_timeout (%s); "+
+				"otherwise the load balancer closes idle connections before the node can ping them",
 			textfile.Duration(e.PingInterval), textfile.Duration(e.PongTimeout))
 	}
 	if e.MaxFrameBytes > e.MaxMessageBytes {
-		k.fail("edge.max_frame_bytes", e.MaxFrameBytes, "must not exceed edge.max_message_bytes (%s), because a frame is part of a message", e.MaxMessageBytes)
+		k.fail("edge.max_frame_bytes", e.MaxFrameBytes,
+			"must not exceed edge.max_message_bytes (%s), because a frame is part of a message", e.MaxMessageBytes)
 	}
 	if e.OutboxBytes < e.MaxMessageBytes {
-		k.fail("edge.outbox_bytes", e.OutboxBytes, "must be at least edge.max_message_bytes (%s); otherwise a single large message could cause its subscribers to be disconnected", e.MaxMessageBytes)
+		k.fail("edge.outbox_bytes", e.OutboxBytes, "must be at least edge.max_message_bytes (%s); "+
+			"otherwise a single large message could cause its subscribers to be disconnected", e.MaxMessageBytes)
 	}
 	if e.OutboxTotalBytes < e.OutboxBytes {
-		k.fail("edge.outbox_total_bytes", e.OutboxTotalBytes, "must be at least edge.outbox_bytes (%s); otherwise a single client could use all of the node's send queue space", e.OutboxBytes)
+		k.fail("edge.outbox_total_bytes", e.OutboxTotalBytes, "must be at least edge.outbox_bytes (%s); "+
+			"otherwise a single client could use all of the node's send queue space", e.OutboxBytes)
 	}
 	if e.HotTotalBytes < e.HotBytes {
-		k.fail("edge.hot_total_bytes", e.HotTotalBytes, "must be at least edge.hot_bytes (%s), so that there is room for the history cache of at least one channel", e.HotBytes)
+		k.fail("edge.hot_total_bytes", e.HotTotalBytes,
+			"must be at least edge.hot_bytes (%s), so that there is room for the history cache of at least one channel",
+			e.HotBytes)
 	}
 	if e.Engine == "poll" && runtime.GOOS != "linux" {
-		k.fail("edge.engine", e.Engine, "must be \"auto\" or \"goroutine\" on %s, because the poll engine requires Linux", runtime.GOOS)
+		k.fail("edge.engine", e.Engine,
+			"must be \"auto\" or \"goroutine\" on %s, because the poll engine requires Linux", runtime.GOOS)
 	}
 	k.checkSetTogether("edge.tls_cert_file", e.TLSCertFile, "edge.tls_key_file", e.TLSKeyFile)
 	if e.HTTP2 == "on" && !servesTLS {
-		k.fail("edge.http2", e.HTTP2, "requires edge.tls_cert_file or acme.domains, because browsers use HTTP/2 only over TLS; if a load balancer terminates TLS, enable HTTP/2 on the load balancer instead")
+		k.fail("edge.http2", e.HTTP2, "requires edge.tls_cert_file or acme.domains, because browsers use HTTP/2 only "+
+			"over TLS; if a load balancer terminates TLS, enable HTTP/2 on the load balancer instead")
 	}
 	if e.HTTP3 == "on" && !servesTLS {
 		k.fail("edge.http3", e.HTTP3, "requires edge.tls_cert_file or acme.domains, because TLS is built into QUIC")
 	}
 	if e.TLSTickets == ClusterTickets && !servesTLS {
-		k.fail("edge.tls_tickets", string(e.TLSTickets), "requires edge.tls_cert_file or acme.domains; a load balancer that terminates TLS manages its own session tickets")
+		k.fail("edge.tls_tickets", string(e.TLSTickets),
+			"requires edge.tls_cert_file or acme.domains; "+
+				"a load balancer that terminates TLS manages its own session tickets")
 	}
 }
 
 func (k *checker) checkNetworks(key string, all []string) {
 	for _, network := range all {
 		if _, err := ParseNetwork(network); err != nil {
-			k.fail(key, network, "must be an IP address such as 10.0.0.5, or a network such as 10.0.0.0/8 or 2001:db8::/32")
+			k.fail(key, network,
+				"must be an IP address such as 10.0.0.5, or a network such as 10.0.0.0/8 or 2001:db8::/32")
 		}
 	}
 }
@@ -117,7 +132,9 @@ func (k *checker) checkAuth(a Auth) {
 		k.fail("auth.public_keys", a.PublicKeys, "must list at most %d files", maxPublicKeys)
 	}
 	if a.JWKSURL != "" && !isKeySetURL(a.JWKSURL) {
-		k.fail("auth.jwks_url", a.JWKSURL, "must be an https:// URL, so that the keys cannot be altered in transit; http:// is allowed only for loopback addresses")
+		k.fail("auth.jwks_url", a.JWKSURL,
+			"must be an https:// URL, so that the keys cannot be altered in transit; "+
+				"http:// is allowed only for loopback addresses")
 	}
 	k.checkTenant(a)
 	for _, alg := range a.Algorithms {
@@ -131,19 +148,22 @@ func (k *checker) checkAuth(a Auth) {
 // the error names the secret of that protocol, because the auth section would reject its tokens.
 func (k *checker) checkLogin(c Config) {
 	hasKey := c.Auth.HMACSecret != "" || len(c.Auth.PublicKeys) > 0 || c.Auth.JWKSURL != ""
-	if hasKey || c.Auth.AllowAnonymous || c.hasIdentifyingHook() || c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients }) {
+	if hasKey || c.Auth.AllowAnonymous || c.hasIdentifyingHook() ||
+		c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients }) {
 		return
 	}
 	for _, s := range c.ProtocolSummaries() {
 		if isEnabled := s.APITenant != ""; isEnabled && len(s.TokenSecrets) > 0 {
 			secret := s.TokenSecrets[0]
-			k.fail(secret.Key, secret.Value, "required unless %s, a connect proxy, anonymous access or a key in the auth section is set; "+
-				"otherwise no client could connect", secret.PublicKey)
+			k.fail(secret.Key, secret.Value,
+				"required unless %s, a connect proxy, anonymous access or a key in the auth section is set; "+
+					"otherwise no client could connect", secret.PublicKey)
 			return
 		}
 	}
 	k.fail("auth.hmac_secret", c.Auth.HMACSecret,
-		"required unless auth.public_keys, auth.jwks_url, auth.allow_anonymous or hooks.connect is set; otherwise no client could connect")
+		"required unless auth.public_keys, auth.jwks_url, auth.allow_anonymous or hooks.connect is set; "+
+			"otherwise no client could connect")
 }
 
 // checkTenant validates the keys that determine a token's tenant.
@@ -153,12 +173,15 @@ func (k *checker) checkTenant(a Auth) {
 			k.fail("auth.tenant", a.Tenant, "must be a single name of letters, digits, underscores and hyphens")
 		}
 		if a.TenantClaim != "" {
-			k.fail("auth.tenant_claim", a.TenantClaim, "cannot be combined with auth.tenant, which sets the tenant of all tokens")
+			k.fail("auth.tenant_claim", a.TenantClaim,
+				"cannot be combined with auth.tenant, which sets the tenant of all tokens")
 		}
 	}
 	assignsTenant := a.Tenant != "" || a.TenantClaim != ""
 	if a.JWKSURL != "" && len(a.Audience) == 0 && assignsTenant {
-		k.fail("auth.audience", a.Audience, "must be set to the name of your API or your application's ID at the identity provider; otherwise tokens issued for other applications would be accepted")
+		k.fail("auth.audience", a.Audience,
+			"must be set to the name of your API or your application's ID at the identity provider; "+
+				"otherwise tokens issued for other applications would be accepted")
 	}
 }
 
@@ -173,7 +196,8 @@ func isKeySetURL(s string) bool {
 
 func (k *checker) checkSecret(path string, s Secret) {
 	if s != "" && len(s) < minSecretBytes {
-		k.fail(path, s, "must be at least %d bytes long, but is only %d; generate a secret with hawser token keygen", minSecretBytes, len(s))
+		k.fail(path, s, "must be at least %d bytes long, but is only %d; generate a secret with hawser token keygen",
+			minSecretBytes, len(s))
 	}
 }
 
@@ -184,8 +208,12 @@ func (k *checker) checkChannels(rules []ChannelRule) {
 		k.checkTags(reflect.ValueOf(rule.WithAllDefaults()), path(""))
 		k.checkHistory(rule, path)
 		k.checkState(rule, path)
-		if j := slices.IndexFunc(rules[:i], func(r ChannelRule) bool { return r.Pattern == rule.Pattern || r.Pattern == ">" }); j >= 0 {
-			k.fail(path("pattern"), rule.Pattern, "must come before channels[%d] (%s), which already matches the same channels", j, rules[j].Pattern)
+		j := slices.IndexFunc(rules[:i], func(r ChannelRule) bool {
+			return r.Pattern == rule.Pattern || r.Pattern == ">"
+		})
+		if j >= 0 {
+			k.fail(path("pattern"), rule.Pattern,
+				"must come before channels[%d] (%s), which already matches the same channels", j, rules[j].Pattern)
 		}
 	}
 }
@@ -195,7 +223,8 @@ func (k *checker) checkPaths(c Config) {
 	for i, rule := range c.Paths {
 		path := func(name string) string { return fmt.Sprintf("paths[%d].%s", i, name) }
 		if err := names.CheckPathPattern(rule.Path); err != nil {
-			k.fail(path("path"), rule.Path, `must consist of slash-separated segments, such as kiosk/*; "*" matches one segment, and a final ">" matches all remaining segments`)
+			k.fail(path("path"), rule.Path,
+				`must consist of slash-separated segments, such as kiosk/*; "*" matches one segment, and a final ">" matches all remaining segments`)
 		}
 		for _, pattern := range rule.Channels {
 			if err := names.CheckPattern(pattern); err != nil {
@@ -203,8 +232,12 @@ func (k *checker) checkPaths(c Config) {
 			}
 		}
 		k.checkRawPath(rule, path)
-		if j := slices.IndexFunc(c.Paths[:i], func(before PathRule) bool { return names.CoversPath(before.Path, rule.Path) }); j >= 0 {
-			k.fail(path("path"), rule.Path, "must come before paths[%d] (%s), which already matches the same paths", j, c.Paths[j].Path)
+		j := slices.IndexFunc(c.Paths[:i], func(before PathRule) bool {
+			return names.CoversPath(before.Path, rule.Path)
+		})
+		if j >= 0 {
+			k.fail(path("path"), rule.Path, "must come before paths[%d] (%s), which already matches the same paths",
+				j, c.Paths[j].Path)
 		}
 		k.checkTags(reflect.ValueOf(rule), path(""))
 	}
@@ -216,7 +249,9 @@ func (k *checker) checkPaths(c Config) {
 func (k *checker) checkHistory(rule ChannelRule, path func(string) string) {
 	if rule.Class == History {
 		if rule.Slow != "" && rule.Slow != Disconnect {
-			k.fail(path("slow"), rule.Slow, "must be \"disconnect\" if the class is \"history\", because history channels must not drop publications; a disconnected client recovers missed publications when it reconnects")
+			k.fail(path("slow"), rule.Slow,
+				"must be \"disconnect\" if the class is \"history\", because history channels must not drop "+
+					"publications; a disconnected client recovers missed publications when it reconnects")
 		}
 		return
 	}
@@ -236,7 +271,8 @@ func (k *checker) checkStreams(c Config) {
 	classes, ruleOf := c.classesOfRules()
 	if len(classes) > history.MaxClasses {
 		k.fail("channels", fmt.Sprintf("(%d rules)", len(c.Channels)),
-			"a cluster can have at most %d channel rules, but this configuration has %d, including those that Pusher and Centrifugo imply; "+
+			"a cluster can have at most %d channel rules, but this configuration has %d, "+
+				"including those that Pusher and Centrifugo imply; "+
 				"combine rules with wildcard patterns", history.MaxClasses, len(classes))
 		return
 	}
@@ -245,13 +281,15 @@ func (k *checker) checkStreams(c Config) {
 			i, _ := strconv.Atoi(classNumber.FindStringSubmatch(class)[1])
 			return fmt.Sprintf("channels[%d]", ruleOf[i])
 		})
-		k.fail("channels", fmt.Sprintf("(%d rules)", len(c.Channels)), "cannot create a stream for each history rule: %s", why)
+		k.fail("channels", fmt.Sprintf("(%d rules)", len(c.Channels)),
+			"cannot create a stream for each history rule: %s", why)
 	}
 	if c.NATS.Cluster() != "" {
 		return // streams are spread over several servers, so conflictWarnings only warns
 	}
 	for _, r := range c.excessReservations() {
-		k.fail(r.key, r.limit, "must be at least %s, which is the total space reserved by %s; NATS cannot create streams beyond this limit", r.sum, strings.Join(r.of, ", "))
+		k.fail(r.key, r.limit, "must be at least %s, which is the total space reserved by %s; "+
+			"NATS cannot create streams beyond this limit", r.sum, strings.Join(r.of, ", "))
 	}
 }
 
@@ -261,11 +299,13 @@ const maxPrefixBytes = 32
 
 func (k *checker) checkNATS(n NATS) {
 	if len(n.Prefix) > maxPrefixBytes || !names.IsToken(n.Prefix) {
-		k.fail("nats.prefix", n.Prefix, "must consist of 1 to %d letters, digits, underscores and hyphens", maxPrefixBytes)
+		k.fail("nats.prefix", n.Prefix, "must consist of 1 to %d letters, digits, underscores and hyphens",
+			maxPrefixBytes)
 	}
 	for _, server := range splitList(n.URL) {
 		if !isNATSURL(server) {
-			k.fail("nats.url", server, "must be a comma-separated list of nats://, tls://, ws:// or wss:// URLs with a host")
+			k.fail("nats.url", server,
+				"must be a comma-separated list of nats://, tls://, ws:// or wss:// URLs with a host")
 		}
 	}
 	if n.Password != "" && n.User == "" {
@@ -274,7 +314,9 @@ func (k *checker) checkNATS(n NATS) {
 	k.checkSetTogether("nats.tls_cert_file", n.TLSCertFile, "nats.tls_key_file", n.TLSKeyFile)
 	isDomainUsable := names.IsToken(n.JetStreamDomain) && n.URL != ""
 	if d := n.JetStreamDomain; d != "" && !isDomainUsable {
-		k.fail("nats.jetstream_domain", d, "must consist of letters, digits, underscores and hyphens, and requires nats.url because the embedded server has no domain")
+		k.fail("nats.jetstream_domain", d,
+			"must consist of letters, digits, underscores and hyphens, and requires nats.url because the embedded "+
+				"server has no domain")
 	}
 	k.natsLogin(n)
 	k.natsCluster(n)
@@ -324,7 +366,8 @@ func (k *checker) natsEmbedded(n NATS) {
 			continue // routes are authenticated by certificate
 		}
 		if l.address != "" && !IsLocal(l.address) && n.User == "" && n.Token == "" {
-			k.fail(l.key, l.address, "must be a loopback address unless credentials are set (nats.user and nats.password, or nats.token), because any program that can connect has access to every tenant")
+			k.fail(l.key, l.address, "must be a loopback address unless credentials are set (nats.user and "+
+				"nats.password, or nats.token), because any program that can connect has access to every tenant")
 		}
 	}
 }
@@ -337,7 +380,8 @@ func (k *checker) natsCluster(n NATS) {
 		{"nats.routes", strings.Join(n.Routes, ",")},
 	} {
 		if n.URL != "" && field.value != "" {
-			k.fail(field.key, field.value, "cannot be combined with nats.url, because this key applies only to the embedded server")
+			k.fail(field.key, field.value,
+				"cannot be combined with nats.url, because this key applies only to the embedded server")
 		}
 	}
 	if len(n.Routes) > 0 && n.ClusterListen == "" {
@@ -368,7 +412,8 @@ func (k *checker) checkSetTogether(aKey, a, bKey, b string) {
 // the component closest to a failure reports it.
 func (k *checker) timeoutOrder(c Config) {
 	if silence := c.Edge.PingInterval + c.Edge.PongTimeout; c.NATS.RPCTimeout >= silence {
-		k.fail("nats.rpc_timeout", c.NATS.RPCTimeout, "must be less than edge.ping_interval plus edge.pong_timeout (%s), so that an RPC times out before the client's connection times out", textfile.Duration(silence))
+		k.fail("nats.rpc_timeout", c.NATS.RPCTimeout, "must be less than edge.ping_interval plus edge.pong_timeout "+
+			"(%s), so that an RPC times out before the client's connection times out", textfile.Duration(silence))
 	}
 }
 
@@ -395,8 +440,12 @@ func CheckDev(c Config) error {
 	var all []error
 	for _, l := range c.listenAddresses() {
 		if !IsLocal(l.address) {
-			all = append(all, &KeyError{l.key, l.address,
-				"must be a loopback address, because hawser dev does not require tokens; use hawser serve to accept connections from other machines"})
+			all = append(all, &KeyError{
+				l.key,
+				l.address,
+				"must be a loopback address, because hawser dev does not require tokens; " +
+					"use hawser serve to accept connections from other machines",
+			})
 		}
 	}
 	return errors.Join(all...)

@@ -29,7 +29,8 @@ func decode(n *yaml.Node, v reflect.Value) error {
 	case []AutoReply:
 		return decodeItems(n, v, "message", `[{message: PING, reply: PONG}]`, decodeAutoReply)
 	case []Webhook:
-		return decodeItems(n, v, "webhook", `[{name: crm, url: "https://app.example.org/hawser", secrets: [whsec_...]}]`, decodeWebhook)
+		return decodeItems(n, v, "webhook",
+			`[{name: crm, url: "https://app.example.org/hawser", secrets: [whsec_...]}]`, decodeWebhook)
 	case []Filter:
 		return decodeItems(n, v, "filter", `[{name: chat, file: chat.wasm, publish: ["chat.>"]}]`, decodeFilter)
 	case []Route:
@@ -135,11 +136,23 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 
 // decodeItems decodes a list of mappings. It also accepts a string that contains the list
 // in YAML, which is the form used by environment variables and flags.
-func decodeItems[T any](n *yaml.Node, v reflect.Value, what, example string, decodeOne func(*yaml.Node, *T) error) error {
-	return decodeEachItem(n, v, what, example, func(n *yaml.Node, one reflect.Value) error { return decodeOne(n, one.Addr().Interface().(*T)) })
+func decodeItems[T any](
+	n *yaml.Node,
+	v reflect.Value,
+	what, example string,
+	decodeOne func(*yaml.Node, *T) error,
+) error {
+	return decodeEachItem(n, v, what, example, func(n *yaml.Node, one reflect.Value) error {
+		return decodeOne(n, one.Addr().Interface().(*T))
+	})
 }
 
-func decodeEachItem(n *yaml.Node, v reflect.Value, what, example string, decodeOne func(*yaml.Node, reflect.Value) error) error {
+func decodeEachItem(
+	n *yaml.Node,
+	v reflect.Value,
+	what, example string,
+	decodeOne func(*yaml.Node, reflect.Value) error,
+) error {
 	if n.Kind == yaml.ScalarNode && n.Tag != "!!null" {
 		var document yaml.Node
 		if err := yaml.Unmarshal([]byte(n.Value), &document); err != nil || len(document.Content) == 0 {
@@ -172,7 +185,10 @@ func decodeRule(n *yaml.Node, rule *ChannelRule) error {
 	}
 	for i := 0; i < len(n.Content); i += 2 { // after decoding, "shared: false" looks the same as a missing key
 		if key := n.Content[i]; key.Value == "shared" && !rule.Shared && rule.Home != "" {
-			return &lineError{key.Line, errors.New("shared: must not be false if home is set; remove home to make the channels local")}
+			return &lineError{
+				key.Line,
+				errors.New("shared: must not be false if home is set; remove home to make the channels local"),
+			}
 		}
 	}
 	if rule.PublishTo == "" && rule.Publish != Refuse && rule.Class != State {
@@ -195,7 +211,10 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 		name := n.Content[i].Value
 		index := slices.Index(keys, name)
 		if index < 0 {
-			return &lineError{n.Content[i].Line, fmt.Errorf("unknown key %s%s", quoteKey(name), spell.DidYouMean(name, keys))}
+			return &lineError{
+				n.Content[i].Line,
+				fmt.Errorf("unknown key %s%s", quoteKey(name), spell.DidYouMean(name, keys)),
+			}
 		}
 		if seen[name] {
 			return &lineError{n.Content[i].Line, fmt.Errorf("duplicate key %q", name)}

@@ -54,7 +54,10 @@ func (c Config) Credentials() map[string]string {
 			return ""
 		})
 	}
-	for path, entries := range map[string][]string{"auth.public_keys": c.Auth.PublicKeys, "applications.keys": c.Applications.Keys} {
+	for path, entries := range map[string][]string{
+		"auth.public_keys":  c.Auth.PublicKeys,
+		"applications.keys": c.Applications.Keys,
+	} {
 		for _, entry := range entries {
 			all[entry] = path
 		}
@@ -186,7 +189,8 @@ func encodeNode(name string, v reflect.Value, redact Redactor) *yaml.Node {
 		if redact != nil && mayBeSecret(name, v) {
 			n.Value = redact(n.Value)
 		}
-		if strings.ContainsFunc(n.Value, func(r rune) bool { return !unicode.IsPrint(r) }) { // commands print these as escapes
+		if strings.ContainsFunc(n.Value, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			// Commands print these as escapes.
 			n.Style = yaml.DoubleQuotedStyle
 		}
 		return n

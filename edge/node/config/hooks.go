@@ -67,7 +67,8 @@ func (k *checker) checkHooks(c Config) {
 	h := c.Hooks
 	for i, r := range c.Channels {
 		if r.PublishTo == ToHook && r.Publish != ByApp {
-			k.fail(fmt.Sprintf("channels[%d].publish_to", i), r.PublishTo, "requires \"publish: app\"; otherwise the publish hook is never called")
+			k.fail(fmt.Sprintf("channels[%d].publish_to", i), r.PublishTo,
+				"requires \"publish: app\"; otherwise the publish hook is never called")
 		}
 	}
 	if h.URL == "" {
@@ -93,7 +94,8 @@ func (k *checker) checkHooks(c Config) {
 		k.fail("hooks.url", h.URL, "must be a URL such as https://app.example.org/hawser (%v)", err)
 	}
 	if h.Token != "" && !slices.ContainsFunc(urls, receivesToken) {
-		k.fail("hooks.token", "", "cannot be used with a nats:// URL; use NATS permissions to control access to the hook subjects")
+		k.fail("hooks.token", "",
+			"cannot be used with a nats:// URL; use NATS permissions to control access to the hook subjects")
 	}
 	for _, pattern := range h.RPC {
 		if err := names.CheckMethodPattern(pattern); err != nil {
@@ -101,7 +103,9 @@ func (k *checker) checkHooks(c Config) {
 		}
 	}
 	if h.Timeout >= c.Edge.ConnectTimeout {
-		k.fail("hooks.timeout", h.Timeout, "must be less than edge.connect_timeout (%s); otherwise clients could be disconnected before the backend responds", textfile.Duration(c.Edge.ConnectTimeout))
+		k.fail("hooks.timeout", h.Timeout, "must be less than edge.connect_timeout (%s); "+
+			"otherwise clients could be disconnected before the backend responds",
+			textfile.Duration(c.Edge.ConnectTimeout))
 	}
 	if len(h.Headers) > hooks.MaxHeaders {
 		k.fail("hooks.headers", h.Headers[hooks.MaxHeaders], "must list at most %d headers", hooks.MaxHeaders)
@@ -137,7 +141,8 @@ func (c Config) hookWarnings() []string {
 		}
 		isPlaintext := u.Scheme == "http" || u.Scheme == "grpc"
 		if isPlaintext && !isLoopback(u.Hostname()) {
-			all = append(all, key+" "+hookURL+" does not use TLS: hooks.token and client cookies are sent unencrypted; use "+u.Scheme+"s://")
+			all = append(all, key+" "+hookURL+
+				" does not use TLS: hooks.token and client cookies are sent unencrypted; use "+u.Scheme+"s://")
 		}
 	}
 	requireTLS("hooks.url", c.Hooks.URL)
@@ -146,7 +151,8 @@ func (c Config) hookWarnings() []string {
 	}
 	isCookie := func(name string) bool { return strings.EqualFold(name, "Cookie") }
 	if slices.Contains(c.Edge.Origins, "*") && slices.ContainsFunc(c.Hooks.Headers, isCookie) {
-		all = append(all, "edge.origins *: hooks.headers includes Cookie, so any site can connect as the browser's user; list the allowed origins instead")
+		all = append(all, "edge.origins *: hooks.headers includes Cookie, so any site can connect as the browser's "+
+			"user; list the allowed origins instead")
 	}
 	return all
 }

@@ -130,7 +130,8 @@ func fileKey(secret Key) Key {
 	k.Path += fileSuffix
 	k.Env = envName(k.Path)
 	k.Type = typePath
-	k.Doc = "The path of a file that contains the value of " + secret.name() + ". Leading and trailing white space is ignored."
+	k.Doc = "The path of a file that contains the value of " + secret.name() +
+		". Leading and trailing white space is ignored."
 	k.file = true
 	return k
 }

@@ -43,7 +43,8 @@ type Sources struct {
 	Environ []string          // os.Environ(); only HAWSER_* and OTEL_* are read
 	Flags   map[string]string // raw flag values by Key.Path
 	Warn    func(string)      // receives warnings; may be nil
-	Foreign bool              // if true, the configuration is for other machines, so Load only parses values and does not read secret files
+	// If true, the configuration is for other machines, so Load only parses values and does not read secret files.
+	Foreign bool
 	// WithoutStored makes Load ignore the copy of the stored settings in node.data_dir.
 	WithoutStored bool
 }
@@ -177,7 +178,12 @@ type problem struct {
 }
 
 func newLoader(base Config) *loader {
-	l := &loader{keys: Keys(base), byPath: map[string]Key{}, settings: map[string]setting{}, found: map[string][]string{}}
+	l := &loader{
+		keys:     Keys(base),
+		byPath:   map[string]Key{},
+		settings: map[string]setting{},
+		found:    map[string][]string{},
+	}
 	for _, k := range l.keys {
 		l.byPath[k.Path] = k
 	}

@@ -49,11 +49,13 @@ func describeLoss(from, to history.Class) string {
 		}
 		return fmt.Sprintf("channels of the rule %q get another home"+effect, from.Pattern)
 	case from.Pattern == to.Pattern && from.Class != to.Class:
-		return fmt.Sprintf("channels of the rule %q change their class from %s to %s"+effect, from.Pattern, from.Class, to.Class)
+		return fmt.Sprintf("channels of the rule %q change their class from %s to %s"+effect,
+			from.Pattern, from.Class, to.Class)
 	case from.Pattern == to.Pattern && from.StreamName("") != to.StreamName(""):
 		return fmt.Sprintf("channels of the rule %q move to another stream"+effect, from.Pattern)
 	case from.StreamName("") != to.StreamName(""):
-		return fmt.Sprintf("channels move from the stream of the rule %q to that of the rule %q"+effect, from.Pattern, to.Pattern)
+		return fmt.Sprintf("channels move from the stream of the rule %q to that of the rule %q"+effect,
+			from.Pattern, to.Pattern)
 	}
 	var lowered []string // a lower history_channels or state_bytes deletes nothing
 	for key, isLower := range map[string]bool{
@@ -70,5 +72,6 @@ func describeLoss(from, to history.Class) string {
 		return ""
 	}
 	slices.Sort(lowered)
-	return fmt.Sprintf("the rule %q lowers %s, so stored data beyond the new limits can be deleted", to.Pattern, strings.Join(lowered, ", "))
+	return fmt.Sprintf("the rule %q lowers %s, so stored data beyond the new limits can be deleted",
+		to.Pattern, strings.Join(lowered, ", "))
 }

@@ -37,7 +37,9 @@ func TestLossWarnings(t *testing.T) {
 		c.Region.Name, c.Channels = "eu", all
 		return c.Resolve()
 	}
-	fire, stored, state := ChannelRule{Pattern: "a.>"}, ChannelRule{Pattern: "a.>", Class: History}, ChannelRule{Pattern: "a.>", Class: "state"}
+	fire := ChannelRule{Pattern: "a.>"}
+	stored := ChannelRule{Pattern: "a.>", Class: History}
+	state := ChannelRule{Pattern: "a.>", Class: "state"}
 	remote := ChannelRule{Pattern: "a.>", Class: History, Home: "us"}
 	for i, tt := range []struct {
 		before ChannelRule
@@ -54,7 +56,8 @@ func TestLossWarnings(t *testing.T) {
 		{stored, rules{{Pattern: ">", Class: History}}, "channels move"},
 		{stored, rules{remote}, "another home"},
 		{remote, rules{stored}, "another home"},
-		{stored, rules{{Pattern: "a.>", Class: History, HistoryMessages: 1, HistoryAge: time.Hour}}, "lowers history_age, history_messages,"},
+		{stored, rules{{Pattern: "a.>", Class: History, HistoryMessages: 1, HistoryAge: time.Hour}},
+			"lowers history_age, history_messages,"},
 		{state, rules{{Pattern: "a.>", Class: "state", StateAge: time.Hour}}, "lowers state_age,"},
 	} {
 		got := with(tt.next...).MoveWarnings(with(tt.before))

@@ -65,7 +65,8 @@ func (c Config) PathHookURLs() (urls []string) {
 func (k *checker) checkRawPath(rule PathRule, path func(string) string) {
 	const needsRaw = `requires "raw: text" or "raw: binary"`
 	if rule.Raw != "" && rule.Raw != RawText && rule.Raw != RawBinary {
-		k.fail(path("raw"), rule.Raw, `must be "text" or "binary", which is the frame type of publications and direct messages`)
+		k.fail(path("raw"), rule.Raw,
+			`must be "text" or "binary", which is the frame type of publications and direct messages`)
 	}
 	for _, name := range rule.Subprotocols {
 		if rule.Raw == "" {
@@ -113,7 +114,8 @@ func (k *checker) checkFixedMessages(rule PathRule, path func(string) string) {
 		switch {
 		case r.Message == "":
 			k.fail(path(key+"message"), "", "is required")
-		case slices.ContainsFunc(rule.AutoReplies[:i], func(earlier AutoReply) bool { return earlier.Message == r.Message }):
+		case slices.ContainsFunc(rule.AutoReplies[:i],
+			func(earlier AutoReply) bool { return earlier.Message == r.Message }):
 			k.fail(path(key+"message"), r.Message, "is listed twice")
 		}
 	}

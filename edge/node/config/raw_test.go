@@ -16,7 +16,8 @@ func decodePaths(text string) (paths []PathRule, err error) {
 func TestRawPathSettings(t *testing.T) {
 	const valid = `raw: text, hooks: "https://app.example.org/ocpp", `
 	for settings, want := range map[string]string{
-		valid + `heartbeat: "\n", heartbeat_interval: 10s, login_timeout: 5s, auto_replies: [{message: "\n"}, {message: "2", reply: "3"}]`: "",
+		valid +
+			`heartbeat: "\n", heartbeat_interval: 10s, login_timeout: 5s, auto_replies: [{message: "\n"}, {message: "2", reply: "3"}]`: "",
 
 		`raw: binary, hooks: "nats://mqtt", auto_replies: [{message: wAA=, reply: 0AA=}]`: "",
 
@@ -55,7 +56,8 @@ func TestRawPathSettings(t *testing.T) {
 func TestPathHooksUseHookSettings(t *testing.T) {
 	c := Default()
 	c.Paths = []PathRule{{Path: "app", Raw: RawText, Hooks: "http://app.example.org"}}
-	if got := strings.Join(c.hookWarnings(), "\n"); !strings.Contains(got, "paths[0].hooks http://app.example.org does not use TLS") {
+	got := strings.Join(c.hookWarnings(), "\n")
+	if !strings.Contains(got, "paths[0].hooks http://app.example.org does not use TLS") {
 		t.Errorf("got the warnings %q, want one about TLS", got)
 	}
 	c.Hooks.Timeout = c.Edge.ConnectTimeout

@@ -113,7 +113,8 @@ func (k *checker) checkRevoked(c Config) {
 	revoked := fingerprintsOf(c.Revoked)
 	for _, found := range c.credentials() {
 		if revoked[found.Fingerprint] {
-			k.fail(found.Key, found.name, "this credential was revoked and can never be used again; the settings are probably outdated, so compare them with hawser config show")
+			k.fail(found.Key, found.name, "this credential was revoked and can never be used again; "+
+				"the settings are probably outdated, so compare them with hawser config show")
 		}
 	}
 }

@@ -31,10 +31,13 @@ func TestRevokedCredentials(t *testing.T) {
 		admitsClients bool
 	}{
 		{"auth: {hmac_secret: " + secret + "}", "auth: {hmac_previous: " + secret + "}", "", true},
-		{fmt.Sprintf("auth: {public_keys: [%q]}", publicKey), fmt.Sprintf("auth: {public_keys: [%q]}", "kid="+publicKey), "", true},
+		{fmt.Sprintf("auth: {public_keys: [%q]}", publicKey),
+			fmt.Sprintf("auth: {public_keys: [%q]}", "kid="+publicKey), "", true},
 		{"centrifugo: {token_secret: " + secret + "}", "auth: {hmac_secret: " + secret + "}", "", true},
-		{"pusher: {apps: [{id: shop, key: k, secret: " + secret + "}]}", "pusher: {apps: [{id: b, key: c, secret: " + secret + "}]}", "shop", true},
-		{`applications: {keys: ["a:*:read:` + hash + `"]}`, `applications: {keys: ["b:acme:publish:` + strings.ToUpper(hash) + `"]}`, "", false},
+		{"pusher: {apps: [{id: shop, key: k, secret: " + secret + "}]}",
+			"pusher: {apps: [{id: b, key: c, secret: " + secret + "}]}", "shop", true},
+		{`applications: {keys: ["a:*:read:` + hash + `"]}`,
+			`applications: {keys: ["b:acme:publish:` + strings.ToUpper(hash) + `"]}`, "", false},
 		{"hooks: {token: " + secret + "}", "centrifugo: {api_key: " + secret + "}", "", false},
 	} {
 		before, again := parse(c.before), parse(c.again)
@@ -45,7 +48,8 @@ func TestRevokedCredentials(t *testing.T) {
 		if r := again.Revoked; len(r) != 1 || r[0].Tenant != c.tenant || AdmitsClients(r[0]) != c.admitsClients {
 			t.Errorf("%s: got the revocations %v", c.before, r)
 		}
-		if text := fmt.Sprint(again.Validate()); !strings.Contains(text, "was revoked") || strings.Contains(text, secret) {
+		text := fmt.Sprint(again.Validate())
+		if !strings.Contains(text, "was revoked") || strings.Contains(text, secret) {
 			t.Errorf("%s: got %s, want a refusal that does not show the secret", c.again, text)
 		}
 	}
@@ -59,10 +63,16 @@ func TestDocumentFromInput(t *testing.T) {
 		t.Fatalf("got %q and %v", d.Text, err)
 	}
 	c, _ := ParseShared(d.Text, nil)
-	if shown, err := c.FormatShared(func(string) string { return "hidden" }); err != nil || strings.Contains(shown, path) {
+	if shown, err := c.FormatShared(func(string) string {
+		return "hidden"
+	}); err != nil || strings.Contains(shown, path) {
 		t.Errorf("the webhook's path is not hidden (%v):\n%s", err, shown)
 	}
-	if _, _, err := LoadDocument(Sources{Base: Default(), File: "standard input", Input: strings.NewReader("\n")}); err == nil {
+	if _, _, err := LoadDocument(Sources{
+		Base:  Default(),
+		File:  "standard input",
+		Input: strings.NewReader("\n"),
+	}); err == nil {
 		t.Error("empty input was accepted")
 	}
 }

@@ -13,7 +13,14 @@ import (
 
 func TestStateRule(t *testing.T) {
 	c := Dev()
-	c.Channels = []ChannelRule{{Pattern: "board:*", Subscribe: Allow, Publish: Allow, Class: State, StateLease: time.Second, Replicas: 1}}
+	c.Channels = []ChannelRule{{
+		Pattern:    "board:*",
+		Subscribe:  Allow,
+		Publish:    Allow,
+		Class:      State,
+		StateLease: time.Second,
+		Replicas:   1,
+	}}
 	want := history.Class{Rule: channelrule.Rule{
 		Pattern:    "board:*",
 		Class:      channelrule.State,
@@ -60,7 +67,8 @@ func TestStateAgeForever(t *testing.T) {
 		}
 	}
 	limited, _ := parse("class: state")
-	if raised, lowered := kept.MoveWarnings(limited), limited.MoveWarnings(kept); len(raised) != 0 || len(lowered) != 1 {
+	raised, lowered := kept.MoveWarnings(limited), limited.MoveWarnings(kept)
+	if len(raised) != 0 || len(lowered) != 1 {
 		t.Errorf("got the warnings %q and %q, want one only for the removal of the key", raised, lowered)
 	}
 	for options, want := range map[string]string{

@@ -102,7 +102,8 @@ func (l *loader) applyShared(base Config) Config {
 	default:
 		return l.apply(c, storedKeys())
 	}
-	maps.DeleteFunc(l.settings, func(path string, _ setting) bool { return isStoredKey(path) }) // errors must not point to these lines
+	// errors must not point to these lines.
+	maps.DeleteFunc(l.settings, func(path string, _ setting) bool { return isStoredKey(path) })
 	return c
 }
 
@@ -122,7 +123,8 @@ func (l *loader) findIgnored(base, stored Config) (keys []string) {
 	own := trial.apply(base, storedKeys())
 	trial.problems = append(trial.problems, trial.missing...)
 	if len(trial.problems) > 0 {
-		l.warn("the node uses the stored settings, so it ignores these errors: " + strings.ReplaceAll(trial.err().Error(), "\n", "; "))
+		l.warn("the node uses the stored settings, so it ignores these errors: " +
+			strings.ReplaceAll(trial.err().Error(), "\n", "; "))
 	}
 	ours, theirs := reflect.ValueOf(own.effective()), reflect.ValueOf(stored.effective())
 	for _, k := range storedKeys() {
@@ -133,7 +135,8 @@ func (l *loader) findIgnored(base, stored Config) (keys []string) {
 	}
 	if len(keys) > 0 {
 		l.warn(fmt.Sprintf("the node uses version %d of the stored settings, and ignores its own values of %s; "+
-			"remove these keys from its configuration, or store them with hawser config apply", stored.Version, strings.Join(keys, ", ")))
+			"remove these keys from its configuration, or store them with hawser config apply",
+			stored.Version, strings.Join(keys, ", ")))
 	}
 	return keys
 }

@@ -68,7 +68,11 @@ type checker struct {
 }
 
 func (k *checker) fail(key string, value any, reason string, args ...any) {
-	k.problems = append(k.problems, &KeyError{key, redactValue(key, format(reflect.ValueOf(value))), fmt.Sprintf(reason, args...)})
+	k.problems = append(k.problems, &KeyError{
+		key,
+		redactValue(key, format(reflect.ValueOf(value))),
+		fmt.Sprintf(reason, args...),
+	})
 }
 
 func (c Config) check() []*KeyError {

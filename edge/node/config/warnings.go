@@ -27,47 +27,58 @@ func (c Config) Warnings() []string {
 	if c.Auth.AllowAnonymous && !IsLocal(c.Edge.Listen) {
 		all = append(all, "auth.allow_anonymous: anyone who can reach "+c.Edge.Listen+" can connect")
 	}
-	hasCookie := slices.ContainsFunc(c.Hooks.Headers, func(name string) bool { return strings.EqualFold(name, "Cookie") })
+	hasCookie := slices.ContainsFunc(c.Hooks.Headers, func(name string) bool {
+		return strings.EqualFold(name, "Cookie")
+	})
 	admitsWithoutToken := hasCookie || c.Auth.AllowAnonymous
 	if slices.Contains(c.Edge.Origins, "null") && admitsWithoutToken {
-		all = append(all, "edge.origins null: any site can use a sandboxed frame to connect, either anonymously or with the visitor's cookies; serve your pages over HTTP and list their origins instead")
+		all = append(all, "edge.origins null: any site can use a sandboxed frame to connect, either anonymously or "+
+			"with the visitor's cookies; serve your pages over HTTP and list their origins instead")
 	}
 	all = append(all, c.acmeWarnings()...)
 	for _, s := range c.Protocols() {
 		all = append(all, s.Warnings(c.Surroundings())...)
 	}
 	if !c.ServesTLS() && !IsLocal(c.Edge.Listen) {
-		all = append(all, "edge.listen "+c.Edge.Listen+" does not use TLS: tokens are sent unencrypted unless a load balancer terminates TLS")
+		all = append(all, "edge.listen "+c.Edge.Listen+
+			" does not use TLS: tokens are sent unencrypted unless a load balancer terminates TLS")
 	}
 	all = append(all, c.natsTLSWarnings()...)
 	if !c.Admin.Guarded() && !IsLocal(c.Admin.Listen) {
-		all = append(all, "admin.tokens: no tokens are configured, so the admin API is disabled on "+c.Admin.Listen+"; generate a token with hawser token admin")
+		all = append(all, "admin.tokens: no tokens are configured, so the admin API is disabled on "+c.Admin.Listen+
+			"; generate a token with hawser token admin")
 	}
 	if slices.ContainsFunc(c.Admin.Tokens, hasPlaceholderHash) {
-		all = append(all, "admin.tokens: an entry still contains the all-zero example hash, which does not match any token; generate a token with hawser token admin")
+		all = append(all, "admin.tokens: an entry still contains the all-zero example hash, "+
+			"which does not match any token; generate a token with hawser token admin")
 	}
 	if c.Admin.Guarded() && c.Admin.TLSCertFile == "" && !IsLocal(c.Admin.Listen) {
-		all = append(all, "admin.listen "+c.Admin.Listen+" does not use TLS: admin tokens are sent unencrypted; set admin.tls_cert_file and admin.tls_key_file")
+		all = append(all, "admin.listen "+c.Admin.Listen+
+			" does not use TLS: admin tokens are sent unencrypted; set admin.tls_cert_file and admin.tls_key_file")
 	}
 	if c.Applications.Listen != "" && c.Applications.TLSCertFile == "" && !IsLocal(c.Applications.Listen) {
-		all = append(all, "applications.listen "+c.Applications.Listen+" does not use TLS: API keys are sent unencrypted; set applications.tls_cert_file and applications.tls_key_file")
+		all = append(all, "applications.listen "+c.Applications.Listen+" does not use TLS: "+
+			"API keys are sent unencrypted; set applications.tls_cert_file and applications.tls_key_file")
 	}
 	lacksAPIKeys := c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == ""
 	if hasShared && lacksAPIKeys && !c.anyProtocol(func(s module.Summary) bool { return s.AdmitsBackends }) {
-		all = append(all, "applications.keys: no keys are configured, so no backend can call "+c.Applications.Listen+"; generate a key with hawser token app")
+		all = append(all, "applications.keys: no keys are configured, so no backend can call "+c.Applications.Listen+
+			"; generate a key with hawser token app")
 	}
 	for _, trusted := range []struct {
 		key      string
 		networks []string
 	}{{"edge.proxy_protocol_from", c.Edge.ProxyProtocolFrom}, {"edge.forwarded_from", c.Edge.ForwardedFrom}} {
 		if i := slices.IndexFunc(trusted.networks, isEverywhere); i >= 0 {
-			all = append(all, trusted.key+" "+trusted.networks[i]+": every address is trusted, so any client can forge its IP address; list only the addresses of your proxies")
+			all = append(all, trusted.key+" "+trusted.networks[i]+": every address is trusted, "+
+				"so any client can forge its IP address; list only the addresses of your proxies")
 		}
 	}
 	if c.Admin.Pprof && !IsLocal(c.Admin.Listen) {
 		all = append(all, "admin.pprof: anyone who can reach "+c.Admin.Listen+" can read this process's memory")
 	}
-	return slices.Concat(all, c.Auth.warnings(), c.publicSecretWarnings(), c.certificateWarnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings())
+	return slices.Concat(all, c.Auth.warnings(), c.publicSecretWarnings(), c.certificateWarnings(), c.webhookWarnings(),
+		c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings())
 }
 
 // hasPlaceholderHash reports whether an admin.tokens entry contains the all-zero hash from
@@ -90,8 +101,11 @@ func (c Config) certificateWarnings() []string {
 	if slices.ContainsFunc(pair.Leaf.URIs, func(u *url.URL) bool { return u.String() == want }) {
 		return nil
 	}
-	return []string{fmt.Sprintf("cluster.tls_cert_file %s: the certificate was not issued for this node (%s), so the node will not start; use this node's own certificate, or correct node.id or cluster.name",
-		textfile.Name(c.Cluster.TLSCertFile), want)}
+	return []string{
+		fmt.Sprintf("cluster.tls_cert_file %s: the certificate was not issued for this node (%s), "+
+			"so the node will not start; use this node's own certificate, or correct node.id or cluster.name",
+			textfile.Name(c.Cluster.TLSCertFile), want),
+	}
 }
 
 func isEverywhere(network string) bool {
@@ -120,7 +134,8 @@ func (c Config) balancerWarnings() (all []string) {
 		own, other := net.ParseIP(host), net.ParseIP(advertised)
 		advertisesOtherIP := own != nil && other != nil && !own.Equal(other)
 		if isLoopback(host) || advertisesOtherIP {
-			all = append(all, fmt.Sprintf("%s %s: load balancers configured by xDS or \"hawser front\" will connect to %s, which is derived from this node's cluster address; listen on that address or on :%s",
+			all = append(all, fmt.Sprintf("%s %s: load balancers configured by xDS or \"hawser front\" will connect "+
+				"to %s, which is derived from this node's cluster address; listen on that address or on :%s",
 				l.key, l.address, net.JoinHostPort(advertised, port), port))
 		}
 	}
@@ -131,14 +146,20 @@ func (c Config) balancerWarnings() (all []string) {
 func (a Auth) warnings() []string {
 	var all []string
 	if a.JWKSURL != "" && len(a.Audience) == 0 && len(a.Issuer) == 0 {
-		all = append(all, "auth.audience and auth.issuer are both empty: a token that the identity provider issued for another application is accepted if its \"aud\" claim matches a tenant name")
+		all = append(all, "auth.audience and auth.issuer are both empty: a token that the identity provider issued "+
+			"for another application is accepted if its \"aud\" claim matches a tenant name")
 	}
 	for _, secret := range []struct {
 		key   string
 		value Secret
-	}{{"auth.hmac_secret", a.HMACSecret}, {"auth.hmac_previous", a.HMACPrevious}, {"auth.resume_secret", a.ResumeSecret}} {
+	}{
+		{"auth.hmac_secret", a.HMACSecret},
+		{"auth.hmac_previous", a.HMACPrevious},
+		{"auth.resume_secret", a.ResumeSecret},
+	} {
 		if strings.ContainsAny(secret.value.Reveal(), "\r\n") {
-			all = append(all, secret.key+": contains a line break, which is treated as part of the secret; note that openssl rand -base64 wraps its output at 64 characters")
+			all = append(all, secret.key+": contains a line break, which is treated as part of the secret; "+
+				"note that openssl rand -base64 wraps its output at 64 characters")
 		}
 	}
 	return all
@@ -154,8 +175,10 @@ func (c Config) publicSecretWarnings() (all []string) {
 		secrets = append(secrets, s.TokenSecrets...)
 	}
 	for _, secret := range secrets {
-		if text := secret.Value.Reveal(); strings.Contains(text, "PUBLIC KEY---") || strings.Contains(text, "CERTIFICATE---") {
-			all = append(all, secret.Key+": contains a public key, so anyone who has that key can forge tokens; set "+secret.PublicKey+" instead")
+		text := secret.Value.Reveal()
+		if strings.Contains(text, "PUBLIC KEY---") || strings.Contains(text, "CERTIFICATE---") {
+			all = append(all, secret.Key+": contains a public key, so anyone who has that key can forge tokens; set "+
+				secret.PublicKey+" instead")
 		}
 	}
 	return all
@@ -166,19 +189,25 @@ func (c Config) conflictWarnings() []string {
 	var all []string
 	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	if c.Auth.JWKSURL != "" && c.Auth.MaxTokenBytes >= c.Edge.MaxMessageBytes {
-		add("auth.max_token_bytes %s: a token of this size exceeds edge.max_message_bytes (%s), so the client would be disconnected", c.Auth.MaxTokenBytes, c.Edge.MaxMessageBytes)
+		add("auth.max_token_bytes %s: a token of this size exceeds edge.max_message_bytes (%s), "+
+			"so the client would be disconnected", c.Auth.MaxTokenBytes, c.Edge.MaxMessageBytes)
 	}
 	for i, rule := range c.Rules() {
 		if rule.Class == History && rule.HistoryAge < c.Auth.ResumeWindow {
-			add("channels[%d].history_age %s: shorter than auth.resume_window (%s), so missed publications can expire before a client resumes", i, textfile.Duration(rule.HistoryAge), textfile.Duration(c.Auth.ResumeWindow))
+			add("channels[%d].history_age %s: shorter than auth.resume_window (%s), "+
+				"so missed publications can expire before a client resumes",
+				i, textfile.Duration(rule.HistoryAge), textfile.Duration(c.Auth.ResumeWindow))
 		}
 	}
 	if c.isSecurePage() && strings.HasPrefix(c.Cluster.PublicURL, "ws://") {
-		add("cluster.public_url %s: the https:// pages in edge.origins cannot open ws:// connections, so their clients are disconnected when they are moved; use a wss:// URL, such as the load balancer's URL", c.Cluster.PublicURL)
+		add("cluster.public_url %s: the https:// pages in edge.origins cannot open ws:// connections, "+
+			"so their clients are disconnected when they are moved; use a wss:// URL, such as the load balancer's URL",
+			c.Cluster.PublicURL)
 	}
 	if c.NATS.Cluster() != "" { // on a standalone server this is an error; see checker.checkStreams
 		for _, r := range c.excessReservations() {
-			add("%s %s: %s reserve %s in total, so some streams cannot be created if every node has to store a replica of every stream", r.key, r.limit, strings.Join(r.of, ", "), r.sum)
+			add("%s %s: %s reserve %s in total, so some streams cannot be created if every node has to store a "+
+				"replica of every stream", r.key, r.limit, strings.Join(r.of, ", "), r.sum)
 		}
 	}
 	return all
@@ -208,14 +237,20 @@ func (c Config) limitWarnings() (all []string) {
 	e := c.Edge
 	back := (Size(e.MaxChannels*commandBytes)/KiB + 1) * KiB
 	if e.RateBytes > 0 && 2*e.RateBytes < back {
-		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a reconnecting client with edge.max_channels (%d) subscriptions sends about %s, which exceeds the two-second burst allowance; the excess commands fail with error 429",
+		all = append(all, fmt.Sprintf("edge.rate_bytes %s: "+
+			"a reconnecting client with edge.max_channels (%d) subscriptions sends about %s, "+
+			"which exceeds the two-second burst allowance; the excess commands fail with error 429",
 			e.RateBytes, e.MaxChannels, back))
 	}
 	if e.RateBytes > 0 && 2*e.RateBytes < e.MaxMessageBytes {
-		all = append(all, fmt.Sprintf("edge.rate_bytes %s: a message as large as edge.max_message_bytes (%s) exceeds the two-second burst allowance and is accepted only if the client has been idle", e.RateBytes, e.MaxMessageBytes))
+		all = append(all, fmt.Sprintf("edge.rate_bytes %s: "+
+			"a message as large as edge.max_message_bytes (%s) exceeds the two-second burst allowance and is "+
+			"accepted only if the client has been idle",
+			e.RateBytes, e.MaxMessageBytes))
 	}
 	if c.NATS.URL == "" && e.MaxMessageBytes > natsPayload {
-		all = append(all, fmt.Sprintf("edge.max_message_bytes %s: the embedded NATS server accepts messages up to %s, so larger publications fail with error 413", e.MaxMessageBytes, natsPayload))
+		all = append(all, fmt.Sprintf("edge.max_message_bytes %s: the embedded NATS server accepts messages up to "+
+			"%s, so larger publications fail with error 413", e.MaxMessageBytes, natsPayload))
 	}
 	return slices.Concat(all, c.subjectWarning(), c.patternWarnings())
 }
@@ -237,6 +272,10 @@ func (c Config) subjectWarning() []string {
 	if len(mixed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("channels %s: NATS subjects cannot separate these channels from the channels of a rule with a different class. Backends must publish to %s.pub for channels with history and to %s.fire for all other channels, because an external NATS cluster does not deliver publications sent to the wrong subject",
-		strings.Join(mixed, ", "), c.NATS.Prefix, c.NATS.Prefix)}
+	return []string{
+		fmt.Sprintf("channels %s: NATS subjects cannot separate these channels from the channels of a rule with a "+
+			"different class. Backends must publish to %s.pub for channels with history and to %s.fire for all other "+
+			"channels, because an external NATS cluster does not deliver publications sent to the wrong subject",
+			strings.Join(mixed, ", "), c.NATS.Prefix, c.NATS.Prefix),
+	}
 }

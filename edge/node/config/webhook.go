@@ -91,8 +91,9 @@ const (
 )
 
 const (
-	webhookNeedsJournal = "requires the session journal; set journal.mode to \"prefer\" or \"require\", and enable nats.jetstream"
-	webhookURLSyntax    = "must be an https:// or http:// URL with a host, such as https://app.example.org/hawser"
+	webhookNeedsJournal = "requires the session journal; set journal.mode to \"prefer\" or \"require\", " +
+		"and enable nats.jetstream"
+	webhookURLSyntax = "must be an https:// or http:// URL with a host, such as https://app.example.org/hawser"
 )
 
 func (c Config) canSendWebhooks() bool {
@@ -119,7 +120,8 @@ func (k *checker) checkWebhooks(c Config) {
 	for i, w := range c.Webhooks {
 		path := func(name string) string { return fmt.Sprintf("webhooks[%d].%s", i, name) }
 		if !names.IsToken(w.Name) || len(w.Name) > maxWebhookName {
-			k.fail(path("name"), w.Name, "must consist of 1 to %d letters, digits, underscores and hyphens", maxWebhookName)
+			k.fail(path("name"), w.Name, "must consist of 1 to %d letters, digits, underscores and hyphens",
+				maxWebhookName)
 		}
 		if j := slices.IndexFunc(c.Webhooks[:i], func(other Webhook) bool { return other.Name == w.Name }); j >= 0 {
 			k.fail(path("name"), w.Name, "name is already used by webhooks[%d]", j)
@@ -130,7 +132,8 @@ func (k *checker) checkWebhooks(c Config) {
 		k.checkSigningSecrets(w, path)
 		for _, kind := range w.Events {
 			if !slices.Contains(webhook.Types, kind) {
-				k.fail(path("events"), kind, "must be %s%s", orWords(webhook.Types), spell.DidYouMean(kind, webhook.Types))
+				k.fail(path("events"), kind, "must be %s%s",
+					orWords(webhook.Types), spell.DidYouMean(kind, webhook.Types))
 			}
 		}
 		for _, tenant := range w.Tenants {
@@ -139,7 +142,8 @@ func (k *checker) checkWebhooks(c Config) {
 			}
 		}
 		if len(w.Channels) == 0 && slices.ContainsFunc(w.Events, webhook.NeedsChannels) {
-			k.fail(path("channels"), "", "must list at least one pattern, because the \"events\" key includes channel events or member events")
+			k.fail(path("channels"), "",
+				"must list at least one pattern, because the \"events\" key includes channel events or member events")
 		}
 		for _, pattern := range w.Channels {
 			if err := names.CheckPattern(pattern); err != nil {
@@ -160,7 +164,9 @@ func (k *checker) checkSigningSecrets(w Webhook, path func(string) string) {
 	}
 	for _, secret := range w.Secrets {
 		if _, err := webhook.ParseSecret(secret.Reveal()); err != nil {
-			k.fail(path("secrets"), secret, "must be whsec_ followed by 24 to 64 bytes in base64; generate a secret with hawser token webhook (%v)", err)
+			k.fail(path("secrets"), secret,
+				"must be whsec_ followed by 24 to 64 bytes in base64; generate a secret with hawser token webhook (%v)",
+				err)
 		}
 	}
 }
@@ -170,10 +176,13 @@ func (k *checker) checkSigningSecrets(w Webhook, path func(string) string) {
 func (c Config) webhookWarnings() (all []string) {
 	for _, w := range resolveWebhooks(slices.Concat(c.Webhooks, c.protocolWebhooks())) {
 		if u, err := url.Parse(w.URL); err == nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
-			all = append(all, fmt.Sprintf("webhook %s does not use TLS: events are sent unencrypted; use https://", w.Name))
+			all = append(all,
+				fmt.Sprintf("webhook %s does not use TLS: events are sent unencrypted; use https://", w.Name))
 		}
 		if w.GiveUp >= c.Journal.Age {
-			all = append(all, fmt.Sprintf("webhook %s: give_up (%s) is not less than journal.age (%s), so events can expire from the journal while they are still being retried", w.Name, textfile.Duration(w.GiveUp), textfile.Duration(c.Journal.Age)))
+			all = append(all, fmt.Sprintf("webhook %s: give_up (%s) is not less than journal.age (%s), "+
+				"so events can expire from the journal while they are still being retried",
+				w.Name, textfile.Duration(w.GiveUp), textfile.Duration(c.Journal.Age)))
 		}
 	}
 	hasImpliedRules := c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients })
@@ -187,8 +196,17 @@ func (c Config) webhookWarnings() (all []string) {
 // secrets_file.
 func (c Config) Receivers() (all []webhook.Receiver, err error) {
 	for _, w := range resolveWebhooks(c.Webhooks) {
-		r := webhook.Receiver{Name: w.Name, URL: w.URL, Events: w.Events, Tenants: w.Tenants, Channels: w.Channels, Batch: w.Batch,
-			Concurrency: w.Concurrency, Timeout: w.Timeout, GiveUp: w.GiveUp}
+		r := webhook.Receiver{
+			Name:        w.Name,
+			URL:         w.URL,
+			Events:      w.Events,
+			Tenants:     w.Tenants,
+			Channels:    w.Channels,
+			Batch:       w.Batch,
+			Concurrency: w.Concurrency,
+			Timeout:     w.Timeout,
+			GiveUp:      w.GiveUp,
+		}
 		if r.Secrets, err = w.readSecrets(); err != nil {
 			return nil, fmt.Errorf("webhook %s: %w", w.Name, err)
 		}

@@ -12,7 +12,8 @@ import (
 // events. If a protocol implies further rules, only state channels are checked, because none implies those.
 func (c Config) WebhookChannelWarnings(w Webhook, hasImpliedRules bool) (all []string) {
 	isSent := func(r ChannelRule) bool {
-		return len(w.Events) == 0 || slices.ContainsFunc(w.Events, func(event string) bool { return canCause(r, event) })
+		return len(w.Events) == 0 ||
+			slices.ContainsFunc(w.Events, func(event string) bool { return canCause(r, event) })
 	}
 	wantsState, hasState := slices.Contains(w.Events, webhook.StateChanged), false
 	isStateOnly := wantsState && !isSent(ChannelRule{Presence: true})
@@ -23,13 +24,17 @@ func (c Config) WebhookChannelWarnings(w Webhook, hasImpliedRules bool) (all []s
 		switch {
 		case slices.ContainsFunc(rules, isSent) || mayMatchImpliedRule:
 		case len(rules) == 0:
-			all = append(all, fmt.Sprintf("webhook %s: the pattern %q matches no channel rule, so it causes no event", w.Name, pattern))
+			all = append(all, fmt.Sprintf("webhook %s: the pattern %q matches no channel rule, so it causes no event",
+				w.Name, pattern))
 		default:
-			all = append(all, fmt.Sprintf("webhook %s: the pattern %q matches no rule with the state or the presence that its events need", w.Name, pattern))
+			all = append(all, fmt.Sprintf(
+				"webhook %s: the pattern %q matches no rule with the state or the presence that its events need",
+				w.Name, pattern))
 		}
 	}
 	if wantsState && !hasState && len(all) == 0 {
-		all = append(all, fmt.Sprintf("webhook %s: the patterns %q match no state rule, so state.changed is never sent", w.Name, w.Channels))
+		all = append(all, fmt.Sprintf("webhook %s: the patterns %q match no state rule, so state.changed is never sent",
+			w.Name, w.Channels))
 	}
 	return all
 }

@@ -20,7 +20,8 @@ func TestWebhookChannelWarnings(t *testing.T) {
 		{"", `"user:*"`, "", ""},
 		{"", `"room:*"`, "", "matches no channel rule"},
 	} {
-		text := fmt.Sprintf("channels: [%s%s]\nwebhooks: [{name: app, events: [%s], channels: [%s]}]", rules, c.more, c.events, c.channels)
+		text := fmt.Sprintf("channels: [%s%s]\nwebhooks: [{name: app, events: [%s], channels: [%s]}]",
+			rules, c.more, c.events, c.channels)
 		cfg, err := ParseShared(text, nil)
 		if err != nil {
 			t.Fatal(err)

@@ -35,7 +35,12 @@ func (c Cluster) Sessions(ctx context.Context, tenant, user, after string) (*app
 	if after != "" {
 		after = tenant + "/" + after // convert the cursor to the format used by api.Sessions.Next
 	}
-	page, err := c.owner.registry.List(ctx, api.SessionQuery{Tenant: tenant, User: user, After: after, Limit: MaxListed})
+	page, err := c.owner.registry.List(ctx, api.SessionQuery{
+		Tenant: tenant,
+		User:   user,
+		After:  after,
+		Limit:  MaxListed,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +49,11 @@ func (c Cluster) Sessions(ctx context.Context, tenant, user, after string) (*app
 	}
 	response := &appv1.SessionsResponse{More: page.Next != ""}
 	for _, s := range page.Sessions {
-		response.Sessions = append(response.Sessions, &appv1.SessionsResponse_Session{Session: s.Session, Node: s.Node, OpenedMs: uint64(s.Opened.UnixMilli())})
+		response.Sessions = append(response.Sessions, &appv1.SessionsResponse_Session{
+			Session:  s.Session,
+			Node:     s.Node,
+			OpenedMs: uint64(s.Opened.UnixMilli()),
+		})
 	}
 	return response, nil
 }
@@ -61,7 +70,8 @@ func (c Cluster) InvalidateApprovals(ctx context.Context, tenant, user, session 
 func (c Cluster) Kick(ctx context.Context, tenant, session string) (had bool, err error) {
 	if attempt := appapi.AttemptOf(ctx); attempt.IsRepeat {
 		s, err := c.owner.registry.Get(ctx, tenant, session)
-		beganLater := err == nil && s.Generation == 1 && !s.Opened.Before(attempt.Cutoff) // a resumed session can have any age
+		// A resumed session can have any age.
+		beganLater := err == nil && s.Generation == 1 && !s.Opened.Before(attempt.Cutoff)
 		if beganLater {
 			return false, nil
 		}
@@ -127,5 +137,6 @@ func (c Cluster) UserOf(ctx context.Context, tenant, session string) (user strin
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Reason == api.ReasonNotFound {
 		return "", false, nil
 	}
-	return "", false, appapi.NewError(503, "the client may be connected to a node that did not respond; retry the request")
+	return "", false, appapi.NewError(503,
+		"the client may be connected to a node that did not respond; retry the request")
 }

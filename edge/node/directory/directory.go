@@ -76,7 +76,8 @@ func New(env component.Env, deps Deps) *Directory {
 		IsSettled:      deps.IsSettled,
 	})
 	if deps.IsUpgraded {
-		_ = dr.access.Gate.Close(env.Life.Killed()) // nothing is in progress yet; the adoption of the connections opens the gate
+		// Nothing is in progress yet; the adoption of the connections opens the gate.
+		_ = dr.access.Gate.Close(env.Life.Killed())
 	}
 	dr.tracer = registry.NewTracePublisher(env.Node, deps.System.SetLiveTraces, registry.NewTraceSender(f))
 	dr.registry = registry.New(registry.Deps{

@@ -52,8 +52,10 @@ func (d *Drainer) ExtendAdmin(deps *admin.Deps) { deps.Restart = d.restart }
 // restart implements admin.Deps.Restart.
 func (d *Drainer) restart(dry bool) error {
 	if !d.deps.IsSupervised {
-		return api.Errorf(api.ReasonRefused, "cannot restart %s: it is not running under systemd and node.supervised is off, so nothing would start it again; "+
-			"restart it manually", d.env.Node)
+		return api.Errorf(api.ReasonRefused,
+			"cannot restart %s: it is not running under systemd and node.supervised is off, "+
+				"so nothing would start it again; "+
+				"restart it manually", d.env.Node)
 	}
 	if !dry {
 		wakeup.Send(d.restarts)
@@ -77,7 +79,8 @@ func (d *Drainer) Drain(why error) {
 	cfg := d.env.Config().Node
 	d.env.Life.MarkDraining()
 	d.deps.Edge.Stop()
-	ctx, cancel := context.WithTimeoutCause(d.env.Life.Killed(), cfg.DrainTimeout, errors.New("node.drain_timeout expired"))
+	ctx, cancel := context.WithTimeoutCause(d.env.Life.Killed(), cfg.DrainTimeout,
+		errors.New("node.drain_timeout expired"))
 	defer cancel()
 	level := slog.LevelInfo
 	if errors.Is(why, ErrAllStop) {
@@ -87,7 +90,8 @@ func (d *Drainer) Drain(why error) {
 			level = slog.LevelDebug
 		}
 	}
-	d.env.Log.Log(ctx, level, "draining", "node", cfg.ID, "connections", d.deps.System.Conns(), "timeout", cfg.DrainTimeout.String())
+	d.env.Log.Log(ctx, level, "draining",
+		"node", cfg.ID, "connections", d.deps.System.Conns(), "timeout", cfg.DrainTimeout.String())
 	err := why
 	if !errors.Is(why, ErrAllStop) {
 		err = d.leaveRing(ctx, cfg)

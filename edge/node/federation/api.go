@@ -35,7 +35,9 @@ func (b directBroker) SendSession(tenant, session string, data []byte, done func
 }
 
 func (b directBroker) send(d live.Direct, done func(bool, error)) {
-	b.owner.users.Send(d, func(delivered bool, unreached []string, err error) { done(delivered, withUnreached(err, unreached)) })
+	b.owner.users.Send(d, func(delivered bool, unreached []string, err error) {
+		done(delivered, withUnreached(err, unreached))
+	})
 }
 
 // withUnreached returns this region's error if there is one. Otherwise, it returns an error that
@@ -64,7 +66,11 @@ type linkedCluster struct {
 // callRegions runs an operation in all regions. The function "local" runs it in this region and
 // reports whether it found a session. A session exists in only one region, so a call for a session
 // succeeds if any region finds it, even if other regions are unreachable.
-func (c linkedCluster) callRegions(ctx context.Context, call *clusterv1.RegionCall, local func() (found bool, err error)) (users.Results, error) {
+func (c linkedCluster) callRegions(
+	ctx context.Context,
+	call *clusterv1.RegionCall,
+	local func() (found bool, err error),
+) (users.Results, error) {
 	var err error
 	attempt := appapi.AttemptOf(ctx)
 	selection := users.Selection{Only: attempt.Region, Postponed: attempt.Postponed}
@@ -91,7 +97,12 @@ func (c linkedCluster) callRegions(ctx context.Context, call *clusterv1.RegionCa
 
 // Disconnect implements appapi.Disconnector.
 func (c linkedCluster) Disconnect(ctx context.Context, tenant, user, session string) (sessions int, err error) {
-	call := &clusterv1.RegionCall{Tenant: tenant, User: user, Session: session, Operation: &clusterv1.RegionCall_Disconnect{}}
+	call := &clusterv1.RegionCall{
+		Tenant:    tenant,
+		User:      user,
+		Session:   session,
+		Operation: &clusterv1.RegionCall_Disconnect{},
+	}
 	if attempt := appapi.AttemptOf(ctx); attempt.IsRepeat {
 		call.BeganBeforeMs = attempt.Cutoff.UnixMilli()
 	}
@@ -104,7 +115,10 @@ func (c linkedCluster) Disconnect(ctx context.Context, tenant, user, session str
 
 // Change implements appapi.Cluster. Sessions in other regions are subscribed only to shared
 // channels, because they would not receive this region's publications on the other channels.
-func (c linkedCluster) Change(ctx context.Context, request *clusterv1.ChangeAsk) (answer *clusterv1.ChangeAnswer, err error) {
+func (c linkedCluster) Change(
+	ctx context.Context,
+	request *clusterv1.ChangeAsk,
+) (answer *clusterv1.ChangeAnswer, err error) {
 	answer = new(clusterv1.ChangeAnswer)
 	change := proto.CloneOf(request) // the registry modifies the request
 	change.Subscribe = c.owner.sharedChannels(request.GetSubscribe())
@@ -133,8 +147,15 @@ func (c linkedCluster) Change(ctx context.Context, request *clusterv1.ChangeAsk)
 }
 
 // Sessions implements appapi.Cluster.
-func (c linkedCluster) Sessions(ctx context.Context, tenant, user, after string) (page *appv1.SessionsResponse, err error) {
-	call := &clusterv1.RegionCall{Tenant: tenant, User: user, Operation: &clusterv1.RegionCall_ListAfter{ListAfter: after}}
+func (c linkedCluster) Sessions(
+	ctx context.Context,
+	tenant, user, after string,
+) (page *appv1.SessionsResponse, err error) {
+	call := &clusterv1.RegionCall{
+		Tenant:    tenant,
+		User:      user,
+		Operation: &clusterv1.RegionCall_ListAfter{ListAfter: after},
+	}
 	results, err := c.callRegions(ctx, call, func() (found bool, err error) {
 		page, err = c.Cluster.Sessions(ctx, tenant, user, after)
 		return false, err
@@ -156,7 +177,9 @@ func (c linkedCluster) Sessions(ctx context.Context, tenant, user, after string)
 			})
 		}
 	}
-	slices.SortStableFunc(page.Sessions, func(a, b *appv1.SessionsResponse_Session) int { return cmp.Compare(a.GetSession(), b.GetSession()) })
+	slices.SortStableFunc(page.Sessions, func(a, b *appv1.SessionsResponse_Session) int {
+		return cmp.Compare(a.GetSession(), b.GetSession())
+	})
 	if len(page.Sessions) > directory.MaxListed {
 		page.Sessions, page.More = page.Sessions[:directory.MaxListed], true
 	}
@@ -188,7 +211,8 @@ func (c linkedCluster) Block(ctx context.Context, tenant, user string, until tim
 		return 0, err
 	}
 	results := c.sendBlock(ctx, tenant, user)
-	return sessions + results.Sessions(), withUnreached(c.owner.local.Registry.CheckResponses(unanswered), results.Unreached)
+	return sessions + results.Sessions(),
+		withUnreached(c.owner.local.Registry.CheckResponses(unanswered), results.Unreached)
 }
 
 // Unblock implements appapi.Cluster.

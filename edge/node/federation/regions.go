@@ -222,7 +222,8 @@ func (rg *Regions) Goroutines() int {
 	if rg.mesh == nil {
 		return 0
 	}
-	return rg.mesh.Goroutines() + rg.users.Goroutines() + rg.identities.Goroutines() + rg.broadcast.Goroutines() + rg.homes.Goroutines()
+	return rg.mesh.Goroutines() + rg.users.Goroutines() + rg.identities.Goroutines() +
+		rg.broadcast.Goroutines() + rg.homes.Goroutines()
 }
 
 // Troubles implements component.TroubleReporter.

@@ -24,8 +24,12 @@ func (rg *Regions) createBroadcast() *live.Export {
 	rg.broadcast = broadcast.New(broadcast.Deps{
 		Links:       rg.identities.Links(),
 		CheckTenant: rg.identities.Check,
-		Deliver:     func(imports []live.Import) int { return rg.deps.Broker().Fabric().Live().DeliverImports(imports) },
-		Lost:        func(tenant, channel string) { rg.deps.Broker().Fabric().Live().ReportImportLoss(tenant, channel) },
+		Deliver: func(imports []live.Import) int {
+			return rg.deps.Broker().Fabric().Live().DeliverImports(imports)
+		},
+		Lost: func(tenant, channel string) {
+			rg.deps.Broker().Fabric().Live().ReportImportLoss(tenant, channel)
+		},
 		Admits:      func(tenant string) bool { return rg.deps.Credentials.Refusal(tenant) == 0 },
 		Changed:     func() { rg.deps.System().RecheckChannels() },
 		IsNotifying: func() bool { return rg.deps.System().IsNotifying() },
@@ -77,7 +81,8 @@ func (rg *Regions) BroadcastCursors() []*clusterv1.BroadcastCursor { return rg.b
 // ResumeBroadcast restores the cursors after an in-place upgrade, and marks the shared channels as interrupted
 // until the links are up again. It must be called before the connections of the earlier process are adopted.
 func (rg *Regions) ResumeBroadcast(context.Context) (stop func(), err error) {
-	if rg.deps.Inherited != nil && rg.hasBroadcasts() && len(rg.deps.Member().NewestState().GetRegions().GetLinks()) > 0 {
+	if rg.deps.Inherited != nil && rg.hasBroadcasts() &&
+		len(rg.deps.Member().NewestState().GetRegions().GetLinks()) > 0 {
 		rg.broadcast.Resume(rg.deps.Inherited.GetBroadcastCursors())
 	}
 	return nil, nil
@@ -116,7 +121,8 @@ func (rg *Regions) sharingTroubles() (all []*clusterv1.Trouble) {
 	for _, region := range rg.broadcast.Mismatched() {
 		all = append(all, &clusterv1.Trouble{
 			Runbook: checkup.SharingRunbook,
-			What:    "publications are discarded because the channel rules of region " + region + " do not share the same channels as the rules of this node",
+			What: "publications are discarded because the channel rules of region " + region +
+				" do not share the same channels as the rules of this node",
 		})
 	}
 	return all

@@ -125,8 +125,13 @@ func (rg ownRegion) Execute(ctx context.Context, call *clusterv1.RegionCall) *cl
 			return &clusterv1.RegionCallResult{Incomplete: true} // the regions have different rules
 		}
 		answer, unanswered := rg.local.Registry.Change(ctx, change)
-		return &clusterv1.RegionCallResult{Sessions: answer.GetSessions(), Refusals: answer.GetRefusals(), Incomplete: len(unanswered) > 0,
-			TokensRevoked: answer.GetTokensRevoked(), TokensLackIat: answer.GetTokensLackIat()}
+		return &clusterv1.RegionCallResult{
+			Sessions:      answer.GetSessions(),
+			Refusals:      answer.GetRefusals(),
+			Incomplete:    len(unanswered) > 0,
+			TokensRevoked: answer.GetTokensRevoked(),
+			TokensLackIat: answer.GetTokensLackIat(),
+		}
 	}
 	return rg.listSessions(ctx, call)
 }
@@ -137,7 +142,10 @@ func (rg ownRegion) listSessions(ctx context.Context, call *clusterv1.RegionCall
 		user, connected, err := rg.local.Cluster.UserOf(ctx, call.GetTenant(), call.GetSession())
 		result.Incomplete = err != nil
 		if connected {
-			result.Listed = append(result.Listed, &clusterv1.RegionCallResult_Session{Session: call.GetSession(), User: user})
+			result.Listed = append(result.Listed, &clusterv1.RegionCallResult_Session{
+				Session: call.GetSession(),
+				User:    user,
+			})
 		}
 		return result
 	}
@@ -185,5 +193,7 @@ func (rg ownRegion) CloseSuperseded(tokens []*clusterv1.RegionSuperseded_Token) 
 
 // sharedChannels returns the channels whose rule is shared between regions.
 func (rg *Regions) sharedChannels(channels []string) []string {
-	return slices.DeleteFunc(slices.Clone(channels), func(channel string) bool { return !rg.sharing.Load().IsShared(channel) })
+	return slices.DeleteFunc(slices.Clone(channels), func(channel string) bool {
+		return !rg.sharing.Load().IsShared(channel)
+	})
 }

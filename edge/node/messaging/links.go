@@ -56,7 +56,10 @@ func (br *Broker) otherMembers(startsAlone bool) map[string]bool {
 // isClientRoute reports whether an address is the unused route port of a client node.
 func (br *Broker) isClientRoute(address string) bool {
 	m := br.deps.Member()
-	return m != nil && slices.ContainsFunc(m.View().State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetNatsClient() && n.GetNatsRoute() == address })
+	return m != nil &&
+		slices.ContainsFunc(m.View().State.GetNodes(), func(n *clusterv1.Node) bool {
+			return n.GetNatsClient() && n.GetNatsRoute() == address
+		})
 }
 
 // lossLoop tells the clients of the messages that the node has missed and cannot fetch. It waits for
@@ -78,7 +81,9 @@ func (br *Broker) lossLoop(ctx context.Context) {
 		if isAffected == nil {
 			conns = slices.DeleteFunc(conns, (*actors.Conn).CanMove) // they have already been told
 		}
-		drain.ForEachPaced(ctx, conns, max(drain.MinRate, float64(len(conns))/lossSpread), func(c *actors.Conn) { c.ReportLoss(isAffected) })
+		drain.ForEachPaced(ctx, conns, max(drain.MinRate, float64(len(conns))/lossSpread), func(c *actors.Conn) {
+			c.ReportLoss(isAffected)
+		})
 	}
 }
 
@@ -102,7 +107,8 @@ func (br *Broker) standAsideLoop(ctx context.Context) {
 		broken.Report(peers.LinkError(br.env.Node, others[0]), "unreachable", others)
 		if !resigned && br.deps.Leader.IsLocal() {
 			resign, cancel := context.WithTimeout(ctx, resignWait)
-			resigned = br.deps.Member().ResignLeadership(resign, others...) == nil // otherwise the next tick tries again
+			// Otherwise the next tick tries again.
+			resigned = br.deps.Member().ResignLeadership(resign, others...) == nil
 			cancel()
 		}
 		if br.fabric.StandsAside() {
@@ -116,7 +122,10 @@ func (br *Broker) standAsideLoop(ctx context.Context) {
 // linkTroubles reports the broken links. Both ends use the same words, so "hawser doctor" merges their findings.
 func (br *Broker) linkTroubles() (all []*clusterv1.Trouble) {
 	for _, other := range br.fabric.BrokenLinks() {
-		all = append(all, &clusterv1.Trouble{What: peers.LinkError(br.env.Node, other).Error(), Runbook: checkup.NodeLinkRunbook})
+		all = append(all, &clusterv1.Trouble{
+			What:    peers.LinkError(br.env.Node, other).Error(),
+			Runbook: checkup.NodeLinkRunbook,
+		})
 	}
 	return all
 }

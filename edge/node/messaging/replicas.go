@@ -114,7 +114,9 @@ func (rp *Replicas) newSpreader() *zones.Spreader {
 // the leader. On every node, it also refreshes the cached state of the JetStream streams
 // after replicas have moved.
 func (rp *Replicas) spreadReplicas(ctx context.Context) {
-	stop, err := rp.deps.Fabric.Listen(subjectReplicasMoved, "", func(string, []byte, func([]byte)) { rp.refreshStreams() })
+	stop, err := rp.deps.Fabric.Listen(subjectReplicasMoved, "", func(string, []byte, func([]byte)) {
+		rp.refreshStreams()
+	})
 	if err != nil {
 		return // the NATS connection has been closed
 	}

@@ -40,7 +40,8 @@ func (br *Broker) natsTLS(c config.Config) (t embedded.TLS, err error) {
 	}
 	t.RequireRoutes = c.NATS.TLS == config.NATSTLSRequired
 	self := peer.Identity{Cluster: c.Cluster.Name, Node: c.Node.ID}
-	if t.Routes, err = peer.MutualTLS(*clustering.PeerConfig(c).TLS, self, natsRouteProtocol, br.env.Conditions); err != nil {
+	t.Routes, err = peer.MutualTLS(*clustering.PeerConfig(c).TLS, self, natsRouteProtocol, br.env.Conditions)
+	if err != nil {
 		return t, fmt.Errorf("nats.tls: %w", err)
 	}
 	return t, nil
@@ -57,12 +58,14 @@ func (br *Broker) natsTLSTroubles() (all []*clusterv1.Trouble) {
 	switch nats := c.NATS; {
 	case nats.URL != "" || nats.ClusterListen == "" || nats.TLS == config.NATSTLSRequired:
 	case nats.TLS == config.NATSTLSAccept:
-		add("NATS routes are not all encrypted, because nats.tls is accept; set it to required when every node runs with accept")
+		add("NATS routes are not all encrypted, because nats.tls is accept; " +
+			"set it to required when every node runs with accept")
 	case !config.IsLocal(nats.ClusterListen):
 		add("NATS routes are not encrypted, because nats.tls is off; this is safe only on a trusted network")
 	}
 	if count := br.fabric.Role().Backends().Plaintext; count > 0 && !config.IsLocal(c.NATS.Listen) {
-		add("backends are connected to NATS without TLS (connections: %d); this is safe only on a trusted network", count)
+		add("backends are connected to NATS without TLS (connections: %d); this is safe only on a trusted network",
+			count)
 	}
 	return all
 }

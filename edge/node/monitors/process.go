@@ -27,7 +27,12 @@ func NewProcess(env component.Env, edge *transport.Server, f *fabric.Fabric, reg
 	budget := host.NewGoroutineBudget(filepath.Join(env.Config().Node.DataDir, "recordings"), env.Conditions,
 		host.GoroutineOwner{
 			Needs: edge.Goroutines,
-			Code:  []string{"hawser/edge/transport.", "hawser/edge/transport/internal/h2.", "hawser/edge/transport/internal/relay.", "net/http."},
+			Code: []string{
+				"hawser/edge/transport.",
+				"hawser/edge/transport/internal/h2.",
+				"hawser/edge/transport/internal/relay.",
+				"net/http.",
+			},
 		},
 		host.GoroutineOwner{
 			Needs: func() int { return f.States().Stats().Workers },
@@ -35,7 +40,12 @@ func NewProcess(env component.Env, edge *transport.Server, f *fabric.Fabric, reg
 		},
 		host.GoroutineOwner{
 			Needs: func() int { return f.Role().ServerGoroutines() + regionGoroutines() },
-			Code:  []string{"github.com/nats-io/nats-server/", "hawser/cluster/fabric/gate.", "hawser/cluster/fabric/leaf.", "hawser/cluster/regions/"},
+			Code: []string{
+				"github.com/nats-io/nats-server/",
+				"hawser/cluster/fabric/gate.",
+				"hawser/cluster/fabric/leaf.",
+				"hawser/cluster/regions/",
+			},
 		})
 	env.Registry.MustRegister(budget)
 	return &Process{budget}

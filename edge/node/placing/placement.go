@@ -86,7 +86,13 @@ func Open(env component.Env, deps Deps) (*Placement, error) {
 		return nil, err
 	}
 	pl := &Placement{env: env, deps: deps}
-	pl.tokens.Store(&place.Tokens{Resumer: resumer, Window: cfg.Auth.ResumeWindow, Self: env.Node, View: member.View, Started: deps.Started})
+	pl.tokens.Store(&place.Tokens{
+		Resumer: resumer,
+		Window:  cfg.Auth.ResumeWindow,
+		Self:    env.Node,
+		View:    member.View,
+		Started: deps.Started,
+	})
 	pl.grants = access.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)
 	pl.loads = place.NewLoads(env.Node, func() int { return 0 })
 	pl.loads.Pools = place.Pools{Tenants: deps.Tenants.Current}
@@ -165,7 +171,9 @@ func (pl *Placement) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	for _, pool := range slices.Sorted(maps.Keys(examples))[:min(len(examples), maxReported)] {
 		all = append(all, &clusterv1.Trouble{
 			Runbook: "a-pool-has-no-nodes",
-			What:    fmt.Sprintf("no node in pool %q accepts sessions, so nodes outside the pool serve its tenants, such as %q", pool, examples[pool]),
+			What: fmt.Sprintf(
+				"no node in pool %q accepts sessions, so nodes outside the pool serve its tenants, such as %q",
+				pool, examples[pool]),
 		})
 	}
 	return all

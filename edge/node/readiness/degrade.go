@@ -66,7 +66,9 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 	}
 }
 
-var errLeaderless = errors.New("run \"hawser raft servers\" to check that a majority of the voters are running and can reach each other")
+var errLeaderless = errors.New(
+	"run \"hawser raft servers\" to check that a majority of the voters are running and can reach each other",
+)
 
 // degradedError returns the error that explains a degraded state, or nil if the node is not
 // degraded.

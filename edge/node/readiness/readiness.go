@@ -76,7 +76,9 @@ var ErrStarting = errors.New("node: starting")
 
 // errRecovering is the readiness error that is returned for a short time after message
 // delivery recovers, until clients have been notified. See home.Condition.
-var errRecovering = errors.New("node: message delivery has recovered, but the node remains degraded for a short time in case the failure recurs")
+var errRecovering = errors.New(
+	"node: message delivery has recovered, but the node remains degraded for a short time in case the failure recurs",
+)
 
 // Ready returns nil if load balancers should send clients to this node. It returns an error
 // if the node is draining, cannot deliver messages or is fetching its certificate. The
@@ -140,7 +142,10 @@ func (ck *Checker) ReportHeartbeat(h *membership.HeartbeatStats) {
 	err := ck.DeliveryErr()
 	h.Ready = err == nil
 	if err != nil {
-		h.Troubles = append(h.Troubles, &clusterv1.Trouble{What: "the node is not ready: " + err.Error(), Runbook: "a-node-is-not-ready"})
+		h.Troubles = append(h.Troubles, &clusterv1.Trouble{
+			What:    "the node is not ready: " + err.Error(),
+			Runbook: "a-node-is-not-ready",
+		})
 	}
 }
 

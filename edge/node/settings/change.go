@@ -49,7 +49,8 @@ func (c *change) store(ctx context.Context) error {
 	case c.changing <- struct{}{}:
 		defer func() { <-c.changing }()
 	case <-time.After(stepTimeout):
-		return api.Errorf(api.ReasonUnavailable, "another change to the settings is still in progress; nothing was changed")
+		return api.Errorf(api.ReasonUnavailable,
+			"another change to the settings is still in progress; nothing was changed")
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -61,7 +62,8 @@ func (c *change) store(ctx context.Context) error {
 	}
 	now := c.history.Current()
 	if want := c.request.IfVersion; want != nil && *want != now.Number {
-		return api.Errorf(api.ReasonPreconditionFailed, "the settings have version %d, not %d; nothing was changed", now.Number, *want)
+		return api.Errorf(api.ReasonPreconditionFailed, "the settings have version %d, not %d; nothing was changed",
+			now.Number, *want)
 	}
 	v, d, err := c.target()
 	if err != nil {
@@ -121,7 +123,9 @@ func (c *change) readCurrent(ctx context.Context) (err error) {
 // leader that failed before it could respond.
 func (c *change) describeEarlierAttempt() bool {
 	versions := c.history.Versions
-	i := slices.IndexFunc(versions, func(v settings.Version) bool { return v.Request != "" && v.Request == c.request.Request })
+	i := slices.IndexFunc(versions, func(v settings.Version) bool {
+		return v.Request != "" && v.Request == c.request.Request
+	})
 	if i > 0 && versions[i].IsStored && versions[i-1].IsStored {
 		c.outcome.Differences = c.compare(versions[i-1].Text, versions[i].Text)
 		c.outcome.Revoked = revokedKeys(versions[i].Revoked[len(versions[i-1].Revoked):])
@@ -160,10 +164,14 @@ func (c *change) parseRequest() (settings.Document, error) {
 		return settings.Document{}, err
 	}
 	if !config.SetsChannels(c.request.Text) && !slices.Equal(next.Rules(), c.current.Rules()) {
-		return settings.Document{}, errors.New("nothing was changed, because the file has no channel rules, and the default rule lets every client " +
-			"subscribe to every channel; the file must have all shared settings, so start from the output of hawser config show")
+		return settings.Document{},
+			errors.New("nothing was changed, because the file has no channel rules, " +
+				"and the default rule lets every client " +
+				"subscribe to every channel; the file must have all shared settings, " +
+				"so start from the output of hawser config show")
 	}
-	next.Auth.ResumeSecret = cmp.Or(next.Auth.ResumeSecret, c.current.Auth.ResumeSecret) // only the nodes need to know it
+	// Only the nodes need to know it.
+	next.Auth.ResumeSecret = cmp.Or(next.Auth.ResumeSecret, c.current.Auth.ResumeSecret)
 	next, err = next.WithFiles(func(name string) ([]byte, bool) {
 		for _, files := range []map[string][]byte{c.request.Files, c.document.Files} {
 			if data, found := files[name]; found {
@@ -192,21 +200,25 @@ func (c *change) checkReleases() error {
 	for _, n := range c.state.GetNodes() {
 		if n.GetCommandSet() < ring.SettingsSet {
 			return api.Errorf(api.ReasonConflict,
-				"nothing was changed, because node %s runs an older release (%s) without stored settings; upgrade or remove that node first",
+				"nothing was changed, because node %s runs an older release (%s) without stored settings; "+
+					"upgrade or remove that node first",
 				n.GetId(), n.GetProgram())
 		}
 		if n.GetCommandSet() < c.commandSet() {
 			return api.Errorf(api.ReasonConflict,
 				"nothing was changed, because node %s runs an older release (%s) that cannot revoke credentials; "+
-					"apply the file without --revoke now, and again with --revoke after the upgrade", n.GetId(), n.GetProgram())
+					"apply the file without --revoke now, and again with --revoke after the upgrade",
+				n.GetId(), n.GetProgram())
 		}
 	}
 	switch {
 	case c.state.GetCommandSet() >= c.commandSet():
 	case c.commandSet() == ring.RevocationSet:
-		c.warn("the first revoked credential enables Raft command set %d, so nodes cannot be downgraded to 0.4.0", ring.RevocationSet)
+		c.warn("the first revoked credential enables Raft command set %d, so nodes cannot be downgraded to 0.4.0",
+			ring.RevocationSet)
 	default:
-		c.warn("the first stored version enables Raft command set 4, so nodes cannot be downgraded to a release without stored settings")
+		c.warn("the first stored version enables Raft command set 4, so nodes cannot be downgraded to a release " +
+			"without stored settings")
 	}
 	return nil
 }
@@ -280,9 +292,11 @@ func (c *change) validate(ctx context.Context, plan *settings.Plan) error {
 		}
 		keys := strings.Join(keysOf(c.compare(own, other)), ", ")
 		if usesFiles {
-			return api.Errorf(api.ReasonConflict, "nothing was changed, because the files of %s and %s differ in %s", c.env.Node, id, keys)
+			return api.Errorf(api.ReasonConflict, "nothing was changed, because the files of %s and %s differ in %s",
+				c.env.Node, id, keys)
 		}
-		c.warn("the differences are those for %s; the files of %s have other values of %s, which are also replaced", c.env.Node, id, keys)
+		c.warn("the differences are those for %s; the files of %s have other values of %s, which are also replaced",
+			c.env.Node, id, keys)
 	}
 	if usesFiles {
 		c.describe(own)
@@ -320,7 +334,11 @@ func (c *change) commit(ctx context.Context, plan *settings.Plan) error {
 	}
 	for _, step := range plan.Commands() {
 		step.IfHash = hash
-		if err := c.propose(ctx, &clusterv1.Command{CommandSet: ring.SettingsSet, Body: &clusterv1.Command_ChangeSettings{ChangeSettings: step}}); err != nil {
+		err := c.propose(ctx, &clusterv1.Command{
+			CommandSet: ring.SettingsSet,
+			Body:       &clusterv1.Command_ChangeSettings{ChangeSettings: step},
+		})
+		if err != nil {
 			return err
 		}
 		hash = c.state.GetSettingsHash()

@@ -27,7 +27,8 @@ func (c *change) describe(text string) {
 	running := c.deps.Store.Current()
 	c.outcome.Risks = running.WithSharedOf(next).Resolve().MoveWarnings(running)
 	if keys := c.findReturning(next); len(keys) > 0 {
-		c.outcome.Risks = append(c.outcome.Risks, "keys or secrets that an earlier change removed become valid again: "+strings.Join(keys, ", "))
+		c.outcome.Risks = append(c.outcome.Risks,
+			"keys or secrets that an earlier change removed become valid again: "+strings.Join(keys, ", "))
 	}
 	for _, risk := range c.outcome.Risks {
 		c.warn("%s", risk)
@@ -37,7 +38,8 @@ func (c *change) describe(text string) {
 		c.warn("open connections keep their old values of %s until they reconnect", strings.Join(keys, ", "))
 	}
 	if !c.request.Revoke && slices.ContainsFunc(c.current.RemovedBy(next), config.AdmitsClients) {
-		c.warn("connections that logged in with a removed key stay open; if the key has leaked, apply the settings with --revoke")
+		c.warn("connections that logged in with a removed key stay open; if the key has leaked, " +
+			"apply the settings with --revoke")
 	}
 }
 
@@ -66,7 +68,8 @@ func (c *change) revoke(text string) []settings.Revocation {
 	}
 	next, _ := config.ParseShared(text, nil)
 	if len(before.RemovedBy(next)) == 0 {
-		c.warn("no credential is revoked, because the change removes none; a secret that moves to another key, such as auth.hmac_previous, stays valid")
+		c.warn("no credential is revoked, because the change removes none; a secret that moves to another key, " +
+			"such as auth.hmac_previous, stays valid")
 	}
 	next.Revoked = c.history.Current().Revoked
 	removed := before.RemovedBy(next)
@@ -79,7 +82,8 @@ func (c *change) revoke(text string) []settings.Revocation {
 func (c *change) checkRevokedByTenants(text string) error {
 	next, _ := config.ParseShared(text, nil) // as in compare
 	if key := next.FindAdded(c.current, c.state.GetRevoked()); key != "" {
-		return api.Errorf(api.ReasonInvalid, "nothing was changed, because %s has a credential that was revoked for a tenant", key)
+		return api.Errorf(api.ReasonInvalid,
+			"nothing was changed, because %s has a credential that was revoked for a tenant", key)
 	}
 	return nil
 }

@@ -117,7 +117,9 @@ func (s *Service) serveAwait(ctx context.Context, leader string, r request) (rep
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	isApplied := func() bool { return s.deps.Store.Current().Version >= h.Current().Number }
-	if err := ticks.Await(ctx, pollInterval, func() bool { return isApplied() || s.deps.IsLeaving() }); err != nil || !isApplied() {
+	if err := ticks.Await(ctx, pollInterval, func() bool {
+		return isApplied() || s.deps.IsLeaving()
+	}); err != nil || !isApplied() {
 		if failure := s.failure.Load(); failure != nil {
 			return s.reportWith(*failure), nil
 		}
@@ -145,7 +147,12 @@ func (s *Service) inquire(ctx context.Context) (all []api.NodeSettings) {
 		return statusCall.Call(ctx, s.transport, id, nil)
 	})
 	for _, id := range ids {
-		n := api.NodeSettings{Node: id, Version: reports[id].GetVersion(), Problem: reports[id].GetProblem(), Ignored: reports[id].GetIgnored()}
+		n := api.NodeSettings{
+			Node:    id,
+			Version: reports[id].GetVersion(),
+			Problem: reports[id].GetProblem(),
+			Ignored: reports[id].GetIgnored(),
+		}
 		if err := failures[id]; err != nil {
 			n.Problem = err.Error()
 		}
@@ -170,16 +177,25 @@ func (s *Service) callAll(ctx context.Context, state *clusterv1.State, m method,
 	for _, n := range state.GetNodes() {
 		ids = append(ids, n.GetId())
 	}
-	reports, failures := nodecall.All(ids, maxParallel, func(id string) (report, error) { return s.callUntilAway(ctx, id, m, r) })
+	reports, failures := nodecall.All(ids, maxParallel, func(id string) (report, error) {
+		return s.callUntilAway(ctx, id, m, r)
+	})
 	all.reports = reports
 	for _, id := range ids {
 		switch err := failures[id]; {
 		case errors.Is(err, errAway):
 			all.away = append(all.away, id)
 		case err != nil:
-			all.failed = append(all.failed, api.NodeSettings{Node: id, Problem: fmt.Sprintf("no response within %v: %v", stepTimeout, err)})
+			all.failed = append(all.failed, api.NodeSettings{
+				Node:    id,
+				Problem: fmt.Sprintf("no response within %v: %v", stepTimeout, err),
+			})
 		case reports[id].GetProblem() != "":
-			all.failed = append(all.failed, api.NodeSettings{Node: id, Version: reports[id].GetVersion(), Problem: reports[id].GetProblem()})
+			all.failed = append(all.failed, api.NodeSettings{
+				Node:    id,
+				Version: reports[id].GetVersion(),
+				Problem: reports[id].GetProblem(),
+			})
 		default:
 			all.accepted = append(all.accepted, id)
 		}

@@ -81,7 +81,8 @@ func Open(env component.Env, deps Deps) *Service {
 	for name, handle := range s.handlers() {
 		deps.Member.HandleRelayedCalls(name, handle)
 	}
-	metrics.RegisterStoredSettings(env.Registry, func() uint64 { return deps.Store.Summary().GetStoredVersion() }, deps.Store.IsCatchingUp)
+	metrics.RegisterStoredSettings(env.Registry, func() uint64 { return deps.Store.Summary().GetStoredVersion() },
+		deps.Store.IsCatchingUp)
 	return s
 }
 
@@ -251,7 +252,8 @@ func (s *Service) readOwn() (config.Config, error) {
 // findIgnored saves the feed's copy, so that commands on this machine see the new version, and returns
 // the keys for which the node's own sources differ from it.
 func (s *Service) findIgnored(next config.Config) []string {
-	if s.feed.Save() != nil || s.deps.Sources == nil || next.Source != config.FromCluster { // the feed reports a failure and retries
+	if s.feed.Save() != nil || s.deps.Sources == nil || next.Source != config.FromCluster {
+		// The feed reports a failure and retries.
 		return nil
 	}
 	loaded, _ := config.Load(*s.deps.Sources) // an error in the files matters only for the next reload

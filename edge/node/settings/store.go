@@ -26,8 +26,9 @@ type Store struct {
 	isSimulated bool
 
 	reloading sync.Mutex
-	fixed     config.Config           // its streams, shared channels and homes apply until Config.Version changes; guarded by reloading
-	current   atomic.Pointer[version] // replaced while reloading is held
+	// Its streams, shared channels and homes apply until Config.Version changes; guarded by reloading.
+	fixed   config.Config
+	current atomic.Pointer[version] // replaced while reloading is held
 
 	given config.Config // the last configuration that was passed to New or Update; guarded by reloading
 
@@ -60,7 +61,8 @@ func newVersion(c, asked config.Config, restart []string) *version {
 func New(cfg config.Config, isSimulated bool, log *slog.Logger) (*Store, error) {
 	s := &Store{log: log, isSimulated: isSimulated, given: cfg}
 	if cfg.Version == 0 && cfg.Source == config.FromFiles {
-		if saved, err := cfg.WithSaved(); err == nil { // otherwise, the Service fetches the settings or reports the error
+		if saved, err := cfg.WithSaved(); err == nil {
+			// Otherwise, the Service fetches the settings or reports the error.
 			cfg = saved
 		}
 	}
@@ -91,7 +93,9 @@ func (s *Store) Ready() error {
 
 func (s *Store) setProblem(err error) { s.problem.Store(&err) }
 
-var errUnconfirmed = errors.New("node: waiting for the stored settings, which requires a leader or another node that is serving")
+var errUnconfirmed = errors.New(
+	"node: waiting for the stored settings, which requires a leader or another node that is serving",
+)
 
 // RequireCatchUp keeps the node from serving until the Service has confirmed its settings. It must be
 // called before the Service is opened.
@@ -138,7 +142,8 @@ func (s *Store) Update(next config.Config, apply func(config.Config) error) erro
 	return s.install(next, apply)
 }
 
-var errNoSharedSettings = errors.New("the node's configuration has no shared settings, such as the auth section, and the cluster stores none; " +
+var errNoSharedSettings = errors.New("the node's configuration has no shared settings, such as the auth section, " +
+	"and the cluster stores none; " +
 	"add them and restart the node, or run hawser config apply")
 
 // install applies a configuration. The caller must hold s.reloading.
@@ -229,9 +234,11 @@ func (s *Store) applyFileLimit(c config.Config) config.Config {
 // allows. Ignored keys are no problem, because each change to the stored settings outdates the files.
 func (s *Store) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	v := s.current.Load()
-	if asked, most := v.asked.Edge.MaxConnections, v.config.Edge.MaxConnections; asked > most && asked != config.Default().Edge.MaxConnections {
+	asked, most := v.asked.Edge.MaxConnections, v.config.Edge.MaxConnections
+	if asked > most && asked != config.Default().Edge.MaxConnections {
 		all = append(all, &clusterv1.Trouble{
-			What:    fmt.Sprintf("edge.max_connections is %d, but the open file limit of %d allows only %d connections", asked, admission.FileLimit(), most),
+			What: fmt.Sprintf("edge.max_connections is %d, but the open file limit of %d allows only %d connections",
+				asked, admission.FileLimit(), most),
 			Runbook: "clients-are-turned-away",
 		})
 	}

@@ -49,7 +49,8 @@ func (a tenantAdmin) Release(ctx context.Context, name string) error {
 	case errors.As(err, new(*history.RetainedError)):
 		return api.Errorf(api.ReasonConflict, "%v", err)
 	default:
-		return api.Errorf(api.ReasonUnavailable, "the name was not purged, because the tenant's data may still be stored: %v", err)
+		return api.Errorf(api.ReasonUnavailable,
+			"the name was not purged, because the tenant's data may still be stored: %v", err)
 	}
 }
 

@@ -20,7 +20,9 @@ func (tn *Tenants) Reload(next config.Config) error {
 		return nil
 	}
 	closed := tn.deps.System.CloseSelected(cause.TokenExpired, func(tenant string, protocol codec.Protocol) bool {
-		return slices.ContainsFunc(added, func(r settings.Revocation) bool { return tn.mayDependOn(r, tenant, protocol) })
+		return slices.ContainsFunc(added, func(r settings.Revocation) bool {
+			return tn.mayDependOn(r, tenant, protocol)
+		})
 	})
 	tn.env.Log.Info("closing the connections that may have logged in with a revoked credential", "connections", closed)
 	return nil

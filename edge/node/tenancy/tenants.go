@@ -110,7 +110,8 @@ func (tn *Tenants) checkTenant(t *tenants.Tenant) error {
 			return err
 		}
 	}
-	return errors.Join(credentials.Check(t, set, tn.deps.Verifier.Config()), tn.backendPorts().CheckAdded(before, t), tn.deps.Protocols.CheckTenant(t))
+	return errors.Join(credentials.Check(t, set, tn.deps.Verifier.Config()), tn.backendPorts().CheckAdded(before, t),
+		tn.deps.Protocols.CheckTenant(t))
 }
 
 func (tn *Tenants) hasWebhooks(t *tenants.Tenant) bool {

@@ -24,7 +24,8 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "open") }) // a rollback may be reading the state
+	// A rollback may be reading the state.
+	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "open") })
 	up.awaitCluster(ctx)
 	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "nats") })
 	defer up.deps.Actors.HoldTicks()() // the first tick repeats the subscriptions that have failed
@@ -33,14 +34,20 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 		return fmt.Errorf("node: cannot import the connections of the previous binary: %w", err)
 	}
 	up.state.process.takeState()
-	sockets, carried := carrier.Adopt(state, func(record uint32, t ports.Transport, remote string, bind func(*actors.Conn)) error {
-		_, err := imported.Attach(record, actors.AttachParams{Transport: t, Bind: bind, Handshake: ports.Handshake{Remote: remote}})
-		return err
-	})
+	sockets, carried := carrier.Adopt(state,
+		func(record uint32, t ports.Transport, remote string, bind func(*actors.Conn)) error {
+			_, err := imported.Attach(record, actors.AttachParams{
+				Transport: t,
+				Bind:      bind,
+				Handshake: ports.Handshake{Remote: remote},
+			})
+			return err
+		})
 	imported.Finish()
 	up.deps.Access.Gate.Open()
 	up.resumeCluster()
-	if replay := up.state.inherited.GetReplay(); replay.GetStandIn() == "" && len(replay.GetLanes()) == 0 { // nothing would buffer the publications of the node's own clients
+	if replay := up.state.inherited.GetReplay(); replay.GetStandIn() == "" && len(replay.GetLanes()) == 0 {
+		// Nothing would buffer the publications of the node's own clients.
 		up.awaitSubscriptions(ctx, clusterWait)
 	}
 	sockets.Thaw()
@@ -69,7 +76,8 @@ func (up *Upgrader) reportUpgrade(state *handoverv1.Process, carried int, pause 
 	_ = json.Unmarshal(state.GetUpgrade(), &u) // without a report, the caller learns that the upgrade is unknown
 	u.Carried, u.Closed, u.PauseMs = carried, u.Closed+u.Carried-carried, max(pause.Milliseconds(), 0)
 	log := up.env.Log.With("node", up.env.Node, "from", u.From, "to", u.To, "carried", u.Carried,
-		"moved", u.Moved, "closed", u.Closed, "pause", pause.Round(time.Millisecond).String(), "steps", describeSteps(state))
+		"moved", u.Moved, "closed", u.Closed, "pause", pause.Round(time.Millisecond).String(),
+		"steps", describeSteps(state))
 	if state.GetPreviousProgram() == 0 {
 		u.State = api.UpgradeRolledBack
 		log.Error("upgrade rolled back; the old binary serves with its previous configuration", "err", u.Error)
@@ -90,7 +98,8 @@ func describeSteps(state *handoverv1.Process) string {
 	var steps []string
 	began := state.GetPausedAt()
 	for _, s := range state.GetSteps() {
-		steps = append(steps, fmt.Sprintf("%s %v", s.GetName(), time.Duration(s.GetEndedAt()-began).Round(time.Millisecond)))
+		steps = append(steps,
+			fmt.Sprintf("%s %v", s.GetName(), time.Duration(s.GetEndedAt()-began).Round(time.Millisecond)))
 		began = s.GetEndedAt()
 	}
 	return strings.Join(steps, ", ")

@@ -42,7 +42,8 @@ func (up *Upgrader) replayBacklog(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 	defer cancel()
 	if err := up.deps.Fabric.EndPause(ctx, up.recipients, !up.system.IsRestoring()); err != nil {
-		up.env.Log.Warn("publications without history and direct messages may have been lost during the upgrade; notifying clients", "node", up.env.Node, "err", err)
+		up.env.Log.Warn("publications without history and direct messages may have been lost during the upgrade; notifying clients",
+			"node", up.env.Node, "err", err)
 		up.system.ReportInterruption()
 	}
 }

@@ -27,7 +27,11 @@ var stateVersions = map[string]int{"process": handover.Version, "actors": actors
 
 // upgradeCheckOf describes a running node to its new binary.
 func upgradeCheckOf(cfg config.Config) handover.Request {
-	return handover.Request{Versions: stateVersions, Fixed: cfg.FixedSettings(), Listening: slices.Sorted(maps.Values(cfg.ListenAddresses()))}
+	return handover.Request{
+		Versions:  stateVersions,
+		Fixed:     cfg.FixedSettings(),
+		Listening: slices.Sorted(maps.Values(cfg.ListenAddresses())),
+	}
 }
 
 // Check returns nil if this binary, which has the given version, can take over from the running node
@@ -40,7 +44,9 @@ func Check(cfg config.Config, running handover.Request, version string) error {
 			handover.ErrUnsupported, running.Versions, version, stateVersions)
 	}
 	if cfg.Source == config.Awaited {
-		return errors.New("neither the configuration nor the data directory has the shared settings, such as the auth section")
+		return errors.New(
+			"neither the configuration nor the data directory has the shared settings, such as the auth section",
+		)
 	}
 	if err := cfg.CheckFiles(); err != nil {
 		return err
@@ -78,7 +84,8 @@ func (up *Upgrader) checkRollback() error {
 		return err
 	}
 	if err := cfg.CheckFiles(); err != nil {
-		return fmt.Errorf("a rollback needs the files of the running configuration; keep them until the upgrade is done: %w", err)
+		return fmt.Errorf(
+			"a rollback needs the files of the running configuration; keep them until the upgrade is done: %w", err)
 	}
 	audit, err := os.OpenFile(cfg.AuditFile(), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
@@ -102,7 +109,9 @@ func checkMachine(cfg config.Config, stateBytes uint64) error {
 // checkDataDir verifies that a node could start in the data directory, which requires writing to it.
 func checkDataDir(dir, node string) error {
 	if space, err := embedded.SpaceOf(dir); err == nil && space.Full(true) {
-		return fmt.Errorf("the disk has only %d of %d MiB free, so the node might not start again; free some space first", space.Free>>20, space.Total>>20)
+		return fmt.Errorf(
+			"the disk has only %d of %d MiB free, so the node might not start again; free some space first",
+			space.Free>>20, space.Total>>20)
 	}
 	for _, sub := range slices.Concat([]string{".", membership.RaftDir}, embedded.StoreDirs()) {
 		err := probeWrite(filepath.Join(dir, sub))
@@ -156,7 +165,8 @@ func checkNewListeners(cfg config.Config, current []string) error {
 		l, err := net.Listen("tcp", address)
 		if err == nil {
 			_ = l.Close()
-		} else if !errors.Is(err, syscall.EADDRINUSE) || !usesPortOf(current, address) { // the node releases its own ports first
+		} else if !errors.Is(err, syscall.EADDRINUSE) || !usesPortOf(current, address) {
+			// The node releases its own ports first.
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}

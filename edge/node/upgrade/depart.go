@@ -52,12 +52,16 @@ func (up *Upgrader) HandOver(ctx context.Context, r Request) bool {
 	case <-r.responded:
 	case <-ctx.Done():
 	}
-	d := &departure{checked: r.checked, state: &handoverv1.Process{Program: up.state.process.program.Path, ResumeSecret: up.state.resumeSecret}}
+	d := &departure{
+		checked: r.checked,
+		state:   &handoverv1.Process{Program: up.state.process.program.Path, ResumeSecret: up.state.resumeSecret},
+	}
 	d.report, _ = up.LastUpgrade()
 	d.report.Carried, d.report.Closed = 0, 0
 	d.carrier, _ = up.carrier() // checkUpgrade has seen any error
 	d.carrier = carrierFor(d.carrier, r.checked)
-	up.env.Log.Info("upgrading in place", "node", up.env.Node, "program", d.report.Program, "from", d.report.From, "to", d.report.To)
+	up.env.Log.Info("upgrading in place",
+		"node", up.env.Node, "program", d.report.Program, "from", d.report.From, "to", d.report.To)
 
 	up.state.leaving.Store(true)
 	err := up.depart(ctx, d)

@@ -58,7 +58,8 @@ func (up *Upgrader) beginPause(ctx context.Context) error {
 		return err
 	}
 	up.announcePause(detector.Paused, "replacing the process; connections stay open")
-	if err := up.deps.Fabric.HandOverLeaders(ctx, up.otherNodes(), messaging.StepDownWait); err != nil { // the other servers elect a leader when this one stops
+	if err := up.deps.Fabric.HandOverLeaders(ctx, up.otherNodes(), messaging.StepDownWait); err != nil {
+		// The other servers elect a leader when this one stops.
 		up.env.Log.Info("cannot hand over the JetStream leadership before the upgrade", "node", up.env.Node, "err", err)
 	}
 	return nil
@@ -125,11 +126,17 @@ func (up *Upgrader) announcePause(kind detector.Kind, reason string) {
 // have been closed.
 func (up *Upgrader) exportCluster() ([]byte, error) {
 
-	state := &pausev1.State{QuiescedUs: up.quiescedAt.Load(), StartedMs: up.state.StartTime().UnixMilli(), Probing: up.deps.HasProbe}
+	state := &pausev1.State{
+		QuiescedUs: up.quiescedAt.Load(),
+		StartedMs:  up.state.StartTime().UnixMilli(),
+		Probing:    up.deps.HasProbe,
+	}
 	if state.QuiescedUs == 0 {
 		return nil, errors.New("node: the cluster state cannot be exported because the node has not paused")
 	}
-	state.HeartbeatSeq, state.Presence, state.Server = up.deps.Control.HeartbeatSeq(), up.deps.Presence.Export(), up.deps.Fabric.Export()
+	state.HeartbeatSeq = up.deps.Control.HeartbeatSeq()
+	state.Presence = up.deps.Presence.Export()
+	state.Server = up.deps.Fabric.Export()
 	state.Replay = up.deps.Fabric.ExportReplay()
 	state.BroadcastCursors = up.deps.Cursors()
 	if j := up.deps.Journal; j != nil {
@@ -154,5 +161,6 @@ func (up *Upgrader) resumeCluster() {
 
 	up.resumeParts()
 	took := time.Since(time.UnixMicro(up.state.inherited.GetQuiescedUs()))
-	up.announcePause(detector.Resumed, fmt.Sprintf("running %s after a pause of %v", up.env.Version, took.Round(time.Millisecond)))
+	up.announcePause(detector.Resumed,
+		fmt.Sprintf("running %s after a pause of %v", up.env.Version, took.Round(time.Millisecond)))
 }

@@ -30,7 +30,8 @@ func carrierFor(carrier transport.Carrier, next handover.Checked) transport.Carr
 
 // uncarriable returns the connections that cannot be carried.
 func (up *Upgrader) uncarriable(carrier transport.Carrier) []*actors.Conn {
-	all := up.system.Snapshot() // taken first, so that it cannot contain a connection that is newer than the carrier's list
+	// Taken first, so that it cannot contain a connection that is newer than the carrier's list.
+	all := up.system.Snapshot()
 	return withoutConns(all, carrier.Conns())
 }
 
@@ -56,7 +57,12 @@ func (up *Upgrader) moveUncarriable(ctx context.Context, carrier transport.Carri
 	drain.ForEachPaced(ctx, conns, drain.Rate(len(conns), cfg.Node), func(c *actors.Conn) {
 		to := targets[next%len(targets)]
 		next++
-		c.Invite(&clientv1.Move{Url: to.GetPublicUrl(), Node: to.GetId(), WithinMs: uint32(cfg.Cluster.MoveWithin.Milliseconds()), Reason: "drain"})
+		c.Invite(&clientv1.Move{
+			Url:      to.GetPublicUrl(),
+			Node:     to.GetId(),
+			WithinMs: uint32(cfg.Cluster.MoveWithin.Milliseconds()),
+			Reason:   "drain",
+		})
 	})
 	wait, cancel := context.WithTimeout(ctx, min(cfg.Cluster.MoveWithin, maxMoveWait))
 	defer cancel()
@@ -102,7 +108,8 @@ func (up *Upgrader) closeUncarriable(ctx context.Context, carrier transport.Carr
 		}
 	}
 	if left := carrier.Handshakes(); left > 0 {
-		up.env.Log.Info("closing sockets that have not completed their request; if one carried commands, its event stream reconnects", "node", up.env.Node, "sockets", left)
+		up.env.Log.Info("closing sockets that have not completed their request; if one carried commands, its event stream reconnects",
+			"node", up.env.Node, "sockets", left)
 	}
 	return closed
 }

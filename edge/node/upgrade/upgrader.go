@@ -136,13 +136,21 @@ func (up *Upgrader) checkUpgrade(ctx context.Context) (u api.Upgrade, checked ha
 		return u, checked, fmt.Errorf("%w: %w", handover.ErrUnsupported, err)
 	}
 	program := up.state.process.program
-	u = api.Upgrade{Node: up.env.Node, State: api.UpgradeChecked, Started: time.Now().UTC(), Program: program.Path, From: up.env.Version}
+	u = api.Upgrade{
+		Node:    up.env.Node,
+		State:   api.UpgradeChecked,
+		Started: time.Now().UTC(),
+		Program: program.Path,
+		From:    up.env.Version,
+	}
 	if checked, err = handover.Check(ctx, program, upgradeCheckOf(up.env.Config())); err != nil {
 		return u, checked, err
 	}
 	carrier = carrierFor(carrier, checked)
 	others, tunnels := len(up.uncarriable(carrier)), carrier.Tunnels()
-	u.To, u.Carried, u.Closed = checked.Release, max(up.system.Conns()-others, 0), others+max(up.deps.Edge.Tunnels()-tunnels, 0)
+	u.To = checked.Release
+	u.Carried = max(up.system.Conns()-others, 0)
+	u.Closed = others + max(up.deps.Edge.Tunnels()-tunnels, 0)
 	return u, checked, nil
 }
 
@@ -155,7 +163,8 @@ func (up *Upgrader) carrier() (transport.Carrier, error) {
 	case p == nil:
 		return nil, fmt.Errorf(`%w: the node was not started with "hawser serve"`, handover.ErrUnsupported)
 	case p.program.Path == "":
-		return nil, fmt.Errorf("%w: the path of the node's binary is unknown because /proc is not mounted", handover.ErrUnsupported)
+		return nil, fmt.Errorf("%w: the path of the node's binary is unknown because /proc is not mounted",
+			handover.ErrUnsupported)
 	case err != nil:
 		return nil, fmt.Errorf(`%w: edge.engine is "goroutine"`, handover.ErrUnsupported)
 	}

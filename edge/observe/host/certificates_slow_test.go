@@ -40,7 +40,8 @@ func testCertificateEnds(t *testing.T) {
 	}
 	issue()
 	var out bytes.Buffer
-	c := NewCertificates("", []CertificateFile{{Setting: "cluster.tls_cert_file", Path: file}, {Setting: "admin.tls_cert_file", Path: file}},
+	c := NewCertificates("",
+		[]CertificateFile{{Setting: "cluster.tls_cert_file", Path: file}, {Setting: "admin.tls_cert_file", Path: file}},
 		conditions.NewLog(slog.New(slog.NewTextHandler(&out, nil))))
 	pass := func(days, want int, text string) {
 		t.Helper()
@@ -54,7 +55,8 @@ func testCertificateEnds(t *testing.T) {
 	}
 	pass(335, 0, "")
 	pass(3, 3, "the certificate expires in 28 days")
-	if got := c.Troubles(time.Now()); len(got) != 1 || !strings.Contains(got[0].GetWhat(), "cluster.tls_cert_file expires in 27 days") {
+	got := c.Troubles(time.Now())
+	if len(got) != 1 || !strings.Contains(got[0].GetWhat(), "cluster.tls_cert_file expires in 27 days") {
 		t.Errorf("got %v, want one trouble, as there is one file", got)
 	}
 	issue()

@@ -113,7 +113,8 @@ func (c *collector) compileMetric(name string, f reflect.StructField, labelNames
 			return
 		}
 		for key, value := range v.Seq2() {
-			out <- prometheus.MustNewConstMetric(desc, kind, number(value), append(slices.Clip(labels), key.String())...)
+			out <- prometheus.MustNewConstMetric(desc, kind, number(value),
+				append(slices.Clip(labels), key.String())...)
 		}
 	}
 }

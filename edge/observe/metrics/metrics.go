@@ -99,64 +99,139 @@ const namespace = "hawser"
 func New(r prometheus.Registerer) *Metrics {
 	f := factory{r}
 	m := &Metrics{
-		opened:            f.counter("actors", "opened_total", "Number of client connections opened after a successful handshake."),
-		lifetime:          f.histogram("actors", "lifetime_seconds", "Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
-		commands:          labeledCounter{CounterVec: f.counterVec("actors", "commands_total", "Number of commands received from clients. The \"kind\" label is the command type.", "kind")},
-		commandErrors:     f.counterVec("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are grouped under the label code=\"app\".", "code"),
-		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication is counted once for each shard (group of connections) that contains a subscriber."),
-		fanout:            f.histogram("actors", "fanout_connections", "Number of recipients per publication. Each shard (group of connections) reports its recipients separately.", prometheus.ExponentialBuckets(1, 4, 10)),
-		deliveries:        f.counter("actors", "deliveries_total", "Number of publications queued for delivery, counted once per receiving connection."),
-		deliveryBytes:     f.counter("actors", "delivery_bytes_total", "Total size of the publications queued for delivery to connections, in bytes, including frame headers."),
-		dropped:           f.counterVec("actors", "dropped_total", "Number of outgoing frames dropped before delivery to a client, by reason.", "reason"),
-		evictions:         f.counter("actors", "hot_evictions_total", "Number of per-channel caches of recent publications (hot buffers) evicted to stay within edge.hot_total_bytes. After an eviction, the channel's missed publications are read from NATS instead."),
-		handshakes:        f.counter("edge", "handshakes_total", "Number of completed WebSocket handshakes."),
-		handshakeTime:     f.histogram("edge", "handshake_seconds", "Time from accepting a connection to sending the HTTP 101 response, in seconds.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
-		writes:            f.counter("edge", "writes_total", "Number of write system calls on client sockets."),
-		writtenFrames:     f.counter("edge", "written_frames_total", "Number of frames written to client sockets. Divide this metric by hawser_edge_writes_total to calculate the average number of frames per write."),
-		writtenBytes:      f.counter("edge", "written_bytes_total", "Number of bytes written to clients, excluding TLS overhead."),
-		blocked:           f.counter("edge", "blocked_writes_total", "Number of writes to client sockets that were incomplete because the client was reading too slowly."),
-		readMessages:      f.counter("edge", "read_messages_total", "Number of data messages received from clients."),
-		readBytes:         f.counter("edge", "read_bytes_total", "Total size of the data messages received from clients, in bytes."),
-		relayedBytes:      f.counter("edge", "relayed_bytes_total", "Number of bytes relayed in either direction between clients and the home nodes of their sessions."),
-		calls:             labeledCounter{CounterVec: f.counterVec("app", "calls_total", "Number of application API calls over HTTP, gRPC and NATS. The \"kind\" label is the API method. Methods of the Pusher and Centrifugo HTTP APIs have the prefix \"pusher_\" or \"centrifugo_\".", "kind")},
-		callErrors:        f.counterVec("app", "call_errors_total", "Number of failed application API calls, by error code.", "code"),
-		callTime:          f.histogram("app", "call_seconds", "Duration of application API calls, in seconds, measured from receipt of the request headers to the end of the response.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
-		appMetrics:        newAppMetrics(f),
-		hooks:             f.counterVec("hooks", "asked_total", "Number of hook requests, excluding cache hits. The \"kind\" label is the hook's name.", "kind"),
-		hooksRefused:      f.counterVec("hooks", "refused_total", "Number of hook requests denied by the backend. The \"kind\" label is the hook's name.", "kind"),
-		hooksFailed:       f.counterVec("hooks", "failed_total", "Number of hook requests that ended without a valid response. The \"kind\" label is the hook's name.", "kind"),
-		hookFailures:      f.counterVec("hooks", "failures_total", "Number of hook requests that ended without a valid response, by reason.", "reason"),
-		hookOutageAllowed: f.counter("hooks", "outage_allowed_total", "Number of failed hook requests that were treated as approved because hooks.outage is set to \"allow\"."),
-		hookCacheHits:     f.counterVec("hooks", "kept_total", "Number of hook requests served from the cache. The \"kind\" label is the hook's name.", "kind"),
-		hookTime:          f.histogram("hooks", "ask_seconds", "Duration of hook requests, in seconds, excluding time spent queued in the node.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
-		requests:          f.counterVec("telemetry", "requests_total", "Number of export requests sent to the OpenTelemetry collector. The \"kind\" label is either \"metrics\" or \"traces\".", "kind"),
-		requestsFailed:    f.counterVec("telemetry", "failed_total", "Number of failed export requests to the OpenTelemetry collector. The \"kind\" label is either \"metrics\" or \"traces\".", "kind"),
-		spansSent:         f.counter("telemetry", "spans_sent_total", "Number of spans accepted by the OpenTelemetry collector."),
-		spansLost:         f.counterVec("telemetry", "spans_dropped_total", "Number of spans dropped by the node or rejected by the OpenTelemetry collector, by reason.", "reason"),
-		routed:            f.counterVec("route", "calls_total", "Number of completed client RPCs to gRPC services, by the error code returned to the client. Code 0 indicates success.", "code"),
-		routeRejected:     f.counterVec("route", "rejected_total", "Number of client RPCs rejected with error 503 because nats.max_requests or a route's max_in_flight limit was reached. The \"reason\" label identifies the limit. There is an overall limit, and there are quotas for each user, each tenant and anonymous clients.", "reason"),
-		routeTime:         f.histogram("route", "call_seconds", "Duration of client RPCs routed to gRPC services, in seconds. A streaming RPC is measured until its stream ends.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
-		verifications:     f.counterVec("auth", "verifications_total", "Number of token verifications. The \"reason\" label is the result.", "reason"),
-		claimsOmitted:     f.counter("auth", "claims_omitted_total", "Number of public claims (auth.public_claims) that were omitted because a valid token's public claims exceeded 1 KiB in total."),
-		canary:            f.histogram("fabric", "canary_seconds", "Round-trip time of the test message that this node sends to itself through NATS, in seconds.", prometheus.ExponentialBuckets(0.00005, 4, 10)),
+		opened: f.counter("actors", "opened_total",
+			"Number of client connections opened after a successful handshake."),
+		lifetime: f.histogram("actors", "lifetime_seconds",
+			"Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
+		commands: labeledCounter{
+			CounterVec: f.counterVec("actors", "commands_total",
+				"Number of commands received from clients. The \"kind\" label is the command type.", "kind"),
+		},
+		commandErrors: f.counterVec("actors", "command_errors_total",
+			"Number of client commands that failed, by error code. "+
+				"Error codes defined by the backend are grouped under the label code=\"app\".",
+			"code"),
+		publications: f.counter("actors", "publications_total",
+			"Number of publications fanned out to subscribers. "+
+				"A publication is counted once for each shard (group of connections) that contains a subscriber."),
+		fanout: f.histogram("actors", "fanout_connections",
+			"Number of recipients per publication. "+
+				"Each shard (group of connections) reports its recipients separately.",
+			prometheus.ExponentialBuckets(1, 4, 10)),
+		deliveries: f.counter("actors", "deliveries_total",
+			"Number of publications queued for delivery, counted once per receiving connection."),
+		deliveryBytes: f.counter("actors", "delivery_bytes_total",
+			"Total size of the publications queued for delivery to connections, in bytes, including frame headers."),
+		dropped: f.counterVec("actors", "dropped_total",
+			"Number of outgoing frames dropped before delivery to a client, by reason.", "reason"),
+		evictions: f.counter("actors", "hot_evictions_total",
+			"Number of per-channel caches of recent publications (hot buffers) evicted to stay within "+
+				"edge.hot_total_bytes. After an eviction, the channel's missed publications are read from "+
+				"NATS instead."),
+		handshakes: f.counter("edge", "handshakes_total", "Number of completed WebSocket handshakes."),
+		handshakeTime: f.histogram("edge", "handshake_seconds",
+			"Time from accepting a connection to sending the HTTP 101 response, in seconds.",
+			prometheus.ExponentialBuckets(0.0001, 4, 10)),
+		writes: f.counter("edge", "writes_total", "Number of write system calls on client sockets."),
+		writtenFrames: f.counter("edge", "written_frames_total",
+			"Number of frames written to client sockets. "+
+				"Divide this metric by hawser_edge_writes_total to calculate the average number of frames per write."),
+		writtenBytes: f.counter("edge", "written_bytes_total",
+			"Number of bytes written to clients, excluding TLS overhead."),
+		blocked: f.counter("edge", "blocked_writes_total",
+			"Number of writes to client sockets that were incomplete because the client was reading too slowly."),
+		readMessages: f.counter("edge", "read_messages_total", "Number of data messages received from clients."),
+		readBytes: f.counter("edge", "read_bytes_total",
+			"Total size of the data messages received from clients, in bytes."),
+		relayedBytes: f.counter("edge", "relayed_bytes_total",
+			"Number of bytes relayed in either direction between clients and the home nodes of their sessions."),
+		calls: labeledCounter{
+			CounterVec: f.counterVec("app", "calls_total",
+				"Number of application API calls over HTTP, gRPC and NATS. The \"kind\" label is the API method. "+
+					"Methods of the Pusher and Centrifugo HTTP APIs have the prefix \"pusher_\" or \"centrifugo_\".",
+				"kind"),
+		},
+		callErrors: f.counterVec("app", "call_errors_total",
+			"Number of failed application API calls, by error code.", "code"),
+		callTime: f.histogram("app", "call_seconds",
+			"Duration of application API calls, in seconds, measured from receipt of the request headers to the end "+
+				"of the response.",
+			prometheus.ExponentialBuckets(0.0001, 4, 10)),
+		appMetrics: newAppMetrics(f),
+		hooks: f.counterVec("hooks", "asked_total",
+			"Number of hook requests, excluding cache hits. The \"kind\" label is the hook's name.", "kind"),
+		hooksRefused: f.counterVec("hooks", "refused_total",
+			"Number of hook requests denied by the backend. The \"kind\" label is the hook's name.", "kind"),
+		hooksFailed: f.counterVec("hooks", "failed_total",
+			"Number of hook requests that ended without a valid response. The \"kind\" label is the hook's name.",
+			"kind"),
+		hookFailures: f.counterVec("hooks", "failures_total",
+			"Number of hook requests that ended without a valid response, by reason.", "reason"),
+		hookOutageAllowed: f.counter("hooks", "outage_allowed_total",
+			"Number of failed hook requests that were treated as approved because hooks.outage is set to \"allow\"."),
+		hookCacheHits: f.counterVec("hooks", "kept_total",
+			"Number of hook requests served from the cache. The \"kind\" label is the hook's name.", "kind"),
+		hookTime: f.histogram("hooks", "ask_seconds",
+			"Duration of hook requests, in seconds, excluding time spent queued in the node.",
+			prometheus.ExponentialBuckets(0.0001, 4, 10)),
+		requests: f.counterVec("telemetry", "requests_total",
+			"Number of export requests sent to the OpenTelemetry collector. "+
+				"The \"kind\" label is either \"metrics\" or \"traces\".",
+			"kind"),
+		requestsFailed: f.counterVec("telemetry", "failed_total",
+			"Number of failed export requests to the OpenTelemetry collector. "+
+				"The \"kind\" label is either \"metrics\" or \"traces\".",
+			"kind"),
+		spansSent: f.counter("telemetry", "spans_sent_total",
+			"Number of spans accepted by the OpenTelemetry collector."),
+		spansLost: f.counterVec("telemetry", "spans_dropped_total",
+			"Number of spans dropped by the node or rejected by the OpenTelemetry collector, by reason.", "reason"),
+		routed: f.counterVec("route", "calls_total",
+			"Number of completed client RPCs to gRPC services, by the error code returned to the client. "+
+				"Code 0 indicates success.",
+			"code"),
+		routeRejected: f.counterVec("route", "rejected_total",
+			"Number of client RPCs rejected with error 503 because nats.max_requests or a route's max_in_flight "+
+				"limit was reached. The \"reason\" label identifies the limit. There is an overall limit, "+
+				"and there are quotas for each user, each tenant and anonymous clients.",
+			"reason"),
+		routeTime: f.histogram("route", "call_seconds",
+			"Duration of client RPCs routed to gRPC services, in seconds. "+
+				"A streaming RPC is measured until its stream ends.",
+			prometheus.ExponentialBuckets(0.0001, 4, 10)),
+		verifications: f.counterVec("auth", "verifications_total",
+			"Number of token verifications. The \"reason\" label is the result.", "reason"),
+		claimsOmitted: f.counter("auth", "claims_omitted_total",
+			"Number of public claims (auth.public_claims) that were omitted because a valid token's public claims "+
+				"exceeded 1 KiB in total."),
+		canary: f.histogram("fabric", "canary_seconds",
+			"Round-trip time of the test message that this node sends to itself through NATS, in seconds.",
+			prometheus.ExponentialBuckets(0.00005, 4, 10)),
 	}
 	m.closed = make(map[cause.Code]prometheus.Counter, len(cause.All()))
-	closed := f.counterVec("actors", "closed_total", "Number of client connections closed, by cause. The sum of this metric and hawser_actors_connections equals hawser_actors_opened_total plus any connections that an in-place upgrade carried into the process.", "cause")
+	closed := f.counterVec("actors", "closed_total",
+		"Number of client connections closed, by cause. The sum of this metric and hawser_actors_connections equals "+
+			"hawser_actors_opened_total plus any connections that an in-place upgrade carried into the process.",
+		"cause")
 	for _, row := range cause.All() {
 		m.closed[row.Code] = closed.WithLabelValues(row.Name)
 	}
-	ended := f.counterVec("actors", "ended_total", "Number of client connections closed, by how they ended and which side ended them.", "ended_by")
+	ended := f.counterVec("actors", "ended_total",
+		"Number of client connections closed, by how they ended and which side ended them.", "ended_by")
 	for i, row := range cause.Ends {
 		m.ended[i] = ended.WithLabelValues(row.Name)
 	}
-	broken := f.counterVec("edge", "breaks_total", "Number of client TCP connections that failed, by the cause that eBPF observed in the kernel.", "reason")
+	broken := f.counterVec("edge", "breaks_total",
+		"Number of client TCP connections that failed, by the cause that eBPF observed in the kernel.", "reason")
 	for i, row := range cause.Breaks {
 		if row.Break != cause.BreakNone {
 			m.tcpBreaks[i] = broken.WithLabelValues(row.Name)
 		}
 	}
 	m.recoveries = make(map[ports.Recovery]prometheus.Counter, len(ports.Recoveries))
-	recoveries := f.counterVec("actors", "recoveries_total", "Number of subscriptions that attempted to recover missed publications. The \"kind\" label is the result.", "kind")
+	recoveries := f.counterVec("actors", "recoveries_total",
+		"Number of subscriptions that attempted to recover missed publications. The \"kind\" label is the result.",
+		"kind")
 	for _, how := range ports.Recoveries {
 		m.recoveries[how] = recoveries.WithLabelValues(string(how))
 	}
@@ -165,25 +240,51 @@ func New(r prometheus.Registerer) *Metrics {
 	for _, refusal := range admission.Refusals {
 		m.refused[refusal.Reason] = refused.WithLabelValues(refusal.Reason)
 	}
-	secured := f.counterVec("edge", "tls_handshakes_total", "Number of TLS handshakes completed with clients. The \"kind\" label distinguishes full handshakes from those resumed with a session ticket.", "kind")
-	m.tlsHandshakes = map[bool]prometheus.Counter{false: secured.WithLabelValues("full"), true: secured.WithLabelValues("resumed")}
-	early := f.counterVec("edge", "early_data_total", "Number of handshakes that a load balancer received as TLS early data. Accepted handshakes are labeled kind=\"taken\". Handshakes that include commands are rejected with status 425 and labeled kind=\"refused\".", "kind")
+	secured := f.counterVec("edge", "tls_handshakes_total",
+		"Number of TLS handshakes completed with clients. "+
+			"The \"kind\" label distinguishes full handshakes from those resumed with a session ticket.",
+		"kind")
+	m.tlsHandshakes = map[bool]prometheus.Counter{
+		false: secured.WithLabelValues("full"),
+		true:  secured.WithLabelValues("resumed"),
+	}
+	early := f.counterVec("edge", "early_data_total",
+		"Number of handshakes that a load balancer received as TLS early data. "+
+			"Accepted handshakes are labeled kind=\"taken\". "+
+			"Handshakes that include commands are rejected with status 425 and labeled kind=\"refused\".",
+		"kind")
 	m.early = map[bool]prometheus.Counter{false: early.WithLabelValues("refused"), true: early.WithLabelValues("taken")}
-	proofs := f.counterVec("edge", "stream_commands_total", "Number of HTTP requests that carried commands for an event stream (SSE). Requests accepted with the stream's secret are labeled kind=\"secret\". Requests that were accepted without a secret are labeled kind=\"name\". Requests with a wrong or missing secret are labeled kind=\"rejected\".", "kind")
+	proofs := f.counterVec("edge", "stream_commands_total",
+		"Number of HTTP requests that carried commands for an event stream (SSE). "+
+			"Requests accepted with the stream's secret are labeled kind=\"secret\". "+
+			"Requests that were accepted without a secret are labeled kind=\"name\". "+
+			"Requests with a wrong or missing secret are labeled kind=\"rejected\".",
+		"kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))
 	for _, proof := range sse.Proofs {
 		m.proofs[proof] = proofs.WithLabelValues(string(proof))
 	}
 	m.placements = make(map[transport.Decision]prometheus.Counter, len(transport.Decisions))
-	placements := f.counterVec("edge", "placements_total", "Number of placement decisions made for connecting clients. A placement decision selects the session's home node. The \"kind\" label is the outcome.", "kind")
+	placements := f.counterVec("edge", "placements_total",
+		"Number of placement decisions made for connecting clients. "+
+			"A placement decision selects the session's home node. The \"kind\" label is the outcome.",
+		"kind")
 	for _, how := range transport.Decisions {
 		m.placements[how] = placements.WithLabelValues(string(how))
 	}
-	m.relaysOpened, m.relaysClosed = make(map[transport.RelaySide]prometheus.Counter), make(map[transport.RelaySide]prometheus.Counter)
-	relaysOpened := f.counterVec("edge", "relays_opened_total", "Number of relayed client connections opened. The \"kind\" label is this node's role. The entry node accepts the client's socket, and the home node hosts the session.", "kind")
-	relaysClosed := f.counterVec("edge", "relays_closed_total", "Number of relayed client connections closed. The \"kind\" label is this node's role. Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.", "kind")
+	m.relaysOpened = make(map[transport.RelaySide]prometheus.Counter)
+	m.relaysClosed = make(map[transport.RelaySide]prometheus.Counter)
+	relaysOpened := f.counterVec("edge", "relays_opened_total",
+		"Number of relayed client connections opened. The \"kind\" label is this node's role. "+
+			"The entry node accepts the client's socket, and the home node hosts the session.",
+		"kind")
+	relaysClosed := f.counterVec("edge", "relays_closed_total",
+		"Number of relayed client connections closed. The \"kind\" label is this node's role. "+
+			"Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.",
+		"kind")
 	for _, side := range transport.RelaySides {
-		m.relaysOpened[side], m.relaysClosed[side] = relaysOpened.WithLabelValues(string(side)), relaysClosed.WithLabelValues(string(side))
+		m.relaysOpened[side] = relaysOpened.WithLabelValues(string(side))
+		m.relaysClosed[side] = relaysClosed.WithLabelValues(string(side))
 	}
 	m.states = newStates(f)
 	m.initSeries()
@@ -252,19 +353,35 @@ func (m *Metrics) EnableExemplars() { m.exemplars = true }
 type factory struct{ registerer prometheus.Registerer }
 
 func (f factory) counter(subsystem, name, help string) prometheus.Counter {
-	c := prometheus.NewCounter(prometheus.CounterOpts{Namespace: namespace, Subsystem: subsystem, Name: name, Help: help})
+	c := prometheus.NewCounter(prometheus.CounterOpts{
+		Namespace: namespace,
+		Subsystem: subsystem,
+		Name:      name,
+		Help:      help,
+	})
 	f.registerer.MustRegister(c)
 	return c
 }
 
 func (f factory) counterVec(subsystem, name, help, label string) *prometheus.CounterVec {
-	c := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Subsystem: subsystem, Name: name, Help: help}, []string{label})
+	c := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Namespace: namespace,
+		Subsystem: subsystem,
+		Name:      name,
+		Help:      help,
+	}, []string{label})
 	f.registerer.MustRegister(c)
 	return c
 }
 
 func (f factory) histogram(subsystem, name, help string, buckets []float64) prometheus.Histogram {
-	h := prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Subsystem: subsystem, Name: name, Help: help, Buckets: buckets})
+	h := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Namespace: namespace,
+		Subsystem: subsystem,
+		Name:      name,
+		Help:      help,
+		Buckets:   buckets,
+	})
 	f.registerer.MustRegister(h)
 	return h
 }

@@ -36,7 +36,9 @@ func TestCounts(t *testing.T) {
 	m.Read(7)
 	m.Verified(auth.ReasonExpired)
 	m.Canary(time.Millisecond)
-	if c := m.Totals(); c.Opened != 1 || c.Closed[cause.Kicked] != 1 || c.Delivered != 3 || c.Dropped != 2 || c.Refused != 2 || c.Received != 1 ||
+	c := m.Totals()
+	if c.Opened != 1 || c.Closed[cause.Kicked] != 1 || c.Delivered != 3 || c.Dropped != 2 ||
+		c.Refused != 2 || c.Received != 1 ||
 		c.ReceivedSize != 7 || c.Written != 1600 || c.Trips != 1 || c.TripTime != time.Millisecond {
 		t.Errorf("got totals %+v, want what was counted", c)
 	}

@@ -16,16 +16,26 @@ import (
 // Totals returns the counters that the console shows in its charts. The caller must fill in
 // the number of open connections. Totals is safe for concurrent use.
 func (m *Metrics) Totals() traffic.Totals {
-	t := traffic.Totals{Opened: sumCounters(m.opened), Received: sumCounters(m.readMessages), ReceivedSize: sumCounters(m.readBytes),
-		Delivered: sumCounters(m.deliveries), Written: sumCounters(m.writtenBytes),
-		Refused: sumCounters(slices.Collect(maps.Values(m.refused))...), Closed: make(map[cause.Code]uint64, len(m.closed)),
-		APICalls: countAll(m.calls.CounterVec), APIErrors: countAll(m.callErrors), APIPublications: sumCounters(m.appPublications),
-		HookCalls: countAll(m.hooks), HookErrors: countAll(m.hooksFailed)}
+	t := traffic.Totals{
+		Opened:          sumCounters(m.opened),
+		Received:        sumCounters(m.readMessages),
+		ReceivedSize:    sumCounters(m.readBytes),
+		Delivered:       sumCounters(m.deliveries),
+		Written:         sumCounters(m.writtenBytes),
+		Refused:         sumCounters(slices.Collect(maps.Values(m.refused))...),
+		Closed:          make(map[cause.Code]uint64, len(m.closed)),
+		APICalls:        countAll(m.calls.CounterVec),
+		APIErrors:       countAll(m.callErrors),
+		APIPublications: sumCounters(m.appPublications),
+		HookCalls:       countAll(m.hooks),
+		HookErrors:      countAll(m.hooksFailed),
+	}
 	for code, c := range m.closed {
 		t.Closed[code] = sumCounters(c)
 	}
 	for _, reason := range ports.DropReasons {
-		if reason != ports.DropClosed && reason != ports.DropMerged { // no connected client misses anything in these cases
+		if reason != ports.DropClosed && reason != ports.DropMerged {
+			// No connected client misses anything in these cases.
 			t.Dropped += sumCounters(m.dropped.WithLabelValues(string(reason)))
 		}
 	}

@@ -84,8 +84,10 @@ func (t *Telemetry) sendSpans(ctx context.Context, c *client, batch []*otlpv1.Sp
 // sendBatch makes one attempt to send a batch. It returns false if the batch should be
 // retried.
 func (t *Telemetry) sendBatch(ctx context.Context, c *client, batch []*otlpv1.Span) (done bool) {
-	rejected, err := t.send(ctx, Traces, c, &otlpv1.ExportTraceRequest{ResourceSpans: []*otlpv1.ResourceSpans{{Resource: t.resource,
-		ScopeSpans: []*otlpv1.ScopeSpans{{Scope: t.scope, Spans: batch}}}}})
+	rejected, err := t.send(ctx, Traces, c, &otlpv1.ExportTraceRequest{
+		ResourceSpans: []*otlpv1.ResourceSpans{{Resource: t.resource,
+			ScopeSpans: []*otlpv1.ScopeSpans{{Scope: t.scope, Spans: batch}}}},
+	})
 	if isRetryable(err) {
 		return false
 	}

@@ -26,7 +26,8 @@ func TestSpans_Away(t *testing.T) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return true
 	}
-	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_BSP_MAX_QUEUE_SIZE=2 OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on", nil)
+	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+
+		"/v1/traces OTEL_BSP_MAX_QUEUE_SIZE=2 OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on", nil)
 	s.startSpan("", "first", otlpv1.Span_KIND_SERVER).end(nil)
 	if err := <-r.reported; err == nil || !strings.Contains(err.Error(), "503") {
 		t.Fatalf("got %v, want its answer", err)
@@ -50,7 +51,8 @@ func TestSpans_Away(t *testing.T) {
 // not wait long for an unresponsive collector.
 func TestStop(t *testing.T) {
 	c := newCollector(t)
-	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
+	s, r, stop := sending(t,
+		"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
 	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	stop()
 	if r.sent != 1 {

@@ -38,23 +38,37 @@ type collector struct {
 }
 
 func newCollector(t *testing.T) *collector {
-	c := &collector{metrics: make(chan *otlpv1.ExportMetricsRequest, 100), spans: make(chan *otlpv1.ExportTraceRequest, 100), header: make(chan http.Header, 100),
-		refuse: func(http.ResponseWriter) bool { return false }}
+	c := &collector{
+		metrics: make(chan *otlpv1.ExportMetricsRequest, 100),
+		spans:   make(chan *otlpv1.ExportTraceRequest, 100),
+		header:  make(chan http.Header, 100),
+		refuse:  func(http.ResponseWriter) bool { return false },
+	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/metrics", func(w http.ResponseWriter, r *http.Request) {
 		post(c, w, r, new(otlpv1.ExportMetricsRequest), c.metrics)
 	})
-	mux.HandleFunc("POST /v1/traces", func(w http.ResponseWriter, r *http.Request) { post(c, w, r, new(otlpv1.ExportTraceRequest), c.spans) })
+	mux.HandleFunc("POST /v1/traces", func(w http.ResponseWriter, r *http.Request) {
+		post(c, w, r, new(otlpv1.ExportTraceRequest), c.spans)
+	})
 	const metrics, traces = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
-	mux.Handle(metrics, connect.NewUnaryHandler(metrics, func(_ context.Context, r *connect.Request[otlpv1.ExportMetricsRequest]) (*connect.Response[otlpv1.ExportResponse], error) {
-		c.metrics <- r.Msg
-		c.header <- r.Header()
-		return connect.NewResponse(new(otlpv1.ExportResponse)), nil
-	}))
-	mux.Handle(traces, connect.NewUnaryHandler(traces, func(_ context.Context, r *connect.Request[otlpv1.ExportTraceRequest]) (*connect.Response[otlpv1.ExportResponse], error) {
-		c.spans <- r.Msg
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no spans here"))
-	}))
+	mux.Handle(metrics, connect.NewUnaryHandler(metrics,
+		func(
+			_ context.Context,
+			r *connect.Request[otlpv1.ExportMetricsRequest],
+		) (*connect.Response[otlpv1.ExportResponse], error) {
+			c.metrics <- r.Msg
+			c.header <- r.Header()
+			return connect.NewResponse(new(otlpv1.ExportResponse)), nil
+		}))
+	mux.Handle(traces, connect.NewUnaryHandler(traces,
+		func(
+			_ context.Context,
+			r *connect.Request[otlpv1.ExportTraceRequest],
+		) (*connect.Response[otlpv1.ExportResponse], error) {
+			c.spans <- r.Msg
+			return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no spans here"))
+		}))
 	c.Server = httptest.NewUnstartedServer(mux)
 	c.Config.Protocols = new(http.Protocols)
 	c.Config.Protocols.SetHTTP1(true)
@@ -112,7 +126,13 @@ func sending(t *testing.T, environ string, registry *prometheus.Registry) (s *Te
 		t.Fatal(notes)
 	}
 	r = &counted{lost: map[Loss]int{}, reported: make(chan error, 1000)}
-	s = New(cfg, Deps{Node: "node-1", Version: "1.2.3", Gatherer: registry, Recorder: r, Report: func(_ Signal, err error) { r.reported <- err }})
+	s = New(cfg, Deps{
+		Node:     "node-1",
+		Version:  "1.2.3",
+		Gatherer: registry,
+		Recorder: r,
+		Report:   func(_ Signal, err error) { r.reported <- err },
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); s.Run(ctx) }()
@@ -132,39 +152,51 @@ func attributes(all []*otlpv1.KeyValue) map[string]string {
 
 func TestMetrics(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_test_done_total", Help: "Done."}, []string{"kind"})
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hawser_test_done_total", Help: "Done."},
+		[]string{"kind"})
 	gauge := prometheus.NewGauge(prometheus.GaugeOpts{Name: "hawser_test_now"})
-	histogram := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "hawser_test_seconds", Buckets: []float64{1, 10}})
+	histogram := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name:    "hawser_test_seconds",
+		Buckets: []float64{1, 10},
+	})
 	registry.MustRegister(counter, gauge, histogram)
 	counter.WithLabelValues("a").Add(3)
 	for _, v := range []float64{0.5, 5, 6, 50} {
 		histogram.Observe(v)
 	}
 	const trace, span = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
-	histogram.(prometheus.ExemplarObserver).ObserveWithExemplar(60, prometheus.Labels{"trace_id": trace, "span_id": span})
+	histogram.(prometheus.ExemplarObserver).ObserveWithExemplar(60, prometheus.Labels{
+		"trace_id": trace,
+		"span_id":  span,
+	})
 
 	for _, protocol := range []string{"http/protobuf", "grpc"} {
 		t.Run(protocol, func(t *testing.T) {
 			c := newCollector(t)
 			sending(t, "OTEL_EXPORTER_OTLP_ENDPOINT="+c.URL+" OTEL_EXPORTER_OTLP_PROTOCOL="+protocol+
-				" OTEL_METRIC_EXPORT_INTERVAL=10 OTEL_EXPORTER_OTLP_COMPRESSION=gzip OTEL_EXPORTER_OTLP_HEADERS=api-key=k OTEL_SERVICE_NAME=chat", registry)
+				" OTEL_METRIC_EXPORT_INTERVAL=10 OTEL_EXPORTER_OTLP_COMPRESSION=gzip OTEL_EXPORTER_OTLP_HEADERS=api-key=k OTEL_SERVICE_NAME=chat",
+				registry)
 			m := (<-c.metrics).ResourceMetrics[0]
 			if h := <-c.header; h.Get("Api-Key") != "k" {
 				t.Errorf("got header %v", h)
 			}
-			if r := attributes(m.Resource.Attributes); r["service.name"] != "chat" || r["service.instance.id"] != "node-1" || r["service.version"] != "1.2.3" {
+			r := attributes(m.Resource.Attributes)
+			if r["service.name"] != "chat" || r["service.instance.id"] != "node-1" || r["service.version"] != "1.2.3" {
 				t.Errorf("got resource %v", r)
 			}
 			all := m.ScopeMetrics[0].Metrics // sorted by name
 			done := all[0].GetSum()
-			if p := done.DataPoints[0]; all[0].Name != "hawser_test_done_total" || !done.IsMonotonic || p.GetAsDouble() != 3 || attributes(p.Attributes)["kind"] != "a" {
+			p := done.DataPoints[0]
+			if all[0].Name != "hawser_test_done_total" || !done.IsMonotonic || p.GetAsDouble() != 3 ||
+				attributes(p.Attributes)["kind"] != "a" {
 				t.Errorf("got %v", all[0])
 			}
 			if p := all[1].GetGauge().DataPoints[0]; p.AsDouble == nil {
 				t.Errorf("got %v, want the value 0 to be there", all[1])
 			}
 			h := all[2].GetHistogram().DataPoints[0]
-			if h.Count != 5 || len(h.BucketCounts) != 3 || h.BucketCounts[0] != 1 || h.BucketCounts[1] != 2 || h.BucketCounts[2] != 2 || len(h.ExplicitBounds) != 2 {
+			if h.Count != 5 || len(h.BucketCounts) != 3 || h.BucketCounts[0] != 1 || h.BucketCounts[1] != 2 ||
+				h.BucketCounts[2] != 2 || len(h.ExplicitBounds) != 2 {
 				t.Errorf("got %v", h)
 			}
 			if len(h.Exemplars) != 1 || len(h.Exemplars[0].TraceId) != 16 || len(h.Exemplars[0].SpanId) != 8 {
@@ -183,7 +215,8 @@ func TestSpans_Refused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCollector(t)
-			environ := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=" + c.URL + "/v1/traces OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on"
+			environ := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=" + c.URL +
+				"/v1/traces OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on"
 			if refuse == nil {
 				environ += " OTEL_EXPORTER_OTLP_PROTOCOL=grpc"
 			}
@@ -205,7 +238,8 @@ func TestSpans_Refused(t *testing.T) {
 func TestSpans_Accepted(t *testing.T) {
 	c := newCollector(t)
 	c.refuse = func(w http.ResponseWriter) bool { w.WriteHeader(http.StatusAccepted); return true }
-	s, r, stop := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
+	s, r, stop := sending(t,
+		"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces OTEL_TRACES_SAMPLER=always_on", nil)
 	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	stop()
 	if r.sent != 1 {
@@ -218,7 +252,8 @@ func TestSpans_Accepted(t *testing.T) {
 func TestReport_Query(t *testing.T) {
 	c := newCollector(t)
 	c.refuse = func(http.ResponseWriter) bool { panic(http.ErrAbortHandler) } // breaks the connection
-	s, r, _ := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+"/v1/traces?key=hunter2 OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on", nil)
+	s, r, _ := sending(t, "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="+c.URL+
+		"/v1/traces?key=hunter2 OTEL_BSP_MAX_EXPORT_BATCH_SIZE=1 OTEL_TRACES_SAMPLER=always_on", nil)
 	s.startSpan("", "x", otlpv1.Span_KIND_SERVER).end(nil)
 	if err := <-r.reported; err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("got %v, want an error without the query", err)
@@ -248,7 +283,11 @@ func BenchmarkJournal(b *testing.B) {
 			j := s.Journal(nil)
 			b.ReportAllocs()
 			for b.Loop() {
-				j.Closed(j.Open(ports.OpenRecord{}, func(error) {}), ports.CloseRecord{SessionRef: ports.SessionRef{Tenant: "demo", Session: "s-3f9c0a"}, Code: cause.PeerLost, Lived: time.Minute})
+				j.Closed(j.Open(ports.OpenRecord{}, func(error) {}), ports.CloseRecord{
+					SessionRef: ports.SessionRef{Tenant: "demo", Session: "s-3f9c0a"},
+					Code:       cause.PeerLost,
+					Lived:      time.Minute,
+				})
 				if lost {
 					proto.Marshal(s.nextBatch()[0])
 				}

@@ -56,11 +56,12 @@ const maxReasonBytes = 123
 var farewells = map[cause.Code]ports.Farewell{
 	cause.MissedPublications: {Code: closeInsufficientState, Reason: "insufficient state"},
 
-	cause.Shutdown:        {Code: closeShutdown, Reason: "shutdown"},
-	cause.Moved:           {Code: closeShutdown, Reason: "shutdown"},
-	cause.Internal:        {Code: closeServerError, Reason: "internal server error"},
-	cause.NodeLost:        {Code: closeServerError, Reason: "internal server error"},
-	cause.ConnectTimeout:  {Code: closeServerError, Reason: "connect timeout"}, // the node may have caused the delay, so the client must retry
+	cause.Shutdown: {Code: closeShutdown, Reason: "shutdown"},
+	cause.Moved:    {Code: closeShutdown, Reason: "shutdown"},
+	cause.Internal: {Code: closeServerError, Reason: "internal server error"},
+	cause.NodeLost: {Code: closeServerError, Reason: "internal server error"},
+	// The node may have caused the delay, so the client must retry.
+	cause.ConnectTimeout:  {Code: closeServerError, Reason: "connect timeout"},
 	cause.TokenExpired:    {Code: closeExpired, Reason: "connection expired"},
 	cause.SlowConsumer:    {Code: closeSlow, Reason: "slow"},
 	cause.PongTimeout:     {Code: closeNoPong, Reason: "no pong"},

@@ -56,14 +56,19 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 	case c.Publish != nil && len(c.Publish.Data) == 0 && t.dialect.policy().Lists(c.Publish.Channel):
 		t.fail(c.Id, errorBadRequest, "the publication has no data", out)
 	case c.Publish != nil:
-		run(kindPublish, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: c.Publish.Channel, Data: c.Publish.Data}}})
+		run(kindPublish, &clientv1.ClientMessage{
+			Body: &clientv1.ClientMessage_Publish{
+				Publish: &clientv1.Publish{Channel: c.Publish.Channel, Data: c.Publish.Data},
+			},
+		})
 	case c.Presence != nil:
 		run(kindPresence, presenceCommand(c.Presence.Channel))
 	case c.PresenceStats != nil:
 		run(kindPresenceStats, presenceCommand(c.PresenceStats.Channel))
 	case c.Rpc != nil:
 		t.callMethod(c.Id, c.Rpc, out)
-	case c.Refresh != nil && t.dialect.policy().Find(centrifugoproxy.Refresh, "") != nil: // a token must not overrule the proxy
+	case c.Refresh != nil && t.dialect.policy().Find(centrifugoproxy.Refresh, "") != nil:
+		// A token must not overrule the proxy.
 		t.rejectConnection("the refresh proxy extends this connection", out)
 	case c.Refresh != nil && c.Refresh.Token == "":
 		t.fail(c.Id, errorBadRequest, "the refresh command has no token", out)
@@ -73,7 +78,10 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 			k = kindRelist
 		}
 		t.run(&call{clientID: c.Id, kind: k, data: t.dialect.peekClaims(c.Refresh.Token)["meta"]},
-			&clientv1.ClientMessage{Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: c.Refresh.Token}}}, out)
+			&clientv1.ClientMessage{
+				Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: c.Refresh.Token}},
+			},
+			out)
 	case c.Ping != nil:
 		t.fail(c.Id, errorNotAvailable, "the ping command is not available; answer the server's pings instead", out)
 	default:
@@ -110,7 +118,9 @@ func rpcCommand(method string, data []byte) *clientv1.ClientMessage {
 }
 
 func presenceCommand(channel string) *clientv1.ClientMessage {
-	return &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: channel}}}
+	return &clientv1.ClientMessage{
+		Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: channel}},
+	}
 }
 
 // translateResponse answers a call that has no effect on the translator's subscriptions.
@@ -135,7 +145,10 @@ func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Transl
 		reply.Rpc = &protocol.RPCResult{Data: t.dialect.payloadOf(m.GetRpc().GetData(), false)}
 	case c.kind == kindRelist: // the client reconnects with the new token and recovers the channels that remain
 		t.phase, out.Close = phaseClosing, cause.TokenExpired
-		t.ensureWork().farewell = &ports.Farewell{Code: closeInsufficientState, Reason: "the new token lists other channels"}
+		t.ensureWork().farewell = &ports.Farewell{
+			Code:   closeInsufficientState,
+			Reason: "the new token lists other channels",
+		}
 		return
 	case c.kind == kindRefresh:
 		t.renews, t.renewedByProxy = true, false
@@ -143,7 +156,10 @@ func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Transl
 		expires, ttl := t.connectionTTL(m.GetRefreshed().GetExpiresMs())
 		reply.Refresh = &protocol.RefreshResult{Expires: expires, Ttl: ttl}
 	case c.kind == kindPresenceStats:
-		reply.PresenceStats = &protocol.PresenceStatsResult{NumClients: m.GetPresence().GetTotal(), NumUsers: m.GetPresence().GetUsers()}
+		reply.PresenceStats = &protocol.PresenceStatsResult{
+			NumClients: m.GetPresence().GetTotal(),
+			NumUsers:   m.GetPresence().GetUsers(),
+		}
 	case c.kind == kindPresence:
 		members := make(map[string]*protocol.ClientInfo, len(m.GetPresence().GetMembers()))
 		for _, member := range m.GetPresence().GetMembers() {

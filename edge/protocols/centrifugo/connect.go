@@ -25,7 +25,8 @@ type opening struct {
 	channels  []string                              // the server-side subscriptions of this connection
 	missing   int                                   // the number of subscriptions that have not started yet
 	result    *protocol.ConnectResult               // nil until the session is open
-	early     [][]byte                              // replies to other commands that were ready before the session was open
+	// Replies to other commands that were ready before the session was open.
+	early [][]byte
 
 	greeting ports.Greeting
 	data     []byte                             // from the connect proxy
@@ -35,12 +36,18 @@ type opening struct {
 func (t *translator) connect(id uint32, r *protocol.ConnectRequest, out *ports.Translation) {
 	t.phase, t.renews = phaseConnecting, r.Token != ""
 	t.setListedChannels(t.dialect.verifier.PeekCentrifugoChannels(r.Token))
-	t.ensureWork().opening = &opening{clientID: id, positions: r.Subs, greeting: ports.Greeting{Data: r.Data, ClientHeader: canonicalHeaders(r.Headers)}}
+	t.ensureWork().opening = &opening{
+		clientID:  id,
+		positions: r.Subs,
+		greeting:  ports.Greeting{Data: r.Data, ClientHeader: canonicalHeaders(r.Headers)},
+	}
 	claims := t.dialect.peekClaims(r.Token) // the session does not open unless the token is valid
 	t.setMeta(claims["meta"])
 	t.hasUser = len(claims["sub"]) > len(`""`) && claims["sub"][0] == '"'
 	t.run(&call{clientID: id, kind: kindConnect}, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Connect{
-		Connect: &clientv1.Connect{Token: r.Token, ClientName: cleanName(r.Name), ClientVersion: cleanName(r.Version)}}}, out)
+		Connect: &clientv1.Connect{Token: r.Token, ClientName: cleanName(r.Name), ClientVersion: cleanName(r.Version)},
+	}},
+		out)
 }
 
 // cleanName shortens a client's name or version and removes its control characters. The Centrifugo
@@ -82,7 +89,12 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 		return
 	}
 	o, connected := t.work.opening, m.GetConnected()
-	o.result = &protocol.ConnectResult{Client: connected.GetSession(), Version: t.dialect.version, Ping: (connected.GetPingMs() + 999) / 1000, Pong: true}
+	o.result = &protocol.ConnectResult{
+		Client:  connected.GetSession(),
+		Version: t.dialect.version,
+		Ping:    (connected.GetPingMs() + 999) / 1000,
+		Pong:    true,
+	}
 	o.result.Expires, o.result.Ttl = t.connectionTTL(connected.GetExpiresMs())
 	o.result.Data, t.hasUser = t.dialect.payloadOf(o.data, false), connected.GetUser() != ""
 	o.missing = len(o.channels)
@@ -92,7 +104,13 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 	}
 	out.Hold, o.result.Subs = true, make(map[string]*protocol.SubscribeResult, o.missing)
 	for _, channel := range o.channels {
-		s := &subscribeCall{command: &clientv1.Subscribe{Channel: channel, Since: positionOf(o.positions[channel]), Presence: !t.dialect.policy().Lists(channel)}}
+		s := &subscribeCall{
+			command: &clientv1.Subscribe{
+				Channel:  channel,
+				Since:    positionOf(o.positions[channel]),
+				Presence: !t.dialect.policy().Lists(channel),
+			},
+		}
 		s.command.Data = t.dialect.compactInfo(o.options[channel].Info(), false)
 		t.startSubscription(&call{kind: kindRestore, channel: channel, subscribe: s}, out)
 	}
@@ -107,7 +125,8 @@ func (t *translator) refuseConnect(clientID uint32, e *clientv1.Error, out *port
 		if e.Code == status.TooManyRequests { // the session does not close the connection in this case
 			out.Close = cause.RateLimited
 		} else {
-			t.work.farewell = withDetail(ports.Farewell{Code: closeTooManyRequests, Reason: "try again later"}, e.Message)
+			t.work.farewell = withDetail(ports.Farewell{Code: closeTooManyRequests, Reason: "try again later"},
+				e.Message)
 		}
 	case e.Code == statusTokenExpired:
 		t.work.farewell = explain(cause.TokenExpired, e.Message)

@@ -54,14 +54,25 @@ func (d *Dialect) AppendShared(dst []byte, m *clientv1.ServerMessage, binary boo
 
 func (d *Dialect) publicationOf(p *clientv1.Publication, binary bool) *protocol.Publication {
 	pub := &protocol.Publication{Data: d.payloadOf(p.Data, binary), Offset: p.Seq, Tags: p.Tags}
-	if s := p.Sender; s != nil || p.FromClient { // only a backend's publication may lack the info, even if the rule hides the sender
-		pub.Info = &protocol.ClientInfo{User: s.GetUser(), Client: s.GetSession(), ConnInfo: d.payloadOf(s.GetClaims(), false), ChanInfo: d.payloadOf(s.GetData(), false)}
+	if s := p.Sender; s != nil || p.FromClient {
+		// Only a backend's publication may lack the info, even if the rule hides the sender.
+		pub.Info = &protocol.ClientInfo{
+			User:     s.GetUser(),
+			Client:   s.GetSession(),
+			ConnInfo: d.payloadOf(s.GetClaims(), false),
+			ChanInfo: d.payloadOf(s.GetData(), false),
+		}
 	}
 	return pub
 }
 
 func (d *Dialect) infoOf(m *clientv1.Member) *protocol.ClientInfo {
-	return &protocol.ClientInfo{User: m.GetUser(), Client: m.GetSession(), ConnInfo: d.payloadOf(m.GetClaims(), false), ChanInfo: d.payloadOf(codec.SignedData(m), false)}
+	return &protocol.ClientInfo{
+		User:     m.GetUser(),
+		Client:   m.GetSession(),
+		ConnInfo: d.payloadOf(m.GetClaims(), false),
+		ChanInfo: d.payloadOf(codec.SignedData(m), false),
+	}
 }
 
 // statusTokenExpired is the error code with which Verify reports an expired token to the
@@ -105,15 +116,16 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 
 // VerifySubscription implements ports.Dialect.
 func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, error)) {
-	d.verifier.VerifyCentrifugoSubscription(c.Tenant, c.User, c.Channel, c.Token, func(s auth.CentrifugoSubscription, err error) {
-		if err == nil {
-			err = CheckTokenOptions(c.Token)
-		}
-		if err == nil && !isForClient(c.Token, c.Session) {
-			err = errOtherClient
-		}
-		done(session.Permit{Data: s.Info}, err)
-	})
+	d.verifier.VerifyCentrifugoSubscription(c.Tenant, c.User, c.Channel, c.Token,
+		func(s auth.CentrifugoSubscription, err error) {
+			if err == nil {
+				err = CheckTokenOptions(c.Token)
+			}
+			if err == nil && !isForClient(c.Token, c.Session) {
+				err = errOtherClient
+			}
+			done(session.Permit{Data: s.Info}, err)
+		})
 }
 
 // isForClient returns false if a subscription token is bound to another connection.

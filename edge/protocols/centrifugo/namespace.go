@@ -19,7 +19,8 @@ func (t *translator) checkNamespace(c *protocol.Command) *protocol.Error {
 	}
 	denied := t.dialect.countDeniedReads(c, t.hasUser)
 	switch {
-	case denied > 0 && t.phase == phaseConnecting && t.dialect.countDeniedReads(c, true) < denied: // the login may yet supply a user
+	case denied > 0 && t.phase == phaseConnecting && t.dialect.countDeniedReads(c, true) < denied:
+		// The login may yet supply a user.
 		return &protocol.Error{Code: errorInternal, Message: "the login has not completed; try again", Temporary: true}
 	case denied > 0 && c.Subscribe == nil: // a subscription continues without these options
 		return &protocol.Error{Code: errorPermissionDenied, Message: "permission denied"}

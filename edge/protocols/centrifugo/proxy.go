@@ -23,7 +23,8 @@ import (
 
 var _ ports.Proxy = (*Dialect)(nil)
 
-var errCannotExpire = status.Permanent(status.Forbidden, "the subscription has expired, or has an expiry time that only the Centrifugo protocol supports")
+var errCannotExpire = status.Permanent(status.Forbidden,
+	"the subscription has expired, or has an expiry time that only the Centrifugo protocol supports")
 
 // connectID is the id of the connect call, which is always a translator's first call.
 const connectID = 1
@@ -56,7 +57,14 @@ func (d *Dialect) Decide(p ports.Peer, q ports.DecisionRequest, done func(sessio
 	case v.Ask == nil:
 		done(session.Decided{})
 	default:
-		r := centrifugoproxy.Request{Client: q.Session, User: q.User, Channel: q.Channel, Payload: q.Data, Tenant: q.Tenant, Trace: q.Trace}
+		r := centrifugoproxy.Request{
+			Client:  q.Session,
+			User:    q.User,
+			Channel: q.Channel,
+			Payload: q.Data,
+			Tenant:  q.Tenant,
+			Trace:   q.Trace,
+		}
 		d.ask(p, v.Ask, q.ID, r, func(result *centrifugoproxy.Result, err error) {
 			switch {
 			case result == nil:
@@ -71,7 +79,11 @@ func (d *Dialect) Decide(p ports.Peer, q ports.DecisionRequest, done func(sessio
 	return true
 }
 
-func (d *Dialect) applySubscription(p ports.Peer, q ports.DecisionRequest, r *centrifugoproxy.Result) (decided session.Decided) {
+func (d *Dialect) applySubscription(
+	p ports.Peer,
+	q ports.DecisionRequest,
+	r *centrifugoproxy.Result,
+) (decided session.Decided) {
 	expires := expiryOf(r.ExpireAt)
 	if !expires.IsZero() {
 		decided.Err = errCannotExpire
@@ -103,7 +115,14 @@ func (d *Dialect) Call(p ports.Peer, c ports.Call) bool {
 	if method == nil {
 		return false
 	}
-	r := centrifugoproxy.Request{Client: c.Session, User: c.User, Method: *method, Payload: c.Data, Tenant: c.Tenant, Trace: c.Trace}
+	r := centrifugoproxy.Request{
+		Client:  c.Session,
+		User:    c.User,
+		Method:  *method,
+		Payload: c.Data,
+		Tenant:  c.Tenant,
+		Trace:   c.Trace,
+	}
 	d.ask(p, d.policy().FindRPC(*method), c.ID, r, func(result *centrifugoproxy.Result, err error) {
 		c.Respond(ports.Response{Data: cmp.Or(result, new(centrifugoproxy.Result)).Data(), Err: err})
 	})
@@ -117,7 +136,13 @@ func (e outageError) Unwrap() error { return e.error }
 
 // ask sends a request for the call with the given id. The result is nil after an error, and also if
 // the backend has approved without a result.
-func (d *Dialect) ask(p ports.Peer, proxy *centrifugoproxy.Proxy, id uint32, r centrifugoproxy.Request, done func(*centrifugoproxy.Result, error)) {
+func (d *Dialect) ask(
+	p ports.Peer,
+	proxy *centrifugoproxy.Proxy,
+	id uint32,
+	r centrifugoproxy.Request,
+	done func(*centrifugoproxy.Result, error),
+) {
 	if proxy == nil || r.Tenant != d.tenant() {
 		done(nil, errNoProxy)
 		return
@@ -143,7 +168,9 @@ func (d *Dialect) ask(p ports.Peer, proxy *centrifugoproxy.Proxy, id uint32, r c
 			done(nil, refuse(p, id, response))
 		default:
 			for _, name := range response.Result.IgnoredFields() {
-				d.settings.Load().log.Warn(`a Centrifugo proxy has set "`+name+`", which has no effect; the channel's rule applies`, "proxy", proxy.Kind)
+				d.settings.Load().log.Warn(`a Centrifugo proxy has set "`+name+
+					`", which has no effect; the channel's rule applies`,
+					"proxy", proxy.Kind)
 			}
 			done(response.Result, nil)
 		}
@@ -165,7 +192,11 @@ func refuse(p ports.Peer, id uint32, r *centrifugoproxy.Response) error {
 				out.Close = cause.Kicked
 			}
 			t.takeCall(id)
-			t.phase, t.ensureWork().farewell = phaseClosing, clipReason(ports.Farewell{Code: uint16(disconnect.Code), Reason: disconnect.Reason})
+			t.phase = phaseClosing
+			t.ensureWork().farewell = clipReason(ports.Farewell{
+				Code:   uint16(disconnect.Code),
+				Reason: disconnect.Reason,
+			})
 		case c != nil:
 			c.refusal = &protocol.Error{Code: cmp.Or(e.Code, errorInternal), Message: e.Message, Temporary: e.Temporary}
 		}

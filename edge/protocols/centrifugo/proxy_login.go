@@ -36,7 +36,11 @@ func (d *Dialect) Introduce(p ports.Peer, h ports.Handshake) (intro ports.Introd
 		mayExpire := t.renews || intro.Identifies
 		intro.Renews = mayExpire && s.policy.Find(centrifugoproxy.Refresh, "") != nil
 		t.renewedByProxy = intro.Renews
-		t.setCaller(centrifugoproxy.Caller{Header: pick(h.Header, s.headers), ClientHeader: pick(intro.ClientHeader, s.clientHeaders), Meta: t.caller().Meta})
+		t.setCaller(centrifugoproxy.Caller{
+			Header:       pick(h.Header, s.headers),
+			ClientHeader: pick(intro.ClientHeader, s.clientHeaders),
+			Meta:         t.caller().Meta,
+		})
 	})
 	return intro
 }
@@ -45,10 +49,20 @@ func (d *Dialect) Introduce(p ports.Peer, h ports.Handshake) (intro ports.Introd
 func (d *Dialect) Connect(p ports.Peer, l ports.LoginRequest, session string, done func(ports.Identity, error)) {
 	policy := d.policy()
 	proxy := policy.Find(centrifugoproxy.Connect, "")
-	r := centrifugoproxy.Request{Client: session, Name: l.ClientName, Version: l.ClientVersion, Payload: l.Data, Tenant: l.Tenant, Remote: l.Remote, Trace: l.Trace}
+	r := centrifugoproxy.Request{
+		Client:  session,
+		Name:    l.ClientName,
+		Version: l.ClientVersion,
+		Payload: l.Data,
+		Tenant:  l.Tenant,
+		Remote:  l.Remote,
+		Trace:   l.Trace,
+	}
 	d.ask(p, proxy, connectID, r, func(result *centrifugoproxy.Result, err error) {
 		if err == nil && result == nil && !policy.AllowsTokenless {
-			err = refuse(p, connectID, &centrifugoproxy.Response{Disconnect: &centrifugoproxy.Disconnect{Code: closeBadRequest, Reason: "bad request"}})
+			err = refuse(p, connectID, &centrifugoproxy.Response{
+				Disconnect: &centrifugoproxy.Disconnect{Code: closeBadRequest, Reason: "bad request"},
+			})
 		}
 		if err != nil || result == nil {
 			done(ports.Identity{}, err)
@@ -56,7 +70,9 @@ func (d *Dialect) Connect(p ports.Peer, l ports.LoginRequest, session string, do
 		}
 		id, err := d.applyLogin(p, ports.Identity{User: result.User, Channels: result.Channels}, result)
 		if err != nil {
-			err = refuse(p, connectID, &centrifugoproxy.Response{Error: &centrifugoproxy.Error{Code: errorExpired, Message: "expired"}})
+			err = refuse(p, connectID, &centrifugoproxy.Response{
+				Error: &centrifugoproxy.Error{Code: errorExpired, Message: "expired"},
+			})
 			done(id, err)
 			return
 		}
@@ -70,7 +86,8 @@ func (d *Dialect) completeChannels(id ports.Identity) (ports.Identity, error) {
 		return ports.Identity{}, errUnknownChannel
 	}
 	prefix := d.policy().PersonalPrefix
-	if prefix != "" && id.User != "" && names.CheckChannel(prefix+id.User) == nil && !slices.Contains(id.Channels, prefix+id.User) {
+	if prefix != "" && id.User != "" && names.CheckChannel(prefix+id.User) == nil &&
+		!slices.Contains(id.Channels, prefix+id.User) {
 		id.Channels = append(slices.Clip(id.Channels), prefix+id.User)
 	}
 	return id, nil
@@ -140,7 +157,8 @@ func expiryOf(seconds int64) time.Time {
 	if seconds == 0 {
 		return time.Time{}
 	}
-	return time.Unix(min(max(seconds, 1), 1<<33), 0) // the upper limit is in the year 2242, so durations do not overflow
+	// The upper limit is in the year 2242, so durations do not overflow.
+	return time.Unix(min(max(seconds, 1), 1<<33), 0)
 }
 
 // compactInfo returns nil for an info that cannot be shown to other clients, as for the info in a token.
@@ -191,7 +209,8 @@ func canonicalHeaders(all map[string]string) map[string]string {
 	}
 	canonical := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(all))[:min(len(all), maxClientHeaders)] {
-		canonical[http.CanonicalHeaderKey(strings.ToValidUTF8(name, "\uFFFD"))] = strings.ToValidUTF8(all[name], "\uFFFD")
+		canonical[http.CanonicalHeaderKey(strings.ToValidUTF8(name,
+			"\uFFFD"))] = strings.ToValidUTF8(all[name], "\uFFFD")
 	}
 	return canonical
 }

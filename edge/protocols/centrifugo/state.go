@@ -69,7 +69,9 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 	saved := savedState{Open: t.phase == phaseOpen, Renews: t.renews, LastID: t.lastID, Listed: t.listedChannels(),
 		Caller: t.caller(), RenewedByProxy: t.renewedByProxy, HasUser: t.hasUser}
 	for _, s := range t.subscriptions() {
-		saved.Subscriptions = append(saved.Subscriptions, savedSubscription{s.channel, s.user, s.expires, []byte(s.data), s.byServer, s.lost})
+		saved.Subscriptions = append(saved.Subscriptions, savedSubscription{
+			s.channel, s.user, s.expires, []byte(s.data), s.byServer, s.lost,
+		})
 	}
 	if t.work != nil {
 		for _, c := range slices.Concat(t.work.calls, t.work.waiting) {
@@ -98,7 +100,10 @@ func (c *call) save() (saved savedCall, err error) {
 	saved = savedCall{ID: c.id, ClientID: c.clientID, Kind: c.kind, Channel: c.channel, Newest: c.newest,
 		Method: c.method, Data: c.data, Answer: c.answer, Refusal: c.refusal}
 	if s := c.subscribe; s != nil {
-		saved.RejectUnrecovered, saved.Lost, saved.User, saved.Expires = s.rejectUnrecovered, s.lost, s.terms.user, s.terms.expires
+		saved.RejectUnrecovered = s.rejectUnrecovered
+		saved.Lost = s.lost
+		saved.User = s.terms.user
+		saved.Expires = s.terms.expires
 		saved.Request, err = proto.Marshal(s.command)
 	} else if c.history != nil {
 		saved.Request, err = c.history.MarshalCF()
@@ -109,7 +114,8 @@ func (c *call) save() (saved savedCall, err error) {
 // RestoreTranslator implements ports.Dialect.
 func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translator, error) {
 	if tenant != d.tenant() {
-		return nil, fmt.Errorf("centrifugo: the connection belongs to tenant %q, but centrifugo.tenant is now %q", tenant, d.tenant())
+		return nil, fmt.Errorf("centrifugo: the connection belongs to tenant %q, but centrifugo.tenant is now %q",
+			tenant, d.tenant())
 	}
 	if len(state) == 0 || state[0] != stateVersion {
 		return nil, errors.New("centrifugo: the saved state has an unknown version")
@@ -118,7 +124,13 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 	if err := json.Unmarshal(state[1:], &saved); err != nil {
 		return nil, fmt.Errorf("centrifugo: decoding the saved state: %w", err)
 	}
-	t := &translator{dialect: d, renews: saved.Renews, lastID: saved.LastID, renewedByProxy: saved.RenewedByProxy, hasUser: saved.HasUser}
+	t := &translator{
+		dialect:        d,
+		renews:         saved.Renews,
+		lastID:         saved.LastID,
+		renewedByProxy: saved.RenewedByProxy,
+		hasUser:        saved.HasUser,
+	}
 	t.setCaller(saved.Caller)
 	if saved.Open {
 		t.phase = phaseOpen
@@ -153,12 +165,18 @@ func (s savedCall) restore() (*call, error) {
 		method: s.Method, data: s.Data, answer: s.Answer, refusal: s.Refusal}
 	switch s.Kind {
 	case kindSubscribe:
-		c.subscribe = &subscribeCall{new(clientv1.Subscribe), s.RejectUnrecovered, s.Lost, subscription{channel: s.Channel, user: s.User, expires: s.Expires}}
+		c.subscribe = &subscribeCall{
+			new(clientv1.Subscribe),
+			s.RejectUnrecovered,
+			s.Lost,
+			subscription{channel: s.Channel, user: s.User, expires: s.Expires},
+		}
 		return c, proto.Unmarshal(s.Request, c.subscribe.command)
 	case kindNewest, kindPage:
 		c.history = new(protocol.HistoryRequest)
 		return c, c.history.UnmarshalCF(s.Request)
-	case kindUnsubscribe, kindExpire, kindLost, kindRefresh, kindRelist, kindPublish, kindRPC, kindPresence, kindPresenceStats:
+	case kindUnsubscribe, kindExpire, kindLost, kindRefresh, kindRelist, kindPublish, kindRPC,
+		kindPresence, kindPresenceStats:
 		return c, nil
 	}
 	return nil, fmt.Errorf("unknown kind %d", s.Kind)

@@ -35,7 +35,12 @@ func (t *translator) subscribe(id uint32, r *protocol.SubscribeRequest, out *por
 		return
 	}
 	s := &subscribeCall{
-		command:           &clientv1.Subscribe{Channel: r.Channel, Token: r.Token, Since: positionOf(r), Presence: r.JoinLeave},
+		command: &clientv1.Subscribe{
+			Channel:  r.Channel,
+			Token:    r.Token,
+			Since:    positionOf(r),
+			Presence: r.JoinLeave,
+		},
 		rejectUnrecovered: r.Recover && r.Flag&flagRejectUnrecovered != 0,
 		terms:             subscription{channel: r.Channel},
 	}
@@ -78,7 +83,8 @@ func (t *translator) runInOrder(c *call, out *ports.Translation) {
 }
 
 func (t *translator) isSubscribing(channel string) bool {
-	return t.work != nil && slices.ContainsFunc(t.work.calls, func(c *call) bool { return c.subscribe != nil && c.channel == channel })
+	return t.work != nil &&
+		slices.ContainsFunc(t.work.calls, func(c *call) bool { return c.subscribe != nil && c.channel == channel })
 }
 
 func (t *translator) isUnsubscribing(channel string) bool {
@@ -121,7 +127,9 @@ func (t *translator) startSubscription(c *call, out *ports.Translation) {
 }
 
 func unsubscribeCommand(channel string) *clientv1.ClientMessage {
-	return &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: channel}}}
+	return &clientv1.ClientMessage{
+		Body: &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: channel}},
+	}
 }
 
 func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *ports.Translation) {
@@ -130,7 +138,14 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 		// The client has subscribed again before it saw the gap, so the unsubscribe command
 		// ends the new subscription. The client retries after a temporary error.
 		t.setSubscription(subscription{channel: c.channel, lost: true})
-		t.send(&protocol.Reply{Id: c.clientID, Error: &protocol.Error{Code: errorInternal, Message: "the subscription was interrupted by a gap; try again", Temporary: true}}, out)
+		t.send(&protocol.Reply{
+			Id: c.clientID,
+			Error: &protocol.Error{
+				Code:      errorInternal,
+				Message:   "the subscription was interrupted by a gap; try again",
+				Temporary: true,
+			},
+		}, out)
 	case s == nil:
 		t.send(&protocol.Reply{Id: c.clientID, Error: c.errorFor(m.GetError())}, out)
 	case s.State:
@@ -154,8 +169,14 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 // offset is the one from which the client advances.
 func (t *translator) resultOf(channel string, s *clientv1.Subscribed, wasRecovering bool) *protocol.SubscribeResult {
 	recoverable := s.Recoverable && t.dialect.policy().MayRecover(channel, t.hasUser)
-	return &protocol.SubscribeResult{Recoverable: recoverable, Positioned: s.Recoverable, Epoch: s.Position.GetIncarnation(),
-		Offset: s.Position.GetSeq(), WasRecovering: wasRecovering, Recovered: wasRecovering && s.Recovered}
+	return &protocol.SubscribeResult{
+		Recoverable:   recoverable,
+		Positioned:    s.Recoverable,
+		Epoch:         s.Position.GetIncarnation(),
+		Offset:        s.Position.GetSeq(),
+		WasRecovering: wasRecovering,
+		Recovered:     wasRecovering && s.Recovered,
+	}
 }
 
 // handleServerSubscribed translates a subscription that the backend has made.
@@ -219,10 +240,18 @@ func (t *translator) isEndingAfterGap(channel string) bool {
 // pushSubscribe announces a server-side subscription. The position is nil if the channel has no history.
 func (t *translator) pushSubscribe(channel string, p *clientv1.Position, data []byte, out *ports.Translation) {
 	recoverable := p != nil && t.dialect.policy().MayRecover(channel, t.hasUser)
-	s := &protocol.Subscribe{Recoverable: recoverable, Positioned: p != nil, Epoch: p.GetIncarnation(), Offset: p.GetSeq(), Data: t.dialect.payloadOf(data, false)}
+	s := &protocol.Subscribe{
+		Recoverable: recoverable,
+		Positioned:  p != nil,
+		Epoch:       p.GetIncarnation(),
+		Offset:      p.GetSeq(),
+		Data:        t.dialect.payloadOf(data, false),
+	}
 	t.send(&protocol.Reply{Push: &protocol.Push{Channel: channel, Subscribe: s}}, out)
 }
 
 func (t *translator) pushUnsubscribe(channel string, code uint32, reason string, out *ports.Translation) {
-	t.send(&protocol.Reply{Push: &protocol.Push{Channel: channel, Unsubscribe: &protocol.Unsubscribe{Code: code, Reason: reason}}}, out)
+	t.send(&protocol.Reply{
+		Push: &protocol.Push{Channel: channel, Unsubscribe: &protocol.Unsubscribe{Code: code, Reason: reason}},
+	}, out)
 }

@@ -157,7 +157,8 @@ func (t *translator) translatePush(m *clientv1.ServerMessage, out *ports.Transla
 			t.handleEnded(body.Unsubscribed.Channel, e, out)
 		}
 	case *clientv1.ServerMessage_Refreshed:
-		if t.isExplained(out.Now) && body.Refreshed.ExpiresMs == 1 { // the API's disconnect asks for a reconnect in this way
+		if t.isExplained(out.Now) && body.Refreshed.ExpiresMs == 1 {
+			// The API's disconnect asks for a reconnect in this way.
 			out.Close = cause.TokenExpired
 		} else if expires, ttl := t.connectionTTL(body.Refreshed.ExpiresMs); t.renews && !t.renewedByProxy {
 			t.send(&protocol.Reply{Push: &protocol.Push{Refresh: &protocol.Refresh{Expires: expires, Ttl: ttl}}}, out)
@@ -201,7 +202,10 @@ func (t *translator) fail(clientID, code uint32, message string, out *ports.Tran
 	if clientID == 0 { // a send command has no reply
 		return
 	}
-	t.send(&protocol.Reply{Id: clientID, Error: &protocol.Error{Code: code, Message: message, Temporary: code == errorTooManyRequests}}, out)
+	t.send(&protocol.Reply{
+		Id:    clientID,
+		Error: &protocol.Error{Code: code, Message: message, Temporary: code == errorTooManyRequests},
+	}, out)
 }
 
 // rejectConnection closes the connection of a client that has violated the protocol.

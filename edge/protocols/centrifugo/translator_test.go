@@ -49,7 +49,8 @@ func newStory(t *testing.T) *story {
 func openStory(t *testing.T) *story {
 	s := newStory(t)
 	s.client(`{"id":1,"connect":{}}`, `> {"id":1,"connect":{}}`)
-	s.server(`{"id":1,"connected":{"session":"s","ping_ms":25000}}`, `< {"id":1,"connect":{"client":"s","ping":25,"pong":true}}`)
+	s.server(`{"id":1,"connected":{"session":"s","ping_ms":25000}}`,
+		`< {"id":1,"connect":{"client":"s","ping":25,"pong":true}}`)
 	return s
 }
 
@@ -58,7 +59,11 @@ func (s *story) step(call func(*ports.Translation), want ...string) {
 	out := &ports.Translation{Now: s.now, MaxCalls: 2, MaxChannels: 2}
 	call(out)
 	var got []string
-	for flag, set := range map[string]bool{"hold": out.Hold, "release": out.Release, "close " + out.Close.String(): out.Close != 0} {
+	for flag, set := range map[string]bool{
+		"hold":                        out.Hold,
+		"release":                     out.Release,
+		"close " + out.Close.String(): out.Close != 0,
+	} {
 		if set {
 			got = append(got, flag)
 		}
@@ -120,7 +125,8 @@ func TestConnectReplyComesFirst(t *testing.T) {
 	s := newStory(t)
 	s.client(`{"id":1,"connect":{}}`+"\n"+`{"id":2,"refresh":{}}`, `> {"id":1,"connect":{}}`, `> {"ping":{}}`)
 	s.server(`{"id":1,"connected":{"session":"s"}}`,
-		`< {"id":1,"connect":{"client":"s","pong":true}}`, `< {"id":2,"error":{"code":107,"message":"the refresh command has no token"}}`)
+		`< {"id":1,"connect":{"client":"s","pong":true}}`,
+		`< {"id":2,"error":{"code":107,"message":"the refresh command has no token"}}`)
 	s.wantIdle()
 }
 
@@ -129,19 +135,25 @@ func TestCommandsForOneChannelWait(t *testing.T) {
 	s.client(`{"id":7,"subscribe":{"channel":"a"}}
 {"id":8,"unsubscribe":{"channel":"a"}}
 {"id":9,"subscribe":{"channel":"a","join_leave":true}}
-{"id":10,"unsubscribe":{"channel":"a"}}`, `> {"id":2,"subscribe":{"channel":"a"}}`, `> {"ping":{}}`, `> {"ping":{}}`, `> {"ping":{}}`)
+{"id":10,"unsubscribe":{"channel":"a"}}`, `> {"id":2,"subscribe":{"channel":"a"}}`, `> {"ping":{}}`,
+		`> {"ping":{}}`, `> {"ping":{}}`)
 	s.server(`{"pong":{}}`)
 	s.server(`{"id":2,"subscribed":{"channel":"a"}}`,
-		`< {"id":7,"subscribe":{}}`, `> {"id":3,"unsubscribe":{"channel":"a"}}`, `> {"id":4,"subscribe":{"channel":"a","presence":true}}`)
+		`< {"id":7,"subscribe":{}}`, `> {"id":3,"unsubscribe":{"channel":"a"}}`,
+		`> {"id":4,"subscribe":{"channel":"a","presence":true}}`)
 	s.server(`{"id":3,"unsubscribed":{"channel":"a"}}`, `< {"id":8,"unsubscribe":{}}`)
 	s.server(`{"id":4,"error":{"code":503,"message":"later","temporary":true}}`,
-		`< {"id":9,"error":{"code":100,"message":"later","temporary":true}}`, `> {"id":5,"unsubscribe":{"channel":"a"}}`)
+		`< {"id":9,"error":{"code":100,"message":"later","temporary":true}}`,
+		`> {"id":5,"unsubscribe":{"channel":"a"}}`)
 	s.server(`{"id":5,"error":{"code":404,"message":"not subscribed"}}`, `< {"id":10,"unsubscribe":{}}`)
 	s.wantIdle()
 }
 
 func TestCallsAreLimited(t *testing.T) {
-	for command, limit := range map[string]int{`{"id":2,"subscribe":{"channel":"a"}}`: 1 + maxWaiting, `{"id":2,"presence":{"channel":"a"}}`: maxCalls} {
+	for command, limit := range map[string]int{
+		`{"id":2,"subscribe":{"channel":"a"}}`: 1 + maxWaiting,
+		`{"id":2,"presence":{"channel":"a"}}`:  maxCalls,
+	} {
 		s, out := openStory(t), new(ports.Translation)
 		for range limit {
 			s.translator.FromClient([]byte(command), out)
@@ -175,7 +187,8 @@ func TestBacklogIsLimitedInBytes(t *testing.T) {
 		s.translator.FromClient(command, out)
 	}
 	if len(out.Commands) != 1 || len(out.Messages) != 1 || !bytes.Contains(out.Messages[0], []byte(`"code":111`)) {
-		t.Errorf("got %d commands and the replies %s, want one command and one error 111", len(out.Commands), out.Messages)
+		t.Errorf("got %d commands and the replies %s, want one command and one error 111",
+			len(out.Commands), out.Messages)
 	}
 }
 
@@ -186,9 +199,11 @@ func TestGapSurvivesAnAdvancedPosition(t *testing.T) {
 	s.step(func(out *ports.Translation) {
 		s.translator.Lost("a", &clientv1.Position{Incarnation: "e", Seq: 8}, out)
 	},
-		`< {"push":{"channel":"a","unsubscribe":{"code":2500,"reason":"insufficient state"}}}`, `> {"id":2,"unsubscribe":{"channel":"a"}}`)
+		`< {"push":{"channel":"a","unsubscribe":{"code":2500,"reason":"insufficient state"}}}`,
+		`> {"id":2,"unsubscribe":{"channel":"a"}}`)
 	s.server(`{"id":2,"unsubscribed":{"channel":"a"}}`)
-	s.client(`{"id":7,"subscribe":{"channel":"a","recover":true,"epoch":"e","offset":9}}`, `> {"id":3,"subscribe":{"channel":"a"}}`)
+	s.client(`{"id":7,"subscribe":{"channel":"a","recover":true,"epoch":"e","offset":9}}`,
+		`> {"id":3,"subscribe":{"channel":"a"}}`)
 	s.server(`{"id":3,"subscribed":{"channel":"a","recoverable":true,"position":{"incarnation":"e","seq":9}}}`,
 		`< {"id":7,"subscribe":{"recoverable":true,"epoch":"e","offset":9,"positioned":true,"was_recovering":true}}`)
 	s.wantIdle()
@@ -201,7 +216,8 @@ func TestGapDuringResubscription(t *testing.T) {
 	s.client(`{"id":7,"unsubscribe":{"channel":"a"}}`+"\n"+`{"id":8,"subscribe":{"channel":"a"}}`,
 		`> {"id":2,"unsubscribe":{"channel":"a"}}`, `> {"id":3,"subscribe":{"channel":"a"}}`)
 	s.step(func(out *ports.Translation) { s.translator.Lost("a", &clientv1.Position{}, out) },
-		`< {"push":{"channel":"a","unsubscribe":{"code":2500,"reason":"insufficient state"}}}`, `> {"id":4,"unsubscribe":{"channel":"a"}}`)
+		`< {"push":{"channel":"a","unsubscribe":{"code":2500,"reason":"insufficient state"}}}`,
+		`> {"id":4,"unsubscribe":{"channel":"a"}}`)
 	s.server(`{"id":2,"unsubscribed":{"channel":"a"}}`, `< {"id":7,"unsubscribe":{}}`)
 	s.server(`{"id":3,"subscribed":{"channel":"a"}}`,
 		`< {"id":8,"error":{"code":100,"message":"the subscription was interrupted by a gap; try again","temporary":true}}`)
@@ -213,10 +229,12 @@ func TestGapDuringResubscription(t *testing.T) {
 
 func TestServerSideSubscriptionFailsTemporarily(t *testing.T) {
 	s := newStory(t)
-	s.client(`{"id":1,"connect":{"subs":{"a":{"recover":true,"epoch":"e","offset":3},"b":null,"other":{}}}}`, `> {"id":1,"connect":{}}`)
+	s.client(`{"id":1,"connect":{"subs":{"a":{"recover":true,"epoch":"e","offset":3},"b":null,"other":{}}}}`,
+		`> {"id":1,"connect":{}}`)
 	s.translator.Opening([]string{"b", "a", "b"})
 	s.server(`{"id":1,"connected":{"session":"s"}}`, "hold",
-		`> {"id":2,"subscribe":{"channel":"a","since":{"incarnation":"e","seq":3},"presence":true}}`, `> {"id":3,"subscribe":{"channel":"b","presence":true}}`)
+		`> {"id":2,"subscribe":{"channel":"a","since":{"incarnation":"e","seq":3},"presence":true}}`,
+		`> {"id":3,"subscribe":{"channel":"b","presence":true}}`)
 	s.server(`{"id":2,"error":{"code":503,"message":"later","temporary":true}}`, "close overload")
 	s.server(`{"id":3,"subscribed":{"channel":"b"}}`)
 }
@@ -224,7 +242,8 @@ func TestServerSideSubscriptionFailsTemporarily(t *testing.T) {
 func TestServerEndsSubscription(t *testing.T) {
 	const temporary = `{"unsubscribed":{"channel":"a","error":{"code":409,"message":"again","temporary":true}}}`
 	s := openStory(t)
-	s.server(`{"unsubscribed":{"channel":"a","error":{"code":403,"message":"no"}}}`, `< {"push":{"channel":"a","unsubscribe":{"code":2000,"reason":"no"}}}`)
+	s.server(`{"unsubscribed":{"channel":"a","error":{"code":403,"message":"no"}}}`,
+		`< {"push":{"channel":"a","unsubscribe":{"code":2000,"reason":"no"}}}`)
 	s.server(temporary, `< {"push":{"channel":"a","unsubscribe":{"code":2500,"reason":"again"}}}`)
 	s.server(`{"subscribed":{"channel":"a"}}`, `< {"push":{"channel":"a","subscribe":{}}}`)
 	s.server(temporary, "close missed_publications")
@@ -234,11 +253,13 @@ func TestServerEndsSubscription(t *testing.T) {
 func TestSubscriptionExpires(t *testing.T) {
 	s := openStory(t)
 	s.now = s.now.Truncate(time.Second)
-	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"channel": "a", "exp": s.now.Unix() + 60}).SignedString([]byte(testSecret))
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"channel": "a", "exp": s.now.Unix() + 60}).
+		SignedString([]byte(testSecret))
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.client(fmt.Sprintf(`{"id":7,"subscribe":{"channel":"a","token":%q}}`, token), fmt.Sprintf(`> {"id":2,"subscribe":{"channel":"a","token":%q}}`, token))
+	s.client(fmt.Sprintf(`{"id":7,"subscribe":{"channel":"a","token":%q}}`, token),
+		fmt.Sprintf(`> {"id":2,"subscribe":{"channel":"a","token":%q}}`, token))
 	s.server(`{"id":2,"subscribed":{"channel":"a"}}`, `< {"id":7,"subscribe":{"expires":true,"ttl":60}}`)
 	// A failed attempt to subscribe again must not remove the expiry time.
 	s.client(`{"id":8,"subscribe":{"channel":"a"}}`, `> {"id":3,"subscribe":{"channel":"a"}}`)
@@ -247,13 +268,15 @@ func TestSubscriptionExpires(t *testing.T) {
 	s.step(s.translator.Heartbeat, "< {}")
 	s.now = s.now.Add(time.Second)
 	s.step(s.translator.Heartbeat, "< {}", `> {"id":4,"unsubscribe":{"channel":"a"}}`)
-	s.server(`{"id":4,"unsubscribed":{"channel":"a"}}`, `< {"push":{"channel":"a","unsubscribe":{"code":2501,"reason":"subscription expired"}}}`)
+	s.server(`{"id":4,"unsubscribed":{"channel":"a"}}`,
+		`< {"push":{"channel":"a","unsubscribe":{"code":2501,"reason":"subscription expired"}}}`)
 	s.wantIdle()
 }
 
 func TestHistoryReportsGaps(t *testing.T) {
 	s := openStory(t)
-	s.client(`{"id":7,"history":{"channel":"a","limit":5,"since":{"offset":3}}}`, `> {"id":2,"history":{"channel":"a","limit":1,"newest":true}}`)
+	s.client(`{"id":7,"history":{"channel":"a","limit":5,"since":{"offset":3}}}`,
+		`> {"id":2,"history":{"channel":"a","limit":1,"newest":true}}`)
 	s.server(`{"id":2,"history":{"channel":"a","position":{"incarnation":"e","seq":9}}}`,
 		`> {"id":3,"history":{"channel":"a","since":{"incarnation":"e","seq":3},"limit":5}}`)
 	s.server(`{"id":3,"history":{"channel":"a","position":{"incarnation":"e","seq":9},"gap":true}}`,
@@ -263,7 +286,8 @@ func TestHistoryReportsGaps(t *testing.T) {
 // TestSavedState pins the format, because a later release must read it.
 func TestSavedState(t *testing.T) {
 	d := newEndpoint(t).json
-	const state = "\x01" + `{"open":true,"renews":true,"last_id":4,"subs":[{"channel":"a","user":"ann","expires_ms":5},{"channel":"b","by_server":true}],"calls":[{"id":4,"client_id":9,"kind":8}]}`
+	const state = "\x01" +
+		`{"open":true,"renews":true,"last_id":4,"subs":[{"channel":"a","user":"ann","expires_ms":5},{"channel":"b","by_server":true}],"calls":[{"id":4,"client_id":9,"kind":8}]}`
 	restored, err := d.RestoreTranslator("demo", []byte(state))
 	if err != nil {
 		t.Fatal(err)
@@ -273,7 +297,10 @@ func TestSavedState(t *testing.T) {
 	}
 	s := &story{T: t, translator: restored.(*translator)}
 	s.server(`{"id":4,"rpc":{"data":1}}`, `< {"id":9,"rpc":{"data":1}}`)
-	for _, bad := range [][2]string{{"other", state}, {"demo", ""}, {"demo", "\x02{}"}, {"demo", "\x01{"}, {"demo", "\x01" + `{"calls":[{"kind":200}]}`}} {
+	for _, bad := range [][2]string{
+		{"other", state}, {"demo", ""}, {"demo", "\x02{}"}, {"demo", "\x01{"},
+		{"demo", "\x01" + `{"calls":[{"kind":200}]}`},
+	} {
 		if _, err := d.RestoreTranslator(bad[0], []byte(bad[1])); err == nil {
 			t.Errorf("%q: got no error", bad)
 		}
@@ -289,11 +316,13 @@ func TestCloseCodes(t *testing.T) {
 			if f.Code != uint16(c.Code) && c.Code != cause.WrongDataType {
 				t.Errorf("%s: got code %d, want the code from RFC 6455", c.Name, f.Code)
 			}
-		} else if want := c.Reconnect() && c.Code != cause.BadToken; f.Code < 3000 || f.Code > 3999 || (f.Code < 3500) != want {
+		} else if want := c.Reconnect() && c.Code != cause.BadToken; f.Code < 3000 || f.Code > 3999 ||
+			(f.Code < 3500) != want {
 			t.Errorf("%s: got code %d, want a code with reconnect=%t", c.Name, f.Code, want)
 		}
 	}
-	if reason := explain(cause.BadToken, strings.Repeat("€", 100)).Reason; len(reason) > maxReasonBytes || !strings.HasSuffix(reason, "€") {
+	reason := explain(cause.BadToken, strings.Repeat("€", 100)).Reason
+	if len(reason) > maxReasonBytes || !strings.HasSuffix(reason, "€") {
 		t.Errorf("got the reason %q, want whole characters in at most %d bytes", reason, maxReasonBytes)
 	}
 }
@@ -338,7 +367,12 @@ func TestFilter(t *testing.T) {
 
 func TestTTL(t *testing.T) {
 	d := newEndpoint(t).json
-	for left, want := range map[time.Duration]uint32{time.Hour + auth.DefaultLeeway: 3600, 20 * time.Second: 10, -time.Second: 1, 1 << 62: 24*24*3600 - 30} {
+	for left, want := range map[time.Duration]uint32{
+		time.Hour + auth.DefaultLeeway: 3600,
+		20 * time.Second:               10,
+		-time.Second:                   1,
+		1 << 62:                        24*24*3600 - 30,
+	} {
 		if got := d.ttlOf(left); got != want {
 			t.Errorf("%v left: got a TTL of %d, want %d", left, got, want)
 		}

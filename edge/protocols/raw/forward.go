@@ -174,7 +174,10 @@ func (q *queue) change(channels []string, subscribe bool) bool {
 		for failures := 0; !q.conn.Change(q.ctx, channel, subscribe); failures++ {
 			if time.Since(began) >= maxOutage {
 				return inActor(q, func() bool {
-					q.close(cause.Overload, ports.Farewell{Code: uint16(cause.Overload), Reason: "a channel is unavailable"})
+					q.close(cause.Overload, ports.Farewell{
+						Code:   uint16(cause.Overload),
+						Reason: "a channel is unavailable",
+					})
 					return false
 				})
 			}
@@ -255,7 +258,10 @@ func (q *queue) handleFailure(err error, invalid int, elapsed time.Duration) (re
 	case !failed.Temporary:
 		q.close(cause.Kicked, ports.Farewell{Code: policyViolation, Reason: failed.Message})
 	case invalid >= maxInvalid:
-		q.close(cause.Kicked, ports.Farewell{Code: uint16(cause.Internal), Reason: "the application sent an invalid response"})
+		q.close(cause.Kicked, ports.Farewell{
+			Code:   uint16(cause.Internal),
+			Reason: "the application sent an invalid response",
+		})
 	case elapsed >= maxOutage:
 		q.close(cause.Overload, ports.Farewell{Code: uint16(cause.Overload), Reason: "the application is unavailable"})
 	default:

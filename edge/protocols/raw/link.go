@@ -81,7 +81,10 @@ func (d *dialect) RestoreTranslator(_ string, encoded []byte) (ports.Translator,
 	l := d.newLink(state.Path, state.Subprotocol, state.Context)
 	l.handled = state.Handled
 	if state.CloseCode != 0 {
-		l.explanation = &explanation{ports.Farewell{Code: uint16(state.CloseCode), Reason: state.CloseReason}, time.UnixMilli(state.CloseUntilUnixMs)}
+		l.explanation = &explanation{
+			ports.Farewell{Code: uint16(state.CloseCode), Reason: state.CloseReason},
+			time.UnixMilli(state.CloseUntilUnixMs),
+		}
 	}
 	if len(state.Waiting) > 0 {
 		l.queue = &queue{isSigningIn: state.SigningIn}
@@ -96,14 +99,22 @@ func (d *dialect) RestoreTranslator(_ string, encoded []byte) (ports.Translator,
 func (l *link) AppendState(dst []byte) ([]byte, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	state := &carriedv1.RawLink{Subprotocol: l.subprotocol.Value(), Path: l.path, Context: l.context, Handled: l.handled}
+	state := &carriedv1.RawLink{
+		Subprotocol: l.subprotocol.Value(),
+		Path:        l.path,
+		Context:     l.context,
+		Handled:     l.handled,
+	}
 	if e := l.explanation; e != nil {
 		state.CloseCode, state.CloseReason, state.CloseUntilUnixMs = uint32(e.Code), e.Reason, e.until.UnixMilli()
 	}
 	if l.queue != nil {
 		state.SigningIn = l.queue.isSigningIn
 		for _, m := range l.queue.messages {
-			state.Waiting = append(state.Waiting, &carriedv1.RawLink_Message{Text: m.isText, Payload: []byte(m.payload)})
+			state.Waiting = append(state.Waiting, &carriedv1.RawLink_Message{
+				Text:    m.isText,
+				Payload: []byte(m.payload),
+			})
 		}
 	}
 	dst, err := proto.MarshalOptions{}.MarshalAppend(dst, state)
@@ -118,7 +129,8 @@ func (*link) Start(out *ports.Translation) {
 // ToClient implements ports.Translator. If a subscription ends although the backend did not ask
 // for that, closing the connection is the only way to tell the client.
 func (l *link) ToClient(r ports.Reply, out *ports.Translation) {
-	if failed := r.Message.GetUnsubscribed().GetError(); failed != nil && !session.IsUnsubscribedByServer(failed.Message) {
+	failed := r.Message.GetUnsubscribed().GetError()
+	if failed != nil && !session.IsUnsubscribedByServer(failed.Message) {
 		out.Close = cause.MissedPublications
 	}
 	l.mu.Lock()

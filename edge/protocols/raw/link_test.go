@@ -19,7 +19,9 @@ func TestWithdrawnSubscriptionCloses(t *testing.T) {
 	} {
 		ended := &clientv1.Unsubscribed{Error: &clientv1.Error{Code: status.Forbidden, Message: message}}
 		var out ports.Translation
-		new(link).ToClient(ports.Reply{Message: &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: ended}}}, &out)
+		new(link).ToClient(ports.Reply{
+			Message: &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: ended}},
+		}, &out)
 		if out.Close != want {
 			t.Errorf("%s: the close code is %d, want %d", message, out.Close, want)
 		}

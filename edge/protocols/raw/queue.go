@@ -46,7 +46,8 @@ type queue struct {
 	isStopped   bool            // messages have been discarded, so no later one may be sent
 	sender      ports.RawSender // kept for the time after the session has ended
 	user        string          // named by the backend; sender lacks it if the session had already ended
-	isSigningIn bool            // the response to the first message has named the user, so a repeated call omits the user
+	// The response to the first message has named the user, so a repeated call omits the user.
+	isSigningIn bool
 	linger      *time.Timer     // set when the session ends
 	farewell    *ports.Farewell // replaces the dialect's close frame
 }

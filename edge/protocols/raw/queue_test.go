@@ -111,7 +111,10 @@ func TestQueue_HandoverDuringLogin(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		users, paths := make(chan string, 3), Paths{{Pattern: "app", Protocol: Text}}
 		start := func(answer *appv1.MessageAnswer) *dialect {
-			return &dialect{New(recordingBackend{fixedBackend{answer: answer}, users}, paths, slog.New(slog.DiscardHandler)), Text}
+			return &dialect{
+				New(recordingBackend{fixedBackend{answer: answer}, users}, paths, slog.New(slog.DiscardHandler)),
+				Text,
+			}
 		}
 		old := start(&appv1.MessageAnswer{User: "ann", Subscribe: []string{"news"}})
 		c := loginConn{newStuckConn(old, "demo"), new(string)}

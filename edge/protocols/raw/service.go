@@ -28,8 +28,10 @@ const (
 var tenantShare = fair.Share{Num: 1, Den: 2, Min: maxWaitingBytes}
 
 var (
-	errNoHook      = status.Temporary(status.Unavailable, "a raw path needs a backend, but neither the path nor the tenant has hooks, and hooks.url is not set")
-	errSubprotocol = status.Temporary(status.Unavailable, "the application chose a subprotocol that the client has not offered or the path does not list")
+	errNoHook = status.Temporary(status.Unavailable,
+		"a raw path needs a backend, but neither the path nor the tenant has hooks, and hooks.url is not set")
+	errSubprotocol = status.Temporary(status.Unavailable,
+		"the application chose a subprotocol that the client has not offered or the path does not list")
 )
 
 // Backend calls the hooks of all tenants. See hooks.Client.Message.
@@ -130,7 +132,8 @@ func (s *Service) countDiscarded(tenant string, n int) {
 		return
 	}
 	if s.warnedAt.CompareAndSwap(last, now) {
-		s.log.Warn("discarding messages of a closed raw connection that the backend has not accepted", "tenant", tenant, "messages", n)
+		s.log.Warn("discarding messages of a closed raw connection that the backend has not accepted",
+			"tenant", tenant, "messages", n)
 	}
 }
 

@@ -51,7 +51,11 @@ func TestClosedGateStoresNoEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := New(Deps{DataDir: dir, Grants: NewGrants(plainSealer{}, time.Minute, dir), Logger: slog.New(slog.DiscardHandler)})
+	a := New(Deps{
+		DataDir: dir,
+		Grants:  NewGrants(plainSealer{}, time.Minute, dir),
+		Logger:  slog.New(slog.DiscardHandler),
+	})
 	if err := a.Gate.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -51,8 +51,12 @@ const (
 // NewGrants returns a Grants whose lists are initially empty and are stored in dir. The
 // window argument is the resume window.
 func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
-	g := &Grants{sealer: sealer, tokens: newRevocationList("revoked tokens", dir, tokensFile),
-		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile), kicked: newRevocationList("kicked sessions", dir, kicksFile)}
+	g := &Grants{
+		sealer:  sealer,
+		tokens:  newRevocationList("revoked tokens", dir, tokensFile),
+		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile),
+		kicked:  newRevocationList("kicked sessions", dir, kicksFile),
+	}
 	g.SetWindow(window)
 	return g
 }
@@ -117,7 +121,13 @@ func (g *Grants) activeFor() time.Duration { return g.currentWindow() + revocati
 func (g *Grants) newRevocations(ask *clusterv1.ChangeAsk, now time.Time) (all []*clusterv1.Block) {
 	since := g.revoked.nextTimestamp(now)
 	for _, channel := range ask.GetUnsubscribe() {
-		b := &clusterv1.Block{Tenant: ask.GetTenant(), User: ask.GetUser(), Channel: channel, SinceMs: since, UntilMs: now.Add(g.activeFor()).UnixMilli()}
+		b := &clusterv1.Block{
+			Tenant:  ask.GetTenant(),
+			User:    ask.GetUser(),
+			Channel: channel,
+			SinceMs: since,
+			UntilMs: now.Add(g.activeFor()).UnixMilli(),
+		}
 		if ask.GetSession() != "" {
 			b.User, b.Session = "", ask.GetSession()
 		}
@@ -188,7 +198,12 @@ func (a *Lists) applyMissedRevocations(ctx context.Context, blocks []*clusterv1.
 	defer cancel()
 	for _, b := range a.Grants.revoked.merge(blocks, now) {
 		if b.GetUntilMs() > now.UnixMilli() {
-			a.System.Change(ctx, actors.Change{Tenant: b.GetTenant(), User: b.GetUser(), Session: b.GetSession(), Unsubscribe: []string{b.GetChannel()}})
+			a.System.Change(ctx, actors.Change{
+				Tenant:      b.GetTenant(),
+				User:        b.GetUser(),
+				Session:     b.GetSession(),
+				Unsubscribe: []string{b.GetChannel()},
+			})
 		}
 	}
 }

@@ -30,7 +30,9 @@ func newKick(tenant, session string, atMs int64) *clusterv1.Block {
 func (a *Lists) HandleKick(ask *clusterv1.KickAsk) *clusterv1.KickAnswer {
 	if a.Grants != nil {
 		now := time.Now()
-		a.Grants.kicked.merge([]*clusterv1.Block{newKick(ask.GetTenant(), ask.GetSession(), cmp.Or(ask.GetTimeMs(), now.UnixMilli()))}, now)
+		a.Grants.kicked.merge([]*clusterv1.Block{
+			newKick(ask.GetTenant(), ask.GetSession(), cmp.Or(ask.GetTimeMs(), now.UnixMilli())),
+		}, now)
 		defer a.saveList(&a.Grants.kicked.blockList)
 	}
 	return &clusterv1.KickAnswer{Node: a.Node, Had: a.System.KickSession(ask.GetTenant(), ask.GetSession())}

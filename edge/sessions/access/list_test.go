@@ -82,7 +82,8 @@ func TestBlockLists(t *testing.T) {
 			}
 		}
 		must(t, l.save())
-		if again, _ := reloadBlocks(t, dir, now); !bytes.Equal(l.digest(), from.digest()) || !bytes.Equal(again.digest(), from.digest()) {
+		again, _ := reloadBlocks(t, dir, now)
+		if !bytes.Equal(l.digest(), from.digest()) || !bytes.Equal(again.digest(), from.digest()) {
 			t.Fatal("the lists differ")
 		}
 	}
@@ -127,9 +128,16 @@ func TestMergedBlocksAreBounded(t *testing.T) {
 	l := newBlockedUsers(t.TempDir(), smallLimits)
 	block(l, "demo", "ann", now.Add(time.Minute), now)
 	for i := range 1000 {
-		l.merge([]*clusterv1.Block{{Tenant: fmt.Sprint("t", i/100), User: fmt.Sprint(i), SinceMs: int64(i), UntilMs: now.Add(time.Hour).UnixMilli(), Lifted: i%2 == 0}}, now)
+		l.merge([]*clusterv1.Block{{
+			Tenant:  fmt.Sprint("t", i/100),
+			User:    fmt.Sprint(i),
+			SinceMs: int64(i),
+			UntilMs: now.Add(time.Hour).UnixMilli(),
+			Lifted:  i%2 == 0,
+		}}, now)
 	}
-	if blocks, _ := l.list("demo", "", 10, now); len(blocks) != 1 || l.size > l.capacity || l.sizeOf("t0") > l.perTenant {
+	blocks, _ := l.list("demo", "", 10, now)
+	if len(blocks) != 1 || l.size > l.capacity || l.sizeOf("t0") > l.perTenant {
 		t.Errorf("got %v and %d entries, want ann and at most %d", blocks, l.size, l.capacity)
 	}
 }
@@ -218,7 +226,8 @@ func TestReleasedFiles(t *testing.T) {
 	g := NewGrants(plainSealer{}, time.Minute, dir)
 	must(t, g.revoked.load(now))
 	if len(blocks) != 3 || blocked.size != 4 || g.revoked.size != 3 {
-		t.Errorf("got %d blocks in %d entries and %d revocations, want 3, 4 and 3", len(blocks), blocked.size, g.revoked.size)
+		t.Errorf("got %d blocks in %d entries and %d revocations, want 3, 4 and 3",
+			len(blocks), blocked.size, g.revoked.size)
 	}
 	if g.IsGranted(given("demo", "eve"), "0") || !g.IsGranted(given("demo", "ann"), "0") {
 		t.Error("want only the grant of eve to be rejected")
@@ -239,10 +248,12 @@ func TestReleasedFiles(t *testing.T) {
 	must(t, r.loadKickSnapshot(now))
 	var kicks []string
 	for _, b := range r.Grants.kicked.findIf(func(entry) bool { return true }) {
-		kicks = append(kicks, fmt.Sprintf(`{"tenant":%q,"session":%q,"time_ms":%d}`, b.GetTenant(), b.GetSession(), b.GetSinceMs()))
+		kicks = append(kicks,
+			fmt.Sprintf(`{"tenant":%q,"session":%q,"time_ms":%d}`, b.GetTenant(), b.GetSession(), b.GetSinceMs()))
 	}
 	want, _ := os.ReadFile(r.snapshotPath())
-	if isMissing := func(kick string) bool { return !bytes.Contains(want, []byte(kick)) }; len(kicks) != bytes.Count(want, []byte("{")) || slices.ContainsFunc(kicks, isMissing) {
+	isMissing := func(kick string) bool { return !bytes.Contains(want, []byte(kick)) }
+	if len(kicks) != bytes.Count(want, []byte("{")) || slices.ContainsFunc(kicks, isMissing) {
 		t.Errorf("got the kicks %s, want %s", kicks, want)
 	}
 }

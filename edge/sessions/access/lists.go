@@ -28,8 +28,10 @@ const (
 // Nodes use these topics to exchange their lists. Each topic is appended to the NATS
 // subject node.<id>.
 const (
-	BlocksTopic = "node.*.blocks" // exchanges blocked users and revocations; the request is a BlocksAsk and the response is a BlocksAnswer
-	KicksTopic  = "node.*.kicks"  // exchanges kicked sessions; the request is a BlocksAsk with a digest, and the response is a BlocksAnswer
+	// Exchanges blocked users and revocations; the request is a BlocksAsk and the response is a BlocksAnswer.
+	BlocksTopic = "node.*.blocks"
+	// Exchanges kicked sessions; the request is a BlocksAsk with a digest, and the response is a BlocksAnswer.
+	KicksTopic = "node.*.kicks"
 )
 
 // Peers sends requests to the other nodes of the cluster.
@@ -88,7 +90,9 @@ func (a *Lists) activeLists() []*blockList {
 	if a.Grants == nil {
 		return []*blockList{&a.blocks.blockList}
 	}
-	return []*blockList{&a.blocks.blockList, &a.Grants.revoked.blockList, &a.Grants.kicked.blockList, &a.Grants.tokens.blockList}
+	return []*blockList{
+		&a.blocks.blockList, &a.Grants.revoked.blockList, &a.Grants.kicked.blockList, &a.Grants.tokens.blockList,
+	}
 }
 
 // Load reads the blocked users, revoked subscriptions and kicked sessions from the data
@@ -98,7 +102,8 @@ func (a *Lists) Load() {
 	now := time.Now()
 	check := func(path string, err error) {
 		if err != nil {
-			a.Logger.Warn("cannot read part of a stored access list; the missing entries will be restored only if another node has a copy", "path", path, "err", err)
+			a.Logger.Warn("cannot read part of a stored access list; the missing entries will be restored only if another node has a copy",
+				"path", path, "err", err)
 		}
 	}
 	blocks, err := a.blocks.load(now)
@@ -131,7 +136,8 @@ func (a *Lists) checkSaved(path string, err error) {
 		return
 	}
 	if a.saveErrorLoggedMs.CompareAndSwap(last, now) {
-		a.Logger.Warn("cannot save an access list to disk; recent blocks, revocations and kicks may be lost if the node restarts", "path", path, "err", err)
+		a.Logger.Warn("cannot save an access list to disk; recent blocks, revocations and kicks may be lost if the node restarts",
+			"path", path, "err", err)
 	}
 }
 
@@ -142,7 +148,8 @@ func (a *Lists) logOverflow(l *blockList) {
 	case l == &a.blocks.blockList:
 		a.Logger.Warn("the list of blocked users is full; rejecting new blocks", "tenant", tenant)
 	default:
-		a.Logger.Warn("a revocation list is full; this tenant's older grants or resume tokens will be rejected even if they were not revoked", "list", l.name, "tenant", tenant)
+		a.Logger.Warn("a revocation list is full; this tenant's older grants or resume tokens will be rejected even if they were not revoked",
+			"list", l.name, "tenant", tenant)
 	}
 }
 
@@ -181,27 +188,39 @@ func (a *Lists) Sync(ctx context.Context, peers Peers) {
 		}
 	}
 	if len(others) > 0 {
-		a.Logger.Info("cannot fetch blocks, revocations and kicks because no other node responded; will retry", "asked", others)
+		a.Logger.Info("cannot fetch blocks, revocations and kicks because no other node responded; will retry",
+			"asked", others)
 	}
 }
 
 // syncWith merges the lists of the given node into the local lists. It reports whether all
 // lists were received.
 func (a *Lists) syncWith(ctx context.Context, peers Peers, node string) bool {
-	ok := a.syncList(ctx, peers, node, BlocksTopic, &clusterv1.BlocksAsk{Digest: a.blocks.digest()}, func(blocks []*clusterv1.Block) { a.applyBlocks(blocks) })
+	ok := a.syncList(ctx, peers, node, BlocksTopic, &clusterv1.BlocksAsk{Digest: a.blocks.digest()},
+		func(blocks []*clusterv1.Block) { a.applyBlocks(blocks) })
 	if !ok || a.Grants == nil {
 		return ok
 	}
 	ask := &clusterv1.BlocksAsk{Channels: true, Digest: a.Grants.revoked.digest()}
-	return a.syncList(ctx, peers, node, BlocksTopic, ask, func(blocks []*clusterv1.Block) { a.applyMissedRevocations(ctx, blocks) }) &&
-		a.syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()}, a.applyMissedKicks) &&
-		a.syncList(ctx, peers, node, BlocksTopic, &clusterv1.BlocksAsk{Tokens: true, Digest: a.Grants.tokens.digest()}, a.applyMissedTokens)
+	return a.syncList(ctx, peers, node, BlocksTopic, ask, func(blocks []*clusterv1.Block) {
+		a.applyMissedRevocations(ctx, blocks)
+	}) &&
+		a.syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()},
+			a.applyMissedKicks) &&
+		a.syncList(ctx, peers, node, BlocksTopic,
+			&clusterv1.BlocksAsk{Tokens: true, Digest: a.Grants.tokens.digest()}, a.applyMissedTokens)
 }
 
 // syncList fetches one list from another node, page by page. The other node does not send
 // any entries if its list matches the digest in the request. syncList reports whether the
 // node responded to every request.
-func (a *Lists) syncList(ctx context.Context, peers Peers, node, topic string, ask *clusterv1.BlocksAsk, apply func([]*clusterv1.Block)) bool {
+func (a *Lists) syncList(
+	ctx context.Context,
+	peers Peers,
+	node, topic string,
+	ask *clusterv1.BlocksAsk,
+	apply func([]*clusterv1.Block),
+) bool {
 	for {
 		data, responded := peers.Request(ctx, []string{node}, topic, ask)[node]
 		answer := new(clusterv1.BlocksAnswer)
@@ -239,9 +258,10 @@ type Stats struct {
 	RevokedTokens int `metric:"hawser_node_token_revocations"`
 	// Number of times that a user could not be blocked because too many users were already blocked.
 	BlocksRejected uint64 `metric:"hawser_node_blocks_rejected_total"`
-	// Number of entries removed from the list of revoked subscriptions, revoked tokens or kicked sessions because the list was full.
-	// Only entries less than 24 hours old are counted. To stay safe, the node then rejects all of the tenant's older
-	// grants, tokens or resume tokens, including ones that were never revoked.
+	// Number of entries removed from the list of revoked subscriptions, revoked tokens or kicked sessions
+	// because the list was full. Only entries less than 24 hours old are counted. To stay safe, the node
+	// then rejects all of the tenant's older grants, tokens or resume tokens, including ones that were
+	// never revoked.
 	RevocationsReplaced uint64 `metric:"hawser_node_revocations_overflow_total"`
 	// Number of failed attempts to save the lists of blocked users, revoked subscriptions and kicked sessions to the
 	// data directory.

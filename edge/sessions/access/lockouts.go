@@ -89,5 +89,6 @@ func (g *Grants) DescribeLockouts(now time.Time) string {
 		return ""
 	}
 	return fmt.Sprintf(`token demands lock out users whose tokens have no "iat" claim (%d in the last hour), such as %q of tenant %q; `+
-		`sign "iat", or run "hawser token lift-demand TENANT USER"`, len(l.seenAt), names.Clip(latest.user), latest.tenant)
+		`sign "iat", or run "hawser token lift-demand TENANT USER"`,
+		len(l.seenAt), names.Clip(latest.user), latest.tenant)
 }

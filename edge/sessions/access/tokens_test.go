@@ -17,7 +17,13 @@ func TestTokensStayRevoked(t *testing.T) {
 	g := NewGrants(plainSealer{}, time.Minute, dir)
 	g.tokens.perTenant = 20
 	for i := range int64(50) {
-		g.tokens.merge([]*clusterv1.Block{{Tenant: "demo", User: fmt.Sprint(i), Channel: tokensChannel, SinceMs: 1000 + i, UntilMs: math.MaxInt64}}, now)
+		g.tokens.merge([]*clusterv1.Block{{
+			Tenant:  "demo",
+			User:    fmt.Sprint(i),
+			Channel: tokensChannel,
+			SinceMs: 1000 + i,
+			UntilMs: math.MaxInt64,
+		}}, now)
 	}
 	if err := g.tokens.save(); err != nil {
 		t.Fatal(err)
@@ -25,7 +31,8 @@ func TestTokensStayRevoked(t *testing.T) {
 	a := New(Deps{DataDir: dir, Grants: NewGrants(plainSealer{}, time.Minute, dir)})
 	a.Load()
 	for i := range int64(50) {
-		if at := a.Grants.TokensRevokedAt("demo", fmt.Sprint(i)); at.UnixMilli() < 1000+i || !a.Grants.TokensRevokedAt("other", fmt.Sprint(i)).IsZero() {
+		at := a.Grants.TokensRevokedAt("demo", fmt.Sprint(i))
+		if at.UnixMilli() < 1000+i || !a.Grants.TokensRevokedAt("other", fmt.Sprint(i)).IsZero() {
 			t.Errorf("user %d: got %v, or a revocation in another tenant", i, at)
 		}
 	}
@@ -37,7 +44,11 @@ func TestTokensStayRevoked(t *testing.T) {
 // TestLiftedDemand lifts a user's own entry and one that a cutoff has replaced, and then restarts.
 func TestLiftedDemand(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
-	a := New(Deps{DataDir: dir, Grants: NewGrants(plainSealer{}, time.Minute, dir), Logger: slog.New(slog.DiscardHandler)})
+	a := New(Deps{
+		DataDir: dir,
+		Grants:  NewGrants(plainSealer{}, time.Minute, dir),
+		Logger:  slog.New(slog.DiscardHandler),
+	})
 	a.Grants.tokens.perTenant = 20
 	demand := func(user int64, atMs int64) {
 		a.Grants.tokens.merge([]*clusterv1.Block{newTokenDemand("demo", fmt.Sprint(user), atMs)}, now)

@@ -42,7 +42,8 @@ type Hooks struct {
 	Path func(rawPath string) *hooks.Client
 	// PathClients lists the clients that Path can return.
 	PathClients []*hooks.Client
-	// Base is the configuration of Shared. It also supplies Timeout, Claims and ClaimFilter to the client of each tenant.
+	// Base is the configuration of Shared. It also supplies Timeout, Claims and ClaimFilter to the client
+	// of each tenant.
 	Base     hooks.Config
 	Recorder hooks.Recorder
 	// Log must suppress repeated lines.
@@ -113,8 +114,18 @@ func (e *hookEndpoint) open(h *Hooks) (client, replaced *hooks.Client) {
 	}
 	replaced = e.client
 	var err error
-	e.client, err = hooks.New(hooks.Config{URL: own.URL, Token: own.Token.Reveal(), Headers: own.Headers, Methods: own.RPC, MaxInFlight: maxHookRequests, CacheBytes: maxHookCacheBytes,
-		Timeout: h.Base.Timeout, Claims: h.Base.Claims, ClaimFilter: h.Base.ClaimFilter, Log: log}, h.Recorder, h.NewReporter(e.tenant, own.URL))
+	e.client, err = hooks.New(hooks.Config{
+		URL:         own.URL,
+		Token:       own.Token.Reveal(),
+		Headers:     own.Headers,
+		Methods:     own.RPC,
+		MaxInFlight: maxHookRequests,
+		CacheBytes:  maxHookCacheBytes,
+		Timeout:     h.Base.Timeout,
+		Claims:      h.Base.Claims,
+		ClaimFilter: h.Base.ClaimFilter,
+		Log:         log,
+	}, h.Recorder, h.NewReporter(e.tenant, own.URL))
 	if err != nil {
 		log.Error("the hook settings of a tenant are invalid; its hook requests fail", "err", err)
 	}

@@ -33,7 +33,8 @@ func (p Pools) viewFor(v *ring.View, tenant, session string) *ring.View {
 	return v.ForSession(p.Of(tenant), tenant, session)
 }
 
-// HomeOf returns the node that the ring assigns to a session, whatever the loads are. It returns "" if the ring is empty.
+// HomeOf returns the node that the ring assigns to a session, whatever the loads are. It returns "" if the
+// ring is empty.
 func (p Pools) HomeOf(v *ring.View, tenant, session string) string {
 	owner, _ := p.viewFor(v, tenant, session).Ring.Owner(ring.Key(tenant, session))
 	return owner
@@ -129,6 +130,11 @@ func (m *PoolMover) invite(v *ring.View, c *actors.Conn) bool {
 	if to == "" {
 		return false
 	}
-	c.Invite(&clientv1.Move{Url: v.Node(to).GetPublicUrl(), Node: to, WithinMs: uint32(m.Within().Milliseconds()), Reason: "rebalance"})
+	c.Invite(&clientv1.Move{
+		Url:      v.Node(to).GetPublicUrl(),
+		Node:     to,
+		WithinMs: uint32(m.Within().Milliseconds()),
+		Reason:   "rebalance",
+	})
 	return true
 }

@@ -14,7 +14,11 @@ import (
 // Block prevents a user from connecting to any node until the given time. It returns the
 // number of closed connections and a list of the nodes that did not respond. Those nodes
 // receive the block the next time they sync their access lists.
-func (r *Registry) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, unanswered []string, err error) {
+func (r *Registry) Block(
+	ctx context.Context,
+	tenant, user string,
+	until time.Time,
+) (sessions int, unanswered []string, err error) {
 	r.settle(tenant, user, "")
 	b, sessions, err := r.Access.Block(tenant, user, until)
 	if err != nil {
@@ -37,7 +41,9 @@ func (r *Registry) Unblock(ctx context.Context, tenant, user string) (blocked bo
 
 // SendBlock sends an entry that blocks or unblocks a user to all nodes, including this one.
 func (r *Registry) SendBlock(ctx context.Context, b *clusterv1.Block) (sessions int, unanswered []string) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), blocksCall, &clusterv1.BlocksAsk{Blocks: []*clusterv1.Block{b}})
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), blocksCall, &clusterv1.BlocksAsk{
+		Blocks: []*clusterv1.Block{b},
+	})
 	for _, a := range answers {
 		sessions += int(a.GetSessions())
 	}
@@ -57,7 +63,11 @@ func (r *Registry) OtherNodes() []string { return r.sessionNodeIDs()[1:] }
 
 // Request implements access.Peers.
 func (r *Registry) Request(ctx context.Context, nodes []string, topic string, request proto.Message) map[string][]byte {
-	m := nodecall.Method[proto.Message, []byte]{Name: topic, Request: nodecall.ProtoCodec[proto.Message](), Response: nodecall.Bytes}
+	m := nodecall.Method[proto.Message, []byte]{
+		Name:     topic,
+		Request:  nodecall.ProtoCodec[proto.Message](),
+		Response: nodecall.Bytes,
+	}
 	responses, _ := requestAll(ctx, r, nodes, m, request)
 	return responses
 }

@@ -41,13 +41,16 @@ func (r *Registry) addHandlers() {
 	handle(r, trafficCall, r.enqueue, r.handleTraffic)
 	handle(r, busiestCall, r.enqueue, r.handleBusiest)
 	handle(r, fateCall, r.enqueue, r.handleFate)
-	handle(r, followCall, r.enqueue, func(ask *clusterv1.FollowAsk) *clusterv1.FollowAnswer { return r.Tracer.Handle(ask, time.Now()) })
+	handle(r, followCall, r.enqueue, func(ask *clusterv1.FollowAsk) *clusterv1.FollowAnswer {
+		return r.Tracer.Handle(ask, time.Now())
+	})
 	handle(r, linksCall, r.enqueue, func(*clusterv1.LinksAsk) *clusterv1.LinksAnswer { return r.Links() })
 	handle(r, changeCall, r.runConcurrently, r.handleChange)
 	handle(r, kickCall, r.runConcurrently, r.handleKick)
 	handle(r, kicksCall, r.runConcurrently, r.Access.HandleKicks)
 	handle(r, blocksCall, r.runConcurrently, r.handleBlocks)
-	handle(r, subscribersCall, func(run func()) bool { run(); return true }, r.handleSubscribers) // needs no scan, so it does not wait in the queue
+	// Needs no scan, so it does not wait in the queue.
+	handle(r, subscribersCall, func(run func()) bool { run(); return true }, r.handleSubscribers)
 }
 
 var errNoResponse = errors.New("registry: the handler has no response")

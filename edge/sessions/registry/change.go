@@ -26,9 +26,13 @@ const (
 // Change updates the matching sessions on all nodes as the request specifies. It returns
 // the merged result and the nodes that did not respond. A request without any updates only
 // clears the backend's cached authorization decisions for the user.
-func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *clusterv1.ChangeAnswer, unanswered []string) {
+func (r *Registry) Change(
+	ctx context.Context,
+	ask *clusterv1.ChangeAsk,
+) (all *clusterv1.ChangeAnswer, unanswered []string) {
 	if ask.GetSession() != "" && len(ask.GetSubscribe()) == 0 && ask.GetRawCloseCode() == 0 && r.usesApprovals() {
-		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached the backend's authorization decisions for the user
+		// Any node may have cached the backend's authorization decisions for the user.
+		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession())
 	}
 	ask.Withdrawn = r.Access.NewRevocations(ask)
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeCall, ask)
@@ -94,14 +98,27 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 		return answer
 	}
 	if code := ask.GetCloseCode(); code != 0 {
-		sessions := r.System.ExplainClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{Code: uint16(code), Reason: ask.GetCloseReason()})
+		sessions := r.System.ExplainClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{
+			Code:   uint16(code),
+			Reason: ask.GetCloseReason(),
+		})
 		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	}
 	if code := ask.GetRawCloseCode(); code != 0 {
-		sessions := r.System.ExplainRawClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{Code: uint16(code), Reason: ask.GetCloseReason()})
+		sessions := r.System.ExplainRawClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{
+			Code:   uint16(code),
+			Reason: ask.GetCloseReason(),
+		})
 		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	}
-	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe(), Data: ask.GetData()}
+	change := actors.Change{
+		Tenant:      ask.GetTenant(),
+		User:        ask.GetUser(),
+		Session:     ask.GetSession(),
+		Subscribe:   ask.GetSubscribe(),
+		Unsubscribe: ask.GetUnsubscribe(),
+		Data:        ask.GetData(),
+	}
 	if ms := ask.GetOpenedBeforeMs(); ms != 0 {
 		change.OpenedBefore = time.UnixMilli(ms)
 	}
@@ -109,7 +126,10 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 		r.System.KickMembers(ask.GetTenant(), ask.GetUser(), cause.Kicked)
 	}
 	if ask.GetRefresh() {
-		change.Renew = &actors.Renewal{Claims: ask.GetClaims(), Expires: time.Duration(min(ask.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond}
+		change.Renew = &actors.Renewal{
+			Claims:  ask.GetClaims(),
+			Expires: time.Duration(min(ask.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond,
+		}
 	}
 	if len(ask.GetSubscribe()) == 0 { // the backend's earlier authorization decisions may no longer apply
 		r.ClearDecisions(ask.GetTenant(), ask.GetUser(), ask.GetSession())
@@ -123,7 +143,12 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 	sessions, unchanged := r.System.Change(ctx, change)
 	answer := &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	for _, u := range unchanged {
-		refusal := &clusterv1.ChangeAnswer_Refusal{Session: u.Session, Channel: u.Channel, Code: 500, Message: "internal error; see the node's log for details"}
+		refusal := &clusterv1.ChangeAnswer_Refusal{
+			Session: u.Session,
+			Channel: u.Channel,
+			Code:    500,
+			Message: "internal error; see the node's log for details",
+		}
 		var status ports.StatusError
 		if errors.As(u.Err, &status) {
 			refusal.Code, refusal.Message, refusal.Temporary = status.Status()
@@ -135,16 +160,23 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 
 // handleChannels lists the channels that have subscribers on this node.
 func (r *Registry) handleChannels(ask *clusterv1.ChannelsAsk) *clusterv1.ChannelsAnswer {
-	found, more := r.System.Channels(ask.GetTenant(), cmp.Or(ask.GetPattern(), ">"), ask.GetAfter(), min(int(ask.GetLimit()), maxListed))
+	found, more := r.System.Channels(ask.GetTenant(), cmp.Or(ask.GetPattern(), ">"), ask.GetAfter(),
+		min(int(ask.GetLimit()), maxListed))
 	answer := &clusterv1.ChannelsAnswer{More: more}
 	for _, c := range found {
-		answer.Channels = append(answer.Channels, &clusterv1.ChannelsAnswer_Channel{Channel: c.Channel, Subscribers: uint32(c.Subscribers)})
+		answer.Channels = append(answer.Channels, &clusterv1.ChannelsAnswer_Channel{
+			Channel:     c.Channel,
+			Subscribers: uint32(c.Subscribers),
+		})
 	}
 	return answer
 }
 
 // Channels returns a sorted page of the channels that have subscribers on any node.
-func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (all *clusterv1.ChannelsAnswer, unanswered []string) {
+func (r *Registry) Channels(
+	ctx context.Context,
+	ask *clusterv1.ChannelsAsk,
+) (all *clusterv1.ChannelsAnswer, unanswered []string) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelsCall, ask)
 	all = &clusterv1.ChannelsAnswer{}
 	end := "" // if any node truncated its list, the merged list must stop at this channel
@@ -166,7 +198,9 @@ func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (al
 			all.Channels = append(all.Channels, &clusterv1.ChannelsAnswer_Channel{Channel: channel, Subscribers: n})
 		}
 	}
-	slices.SortFunc(all.Channels, func(a, b *clusterv1.ChannelsAnswer_Channel) int { return cmp.Compare(a.GetChannel(), b.GetChannel()) })
+	slices.SortFunc(all.Channels, func(a, b *clusterv1.ChannelsAnswer_Channel) int {
+		return cmp.Compare(a.GetChannel(), b.GetChannel())
+	})
 	most := min(len(all.Channels), int(ask.GetLimit()))
 	all.More = end != "" || most < len(all.Channels)
 	all.Channels = all.Channels[:most]

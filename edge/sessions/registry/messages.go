@@ -39,7 +39,8 @@ func (r *Registry) homeOf(channel string) string {
 // requireLocal returns an error if a channel is stored in another region.
 func (r *Registry) requireLocal(channel string) error {
 	if home := r.homeOf(channel); home != "" {
-		return api.Errorf(api.ReasonInvalid, "channel %s is stored in region %s; run the command in that region", channel, home)
+		return api.Errorf(api.ReasonInvalid, "channel %s is stored in region %s; run the command in that region",
+			channel, home)
 	}
 	return nil
 }
@@ -78,7 +79,11 @@ func (r *Registry) Newest(ctx context.Context, tenant, channel string, limit int
 }
 
 // Publish implements admin.Messages.
-func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, m api.PublishMessage) (*api.Published, error) {
+func (r *Registry) Publish(
+	ctx context.Context,
+	tenant, channel, key string,
+	m api.PublishMessage,
+) (*api.Published, error) {
 	data := m.Data
 	var text *string // stays nil for JSON null, which is not a string
 	if json.Unmarshal(data, &text) == nil && text != nil {

@@ -21,34 +21,39 @@ import (
 
 // Deps holds the components of the node that a Registry uses.
 type Deps struct {
-	Node           string // ID of this node
-	View           func() *ring.View
-	System         *actors.System
-	Fabric         *fabric.Fabric
-	Broker         Broker
-	States         States
-	HomeOf         func(channel string) string // returns the other region that stores a channel, or ""; may be nil
-	Presence       *presence.Service
-	Journal        func() *journal.Journal            // returns nil if the journal is disabled
-	ClearDecisions func(tenant, user, session string) // discards the backend's cached authorization decisions for a user or an anonymous session
+	Node     string // ID of this node
+	View     func() *ring.View
+	System   *actors.System
+	Fabric   *fabric.Fabric
+	Broker   Broker
+	States   States
+	HomeOf   func(channel string) string // returns the other region that stores a channel, or ""; may be nil
+	Presence *presence.Service
+	Journal  func() *journal.Journal // returns nil if the journal is disabled
+	// Discards the backend's cached authorization decisions for a user or an anonymous session.
+	ClearDecisions func(tenant, user, session string)
 	Access         *access.Lists
-	Recount        func(tenant, channel string) // is told that the subscribers of a channel have changed on another node; may be nil
+	// Is told that the subscribers of a channel have changed on another node; may be nil.
+	Recount func(tenant, channel string)
 
 	// These functions read the node's current configuration.
-	Rule     func(tenant, channel string) (r channelrule.Rule, known bool) // first matching channel rule
-	Subject  func(tenant, channel string) string                           // NATS subject for publishing to a channel
-	HasHooks func() bool                                                   // reports whether hooks.url or the hooks of a path are set
+	Rule    func(tenant, channel string) (r channelrule.Rule, known bool) // first matching channel rule
+	Subject func(tenant, channel string) string                           // NATS subject for publishing to a channel
+	// Reports whether hooks.url or the hooks of a path are set.
+	HasHooks func() bool
 	Overview
 }
 
 // Overview holds the data sources for the console and the "hawser trace" command.
 type Overview struct {
-	Steps    func(length time.Duration, after int64) []*clusterv1.TrafficStep // this node's traffic history
-	Links    func() *clusterv1.LinksAnswer                                    // returns this node's connections to clients, NATS, load balancers and backends
-	NATS     func() *api.NATS                                                 // returns nil if the state of NATS is unknown
-	Webhooks func(context.Context) (*api.Webhooks, error)                     // state of the webhook receivers
-	Tracer   *TracePublisher                                                  // sends this node's trace events
-	IsSilent func(node string) bool                                           // reports whether a node's heartbeats have stopped; may be nil
+	Steps func(length time.Duration, after int64) []*clusterv1.TrafficStep // this node's traffic history
+	// Returns this node's connections to clients, NATS, load balancers and backends.
+	Links    func() *clusterv1.LinksAnswer
+	NATS     func() *api.NATS                             // returns nil if the state of NATS is unknown
+	Webhooks func(context.Context) (*api.Webhooks, error) // state of the webhook receivers
+	Tracer   *TracePublisher                              // sends this node's trace events
+	// Reports whether a node's heartbeats have stopped; may be nil.
+	IsSilent func(node string) bool
 }
 
 // Registry responds to requests about this node's sessions and channels, and merges the
@@ -65,7 +70,11 @@ type Registry struct {
 // New returns a registry. The registry responds to other nodes only after both Listen and
 // Run have been called.
 func New(d Deps) *Registry {
-	r := &Registry{Deps: d, queue: make(chan func(), maxQueuedRequests), changeSlots: make(chan struct{}, maxConcurrentChanges)}
+	r := &Registry{
+		Deps:        d,
+		queue:       make(chan func(), maxQueuedRequests),
+		changeSlots: make(chan struct{}, maxConcurrentChanges),
+	}
 	r.handlers = map[string]handler{}
 	r.addHandlers()
 	return r

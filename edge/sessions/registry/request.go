@@ -46,10 +46,18 @@ func (r *Registry) sessionNodeIDs() []string {
 
 // requestAll sends a request to the given nodes in parallel. It returns the responses by
 // node ID, and the sorted IDs of the nodes that did not respond.
-func requestAll[Q, A any](ctx context.Context, r *Registry, nodes []string, m nodecall.Method[Q, A], request Q) (answers map[string]A, silent []string) {
+func requestAll[Q, A any](
+	ctx context.Context,
+	r *Registry,
+	nodes []string,
+	m nodecall.Method[Q, A],
+	request Q,
+) (answers map[string]A, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	answers, failures := nodecall.All(nodes, maxParallelRequests, func(node string) (A, error) { return m.Call(ctx, r.request, node, request) })
+	answers, failures := nodecall.All(nodes, maxParallelRequests, func(node string) (A, error) {
+		return m.Call(ctx, r.request, node, request)
+	})
 	return answers, slices.Sorted(maps.Keys(failures))
 }
 
@@ -98,6 +106,7 @@ func (r *Registry) CheckResponses(unanswered []string) error {
 	if len(unanswered) == 0 {
 		return nil
 	}
-	message := "no response from " + strings.Join(unanswered, ", ") + ", which may host matching sessions; retry the request"
+	message := "no response from " + strings.Join(unanswered, ", ") +
+		", which may host matching sessions; retry the request"
 	return &status.Error{Code: status.CodeUnavailable, Message: message, Temporary: true}
 }

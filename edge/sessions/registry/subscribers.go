@@ -17,7 +17,10 @@ func (r *Registry) handleSubscribers(ask *clusterv1.SubscribersAsk) *clusterv1.C
 		if n == 0 {
 			continue
 		}
-		answer.Channels = append(answer.Channels, &clusterv1.ChannelsAnswer_Channel{Channel: channel, Subscribers: uint32(n)})
+		answer.Channels = append(answer.Channels, &clusterv1.ChannelsAnswer_Channel{
+			Channel:     channel,
+			Subscribers: uint32(n),
+		})
 		if i < int(ask.GetChanged()) && ask.GetNode() != r.Node && r.Recount != nil {
 			r.Recount(ask.GetTenant(), channel)
 		}
@@ -27,7 +30,12 @@ func (r *Registry) handleSubscribers(ask *clusterv1.SubscribersAsk) *clusterv1.C
 
 // Subscribers returns the number of connections on all nodes that are subscribed to each channel.
 // The other nodes call Deps.Recount for the first "changed" channels.
-func (r *Registry) Subscribers(ctx context.Context, tenant string, channels []string, changed int) (map[string]int, error) {
+func (r *Registry) Subscribers(
+	ctx context.Context,
+	tenant string,
+	channels []string,
+	changed int,
+) (map[string]int, error) {
 	ask, counts := &clusterv1.SubscribersAsk{Tenant: tenant, Node: r.Node}, make(map[string]int, len(channels))
 	for i, channel := range channels {
 		if _, repeated := counts[channel]; repeated {
@@ -52,7 +60,10 @@ func (r *Registry) Subscribers(ctx context.Context, tenant string, channels []st
 
 // TenantConnections returns the number of a tenant's connections on all nodes.
 func (r *Registry) TenantConnections(ctx context.Context, tenant string) (n int, err error) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersCall, &clusterv1.SubscribersAsk{Tenant: tenant, Node: r.Node})
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersCall, &clusterv1.SubscribersAsk{
+		Tenant: tenant,
+		Node:   r.Node,
+	})
 	for _, a := range answers {
 		n += int(a.GetConnections())
 	}

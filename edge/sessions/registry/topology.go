@@ -36,7 +36,8 @@ const (
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksCall, new(clusterv1.LinksAsk))
 	t := &topology{nodes: r.View().State.GetNodes(), answers: answers, silent: unanswered, nats: r.NATS()}
-	if all, err := r.Webhooks(ctx); err == nil { // errors are ignored, because the topology view already shows unavailable JetStream streams under NATS
+	if all, err := r.Webhooks(ctx); err == nil {
+		// Errors are ignored, because the topology view already shows unavailable JetStream streams under NATS.
 		t.webhooks = all.Webhooks
 	}
 	return t.build(), nil
@@ -55,7 +56,13 @@ type topology struct {
 
 func (t *topology) build() *api.Topology {
 	t.out = api.Topology{Parts: []api.Part{}, Links: []api.Link{}, Unanswered: t.silent}
-	clients := api.Part{ID: clientsPart, Kind: "clients", Name: "Clients", State: api.StateOK, Text: t.describeProtocols()}
+	clients := api.Part{
+		ID:    clientsPart,
+		Kind:  "clients",
+		Name:  "Clients",
+		State: api.StateOK,
+		Text:  t.describeProtocols(),
+	}
 	for _, a := range t.answers {
 		clients.Count += a.GetSockets()
 	}
@@ -111,7 +118,13 @@ func (t *topology) addNode(n *clusterv1.Node) {
 		return
 	}
 	t.addLink(api.Link{From: clientsPart, To: part.ID, Kind: "clients", State: part.State, Count: a.GetSockets()})
-	nats := api.Link{From: part.ID, To: natsPart, Kind: "messages", State: api.StateOK, Text: fmt.Sprintf("%d of %d connections are up", a.GetNatsUp(), a.GetNats())}
+	nats := api.Link{
+		From:  part.ID,
+		To:    natsPart,
+		Kind:  "messages",
+		State: api.StateOK,
+		Text:  fmt.Sprintf("%d of %d connections are up", a.GetNatsUp(), a.GetNats()),
+	}
 	switch {
 	case a.GetNatsUp() == 0:
 		nats.State = api.StateFailed
@@ -129,7 +142,13 @@ func (t *topology) addRelays() {
 	for home, a := range t.answers {
 		for entry, n := range a.GetRelayed() {
 			if t.answers[entry] != nil { // skip relaying nodes that are gone or not responding
-				all = append(all, api.Link{From: api.NodePart(entry), To: api.NodePart(home), Kind: "clients", State: api.StateOK, Count: n})
+				all = append(all, api.Link{
+					From:  api.NodePart(entry),
+					To:    api.NodePart(home),
+					Kind:  "clients",
+					State: api.StateOK,
+					Count: n,
+				})
 			}
 		}
 	}
@@ -191,11 +210,13 @@ func (t *topology) natsServers() api.Part {
 	}
 	for _, s := range t.nats.Streams {
 		if s.Reason != "" {
-			part.State, part.Text = api.StateFailed, fmt.Sprintf("JetStream stream %s is unavailable: %s", s.Name, s.Reason)
+			part.State = api.StateFailed
+			part.Text = fmt.Sprintf("JetStream stream %s is unavailable: %s", s.Name, s.Reason)
 			return part
 		}
 		if s.Missing > 0 {
-			part.State, part.Text = api.StateWarning, fmt.Sprintf("JetStream stream %s is missing %d of %d replicas", s.Name, s.Missing, s.Replicas)
+			part.State = api.StateWarning
+			part.Text = fmt.Sprintf("JetStream stream %s is missing %d of %d replicas", s.Name, s.Missing, s.Replicas)
 		}
 	}
 	return part
@@ -205,7 +226,13 @@ func (t *topology) natsServers() api.Part {
 // hawser.
 func (t *topology) addApplications() {
 	hooks := api.Part{ID: hooksPart, Kind: "application", State: api.StateOK, Text: "responds to hook requests"}
-	callers := api.Part{ID: callersPart, Kind: "application", Name: "Applications", State: api.StateOK, Text: "call the HTTP and gRPC API"}
+	callers := api.Part{
+		ID:    callersPart,
+		Kind:  "application",
+		Name:  "Applications",
+		State: api.StateOK,
+		Text:  "call the HTTP and gRPC API",
+	}
 	calls := false
 	for _, id := range slices.Sorted(maps.Keys(t.answers)) {
 		a := t.answers[id]
@@ -218,9 +245,16 @@ func (t *topology) addApplications() {
 			hooks.Name = a.GetHooks()
 			t.addLink(link)
 		}
-		if trouble := a.GetApplicationsTrouble(); a.GetApplications() != "" || trouble != "" { // backends can also call the API over NATS, without a listener
+		if trouble := a.GetApplicationsTrouble(); a.GetApplications() != "" || trouble != "" {
+			// Backends can also call the API over NATS, without a listener.
 			calls = true
-			link := api.Link{From: callersPart, To: api.NodePart(id), Kind: "messages", State: api.StateOK, Text: a.GetApplications()}
+			link := api.Link{
+				From:  callersPart,
+				To:    api.NodePart(id),
+				Kind:  "messages",
+				State: api.StateOK,
+				Text:  a.GetApplications(),
+			}
 			if trouble != "" {
 				link.State, link.Text = api.StateWarning, trouble
 				callers.State, callers.Text = api.StateWarning, "API calls are failing"
@@ -235,7 +269,13 @@ func (t *topology) addApplications() {
 		t.out.Parts = append(t.out.Parts, callers)
 	}
 	for _, w := range t.webhooks {
-		part := api.Part{ID: "application/webhook/" + w.Name, Kind: "application", Name: w.Name, State: api.StateOK, Text: "webhook"}
+		part := api.Part{
+			ID:    "application/webhook/" + w.Name,
+			Kind:  "application",
+			Name:  w.Name,
+			State: api.StateOK,
+			Text:  "webhook",
+		}
 		switch {
 		case w.Down != "":
 			part.State, part.Text = api.StateFailed, "webhook: "+w.Down
@@ -244,7 +284,13 @@ func (t *topology) addApplications() {
 		}
 		t.out.Parts = append(t.out.Parts, part)
 		if t.answers[w.Node] != nil {
-			t.addLink(api.Link{From: api.NodePart(w.Node), To: part.ID, Kind: "messages", State: part.State, Text: fmt.Sprintf("%d events pending", w.Waiting)})
+			t.addLink(api.Link{
+				From:  api.NodePart(w.Node),
+				To:    part.ID,
+				Kind:  "messages",
+				State: part.State,
+				Text:  fmt.Sprintf("%d events pending", w.Waiting),
+			})
 		}
 	}
 }

@@ -23,24 +23,36 @@ import (
 var _ admin.Tracer = (*Registry)(nil)
 
 const (
-	traceEventsSubject = "follow."   // subject prefix for FollowNews messages; the trace ID is appended
-	maxQueuedBatches   = 64          // maximum number of queued batches of trace events; events in further batches are dropped and counted as omitted
-	traceStopTimeout   = time.Second // if a node misses the stop request, its trace expires anyway
+	traceEventsSubject = "follow." // subject prefix for FollowNews messages; the trace ID is appended
+	// Maximum number of queued batches of trace events; events in further batches are dropped and counted as omitted.
+	maxQueuedBatches = 64
+	traceStopTimeout = time.Second // if a node misses the stop request, its trace expires anyway
 )
 
 // NewTraceSender returns the function that a TracePublisher uses to send events over NATS.
 func NewTraceSender(f *fabric.Fabric) func(id string, news *clusterv1.FollowNews) {
 	return func(id string, news *clusterv1.FollowNews) {
 		if data, err := proto.Marshal(news); err == nil {
-			_ = f.Tell(traceEventsSubject+id, data) // if NATS is down, the node that requested the trace reports this node as unresponsive
+			// If NATS is down, the node that requested the trace reports this node as unresponsive.
+			_ = f.Tell(traceEventsSubject+id, data)
 		}
 	}
 }
 
 // Follow implements admin.Tracer.
 func (r *Registry) Follow(ctx context.Context, q api.TraceQuery, show func(api.TraceEvent)) error {
-	f := &traceRequest{registry: r, batches: make(chan *clusterv1.FollowNews, maxQueuedBatches), renewed: make(chan []api.TraceEvent, 1),
-		ask: &clusterv1.FollowAsk{Id: rand.Text(), Tenant: q.Tenant, User: q.User, Session: q.Session, Channel: q.Channel}}
+	f := &traceRequest{
+		registry: r,
+		batches:  make(chan *clusterv1.FollowNews, maxQueuedBatches),
+		renewed:  make(chan []api.TraceEvent, 1),
+		ask: &clusterv1.FollowAsk{
+			Id:      rand.Text(),
+			Tenant:  q.Tenant,
+			User:    q.User,
+			Session: q.Session,
+			Channel: q.Channel,
+		},
+	}
 	stop, err := r.Fabric.Listen(traceEventsSubject+f.ask.GetId(), "", f.receiveBatch)
 	if err != nil {
 		return err
@@ -143,8 +155,18 @@ func (f *traceRequest) stop() {
 
 func (f *traceRequest) eventsOf(news *clusterv1.FollowNews) (events []api.TraceEvent) {
 	for _, h := range news.GetHappenings() {
-		events = append(events, api.TraceEvent{Time: time.UnixMicro(h.GetTimeUs()).UTC(), Node: news.GetNode(), What: h.GetWhat(), Session: h.GetSession(), User: h.GetUser(),
-			Channel: h.GetChannel(), Seq: h.GetSeq(), Reached: int(h.GetReached()), Missed: int(h.GetMissed()), Detail: h.GetDetail()})
+		events = append(events, api.TraceEvent{
+			Time:    time.UnixMicro(h.GetTimeUs()).UTC(),
+			Node:    news.GetNode(),
+			What:    h.GetWhat(),
+			Session: h.GetSession(),
+			User:    h.GetUser(),
+			Channel: h.GetChannel(),
+			Seq:     h.GetSeq(),
+			Reached: int(h.GetReached()),
+			Missed:  int(h.GetMissed()),
+			Detail:  h.GetDetail(),
+		})
 	}
 	if news.GetOmitted() > 0 {
 		events = append(events, omittedEvent(news.GetNode(), news.GetOmitted()))
@@ -153,5 +175,10 @@ func (f *traceRequest) eventsOf(news *clusterv1.FollowNews) (events []api.TraceE
 }
 
 func omittedEvent(node string, n uint64) api.TraceEvent {
-	return api.TraceEvent{Time: time.Now().UTC(), Node: node, What: "omitted", Detail: fmt.Sprintf("%d events were dropped because they arrived too quickly", n)}
+	return api.TraceEvent{
+		Time:   time.Now().UTC(),
+		Node:   node,
+		What:   "omitted",
+		Detail: fmt.Sprintf("%d events were dropped because they arrived too quickly", n),
+	}
 }

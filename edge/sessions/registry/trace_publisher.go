@@ -38,8 +38,9 @@ const (
 // to the operator.
 type TracePublisher struct {
 	// Immutable.
-	node   string
-	follow func([]ports.LiveTrace)                     // set to actors.System.SetLiveTraces, which selects the users, sessions and channels to trace
+	node string
+	// Set to actors.System.SetLiveTraces, which selects the users, sessions and channels to trace.
+	follow func([]ports.LiveTrace)
 	send   func(id string, news *clusterv1.FollowNews) // sends a batch of trace events; must not block
 	wake   chan struct{}                               // capacity 1; never closed
 
@@ -58,8 +59,18 @@ type activeTrace struct {
 // NewTracePublisher returns a publisher for the given node. The "follow" callback tells the
 // actors which users, sessions and channels are being traced. The "send" callback delivers
 // a batch of events for one trace.
-func NewTracePublisher(node string, follow func([]ports.LiveTrace), send func(id string, news *clusterv1.FollowNews)) *TracePublisher {
-	return &TracePublisher{node: node, follow: follow, send: send, wake: make(chan struct{}, 1), traces: map[string]*activeTrace{}}
+func NewTracePublisher(
+	node string,
+	follow func([]ports.LiveTrace),
+	send func(id string, news *clusterv1.FollowNews),
+) *TracePublisher {
+	return &TracePublisher{
+		node:   node,
+		follow: follow,
+		send:   send,
+		wake:   make(chan struct{}, 1),
+		traces: map[string]*activeTrace{},
+	}
 }
 
 // Handle starts, renews or stops a trace.
@@ -76,9 +87,19 @@ func (t *TracePublisher) Handle(ask *clusterv1.FollowAsk, now time.Time) *cluste
 	case f != nil:
 		f.until = now.Add(traceLease)
 	case len(t.traces) >= maxTraces:
-		return &clusterv1.FollowAnswer{Refused: fmt.Sprintf("the limit of %d concurrent traces has been reached", maxTraces)}
+		return &clusterv1.FollowAnswer{
+			Refused: fmt.Sprintf("the limit of %d concurrent traces has been reached", maxTraces),
+		}
 	default:
-		t.traces[ask.GetId()] = &activeTrace{until: now.Add(traceLease), target: ports.TraceTarget{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Channel: ask.GetChannel()}}
+		t.traces[ask.GetId()] = &activeTrace{
+			until: now.Add(traceLease),
+			target: ports.TraceTarget{
+				Tenant:  ask.GetTenant(),
+				User:    ask.GetUser(),
+				Session: ask.GetSession(),
+				Channel: ask.GetChannel(),
+			},
+		}
 		t.updateTargets()
 		wakeup.Send(t.wake)
 	}
@@ -89,7 +110,10 @@ func (t *TracePublisher) Handle(ask *clusterv1.FollowAsk, now time.Time) *cluste
 func (t *TracePublisher) updateTargets() {
 	var all []ports.LiveTrace
 	for _, f := range t.traces {
-		all = append(all, ports.LiveTrace{TraceTarget: f.target, Emit: func(h ports.TraceEvent) { t.recordEvent(f, h) }})
+		all = append(all, ports.LiveTrace{
+			TraceTarget: f.target,
+			Emit:        func(h ports.TraceEvent) { t.recordEvent(f, h) },
+		})
 	}
 	t.follow(all)
 }
@@ -105,8 +129,17 @@ func (t *TracePublisher) recordEvent(f *activeTrace, h ports.TraceEvent) {
 		f.omitted++
 		return
 	}
-	f.events = append(f.events, &clusterv1.Happening{TimeUs: time.Now().UnixMicro(), Session: h.Session, User: h.User, Channel: h.Channel,
-		What: h.Kind, Detail: h.Detail, Seq: h.Seq, Reached: uint32(h.Reached), Missed: uint32(h.Missed)})
+	f.events = append(f.events, &clusterv1.Happening{
+		TimeUs:  time.Now().UnixMicro(),
+		Session: h.Session,
+		User:    h.User,
+		Channel: h.Channel,
+		What:    h.Kind,
+		Detail:  h.Detail,
+		Seq:     h.Seq,
+		Reached: uint32(h.Reached),
+		Missed:  uint32(h.Missed),
+	})
 }
 
 // merge looks for a recent event that records another shard's delivery of the same
@@ -117,7 +150,8 @@ func (f *activeTrace) merge(h ports.TraceEvent) bool {
 		return false
 	}
 	for i := len(f.events) - 1; i >= max(0, len(f.events)-mergeWindow); i-- {
-		if last := f.events[i]; last.Seq == h.Seq && last.Channel == h.Channel && last.What == h.Kind && last.Session == "" {
+		last := f.events[i]
+		if last.Seq == h.Seq && last.Channel == h.Channel && last.What == h.Kind && last.Session == "" {
 			last.Reached += uint32(h.Reached)
 			last.Missed += uint32(h.Missed)
 			return true

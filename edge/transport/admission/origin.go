@@ -80,7 +80,8 @@ func (p *originPolicy) allowHandshake(header, host string) bool {
 // scheme://host[:port] (RFC 6454 §6.2), whereas devices also send a bare name or a URL with a path.
 // It does not use origin.Parse, because browsers accept host names that net/url rejects.
 func isFromBrowser(header string) bool {
-	first, _, _ := strings.Cut(strings.ReplaceAll(header, ",", " "), " ") // the RFC allows a list, and proxies join repeated headers
+	// The RFC allows a list, and proxies join repeated headers.
+	first, _, _ := strings.Cut(strings.ReplaceAll(header, ",", " "), " ")
 	_, host, hasScheme := strings.Cut(first, "://")
 	isSchemeAndHost := hasScheme && !strings.ContainsAny(host, "/?#")
 	return first == origin.Null.String() || isSchemeAndHost
@@ -99,5 +100,6 @@ func (p *originPolicy) allowFetch(header, host string) bool {
 // isOwnHost reports whether a Host header contains a name that an attacker cannot control.
 func (p *originPolicy) isOwnHost(header string) bool {
 	name := (&url.URL{Host: header}).Hostname()
-	return origin.LocalHost(header) || slices.ContainsFunc(p.hosts, func(own string) bool { return strings.EqualFold(own, name) })
+	return origin.LocalHost(header) ||
+		slices.ContainsFunc(p.hosts, func(own string) bool { return strings.EqualFold(own, name) })
 }

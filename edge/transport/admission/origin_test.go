@@ -38,8 +38,10 @@ func TestPages(t *testing.T) {
 		{"open: own page", Limits{Open: true}, "http://127.0.0.1:8080", "127.0.0.1:8080", true},
 		{"open: a name that leads here", Limits{Open: true}, "http://evil.example:8080", "evil.example:8080", false},
 		{"open: a name of the certificate", certified, "https://ws.example.org:8443", "ws.example.org:8443", true},
-		{"open: a foreign page and a name of the certificate", certified, "https://evil.example", "ws.example.org", false},
-		{"open, behind a proxy", Limits{Open: true, Origins: []string{"https://app.example.org"}}, "https://app.example.org", "app.example.org", true},
+		{"open: a foreign page and a name of the certificate", certified, "https://evil.example",
+			"ws.example.org", false},
+		{"open, behind a proxy", Limits{Open: true, Origins: []string{"https://app.example.org"}},
+			"https://app.example.org", "app.example.org", true},
 		{"anything", Limits{Open: true, Origins: []string{"*"}}, "strange", "evil.example", true},
 	} {
 		if got := newOriginPolicy(tt.limits).isAllowed(tt.origin, tt.host); got != tt.want {
@@ -51,8 +53,12 @@ func TestPages(t *testing.T) {
 		host   string
 		want   bool
 	}{
-		{certified, "ws.example.org:8443", true}, {certified, "ws.example.org.evil.example", false},
-		{dev, "localhost:8080", true}, {dev, "evil.example:8080", false}, {Limits{Open: true}, "evil.example:8080", false}, {Limits{}, "app.example.org", true},
+		{certified, "ws.example.org:8443", true},
+		{certified, "ws.example.org.evil.example", false},
+		{dev, "localhost:8080", true},
+		{dev, "evil.example:8080", false},
+		{Limits{Open: true}, "evil.example:8080", false},
+		{Limits{}, "app.example.org", true},
 		{Limits{Open: true, Origins: []string{"https://app.example.org"}}, "app.example.org", true},
 	} {
 		if got := newOriginPolicy(tt.limits).allowFetch("", tt.host); got != tt.want {
@@ -121,8 +127,10 @@ func TestRefusedPageIsLogged(t *testing.T) {
 	for range 3 {
 		l.logRejection(p, "http://localhost:5173", "app.example.org", now)
 	}
-	if got := text.String(); lines() != 1 || !strings.Contains(got, "level=WARN") || !strings.Contains(got, "edge.origins") ||
-		!strings.Contains(got, "origin=http://localhost:5173") || !strings.Contains(got, "allowed=https://app.example.org") {
+	got := text.String()
+	if lines() != 1 || !strings.Contains(got, "level=WARN") || !strings.Contains(got, "edge.origins") ||
+		!strings.Contains(got, "origin=http://localhost:5173") ||
+		!strings.Contains(got, "allowed=https://app.example.org") {
 		t.Errorf("got %s, want one line with the origin and the setting", got)
 	}
 	l.logRejection(p, "x\x1b[2J\u202e\u009b"+strings.Repeat("x", 10_000), "\r\nlevel=ERROR", now)

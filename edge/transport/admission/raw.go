@@ -13,8 +13,10 @@ import (
 
 // These refusals apply to raw paths. The status and the message come from the failed login.
 var (
-	RefuseLogin            = NewRefusal(401, "login", "the login on a raw path was rejected; the connect hook can choose another status", 0)
-	RefuseLoginUnavailable = NewRefusal(503, "login_unavailable", "the login on a raw path could not be decided, for example because the connect hook failed", 5)
+	RefuseLogin = NewRefusal(401, "login",
+		"the login on a raw path was rejected; the connect hook can choose another status", 0)
+	RefuseLoginUnavailable = NewRefusal(503, "login_unavailable",
+		"the login on a raw path could not be decided, for example because the connect hook failed", 5)
 )
 
 func (a *Admission) matchRaw(path string) (p codec.Protocol, subprotocols []string, ok bool) {
@@ -32,12 +34,14 @@ func checkRaw(request Request, allowed []string) (Request, *Refusal) {
 	}
 	raw := &session.RawHandshake{Query: strings.ToValidUTF8(r.URL.RawQuery, "\uFFFD")}
 	for name := range strings.SplitSeq(strings.Join(r.Header.Values("Sec-Websocket-Protocol"), ","), ",") {
-		if i := slices.Index(allowed, strings.TrimSpace(name)); i >= 0 && !slices.Contains(raw.Subprotocols, allowed[i]) {
+		i := slices.Index(allowed, strings.TrimSpace(name))
+		if i >= 0 && !slices.Contains(raw.Subprotocols, allowed[i]) {
 			raw.Subprotocols = append(raw.Subprotocols, allowed[i])
 		}
 	}
 	if len(allowed) > 0 && len(raw.Subprotocols) == 0 {
-		return Request{HTTP: r}, RefuseSubprotocol.withMessage("Sec-WebSocket-Protocol must include " + strings.Join(allowed, " or "))
+		return Request{HTTP: r},
+			RefuseSubprotocol.withMessage("Sec-WebSocket-Protocol must include " + strings.Join(allowed, " or "))
 	}
 	request.Path = strings.Clone(request.Path) // the session must not keep the query in memory
 	request.Raw, request.ViaProxy, request.Token = raw, ViaProxy(r), Bearer(r.Header.Get("Authorization"))
@@ -48,7 +52,8 @@ func checkRaw(request Request, allowed []string) (Request, *Refusal) {
 // calls done exactly once, on any goroutine, with nil if the handshake may be accepted.
 func (a *Admission) Approve(r *Request, remote string, done func(*Refusal)) {
 	raw, isBrowser := r.Raw, isFromBrowser(r.HTTP.Header.Get("Origin"))
-	headers := append(slices.Clone(a.PassHeaders(r.Tenant)), "Authorization") // for a path's own hooks; other hooks receive only the listed headers
+	// For a path's own hooks; other hooks receive only the listed headers.
+	headers := append(slices.Clone(a.PassHeaders(r.Tenant)), "Authorization")
 	h := ports.Handshake{Token: r.Token, Remote: remote, Header: SelectHeaders(r.HTTP, headers), Path: r.Path, Raw: raw}
 	a.raw.Approve(r.Tenant, h, func(approval *session.Approval, err error) {
 		switch {

@@ -154,10 +154,20 @@ func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 	if !ok {
 		return Request{HTTP: r}, RefuseSubprotocol
 	}
-	return Request{HTTP: r, Tenant: tenant, Path: path, Protocol: protocol, ViaProxy: ViaProxy(r), Early: isEarly(r), Token: Bearer(r.Header.Get("Authorization"))}, nil
+	return Request{
+		HTTP:     r,
+		Tenant:   tenant,
+		Path:     path,
+		Protocol: protocol,
+		ViaProxy: ViaProxy(r),
+		Early:    isEarly(r),
+		Token:    Bearer(r.Header.Get("Authorization")),
+	}, nil
 }
 
-var refuseCatchingUp = RefuseNotReady.withMessage("this node has not received the current settings yet; reconnect to reach another node")
+var refuseCatchingUp = RefuseNotReady.withMessage(
+	"this node has not received the current settings yet; reconnect to reach another node",
+)
 
 func (a *Admission) isCatchingUp() bool { return a.catchingUp != nil && a.catchingUp() }
 
@@ -188,7 +198,9 @@ func (a *Admission) readPath(r *http.Request) (tenant, path string, refusal *Ref
 		return tenant, "", nil
 	}
 	path = r.URL.EscapedPath()
-	if len(path) > names.MaxPathBytes || !slices.ContainsFunc(a.requests.Load().paths, func(pattern string) bool { return names.MatchPath(pattern, more) }) {
+	if len(path) > names.MaxPathBytes ||
+		!slices.ContainsFunc(a.requests.Load().paths,
+			func(pattern string) bool { return names.MatchPath(pattern, more) }) {
 		return "", "", RefusePath
 	}
 	return tenant, path, nil
@@ -212,12 +224,15 @@ func Bearer(authorization string) string {
 func checkUpgrade(r *http.Request) *Refusal {
 	switch {
 	case !r.ProtoAtLeast(1, 1): // HTTP/1.0 does not support upgrades (RFC 9110 §7.8)
-		return RefuseBadRequest.withMessage("a WebSocket handshake requires HTTP/1.1; if you use nginx, set proxy_http_version 1.1")
+		return RefuseBadRequest.withMessage(
+			"a WebSocket handshake requires HTTP/1.1; if you use nginx, set proxy_http_version 1.1",
+		)
 	case r.Host == "":
 		return RefuseBadRequest
 	case r.Method != http.MethodGet:
 		return RefuseMethod
-	case !hasToken(r.Header.Values("Connection"), "upgrade"), !hasToken(r.Header.Values("Upgrade"), "websocket"), r.Header.Get("Sec-Websocket-Version") != "13":
+	case !hasToken(r.Header.Values("Connection"), "upgrade"), !hasToken(r.Header.Values("Upgrade"), "websocket"),
+		r.Header.Get("Sec-Websocket-Version") != "13":
 		return RefuseNotWebSocket
 	case r.ContentLength > 0 || len(r.TransferEncoding) > 0:
 		return RefuseBadRequest.withMessage("a WebSocket handshake must not include a request body")
@@ -257,7 +272,8 @@ func chooseProtocol(h http.Header) (codec.Protocol, bool) {
 // Accept returns the 101 response for a valid handshake (RFC 6455 §4.2.2).
 func (r *Request) Accept() []byte {
 	const guid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
-	b := append(make([]byte, 0, 288), "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"...)
+	b := append(make([]byte, 0, 288),
+		"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"...)
 	if r.Deflate {
 		b = append(b, "Sec-WebSocket-Extensions: "+message.DeflateExtension+"\r\n"...)
 	}

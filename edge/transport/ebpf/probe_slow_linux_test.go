@@ -50,7 +50,9 @@ var ways = []way{
 		node.Close()
 	}},
 	{"data is not acknowledged", cause.BreakUnacked, func(t *testing.T, node, client *net.TCPConn) {
-		onSocket(t, node, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 500) })
+		onSocket(t, node, func(fd int) error {
+			return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 500)
+		})
 		testkit.Vanish(t, client)
 		node.Write([]byte("x"))
 	}},
@@ -59,7 +61,8 @@ var ways = []way{
 		node.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2})
 	}},
 	{"an administrator destroys it", cause.BreakDestroyed, func(t *testing.T, node, client *net.TCPConn) {
-		out, err := exec.Command("ss", "-K", "-n", "src", node.LocalAddr().String(), "dst", client.LocalAddr().String()).CombinedOutput()
+		out, err := exec.Command("ss", "-K", "-n", "src", node.LocalAddr().String(), "dst",
+			client.LocalAddr().String()).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), strconv.Itoa(client.LocalAddr().(*net.TCPAddr).Port)) {
 			t.Skipf("ss -K does not work here: %s %v", out, err)
 		}
@@ -90,7 +93,8 @@ func TestKernel(t *testing.T) {
 			sockets[i] = name // reached only if the subtest was not skipped
 		})
 	}
-	for i := len(ways) - 1; i >= 0; i-- { // check the failures first, so that any unexpected events have arrived by the end
+	// Check the failures first, so that any unexpected events have arrived by the end.
+	for i := len(ways) - 1; i >= 0; i-- {
 		w := ways[i]
 		if sockets[i] == 0 {
 			continue
@@ -134,7 +138,9 @@ func TestProbe(t *testing.T) {
 	defer p.Close()
 	p.Watch(reset(t, ln), "ann")
 	reset(t, ln)
-	testkit.Eventually(t, "both are counted, and one is told", func() bool { return counted.Load() == 2 && told.Load() == 1 })
+	testkit.Eventually(t, "both are counted, and one is told", func() bool {
+		return counted.Load() == 2 && told.Load() == 1
+	})
 	if p.Lost() > 0 {
 		t.Errorf("%d lost, want none", p.Lost())
 	}

@@ -69,7 +69,8 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 	var stdout, stderr limitedBuffer
 	cmd := exec.CommandContext(ctx, p.Path)
 	cmd.Args = slices.Concat(p.Args, []string{"--" + CheckFlag})
-	cmd.Env = append(withoutVariable(p.Environ, "NOTIFY_SOCKET"), "NOTIFY_SOCKET=") // never empty, because nil would mean the process's own environment
+	// Never empty, because nil would mean the process's own environment.
+	cmd.Env = append(withoutVariable(p.Environ, "NOTIFY_SOCKET"), "NOTIFY_SOCKET=")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(request), &stdout, &stderr, time.Second
 	err = cmd.Run()
 	var answer reply
@@ -79,9 +80,11 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 	case err != nil && strings.Contains(said, "unknown flag: --"+CheckFlag):
 		return Checked{}, outdatedError(p.Path)
 	case said == "" && cmd.ProcessState != nil && !cmd.ProcessState.Exited():
-		return Checked{}, fmt.Errorf("the new binary %s crashed during its check (%w); the file may be incomplete", p.Path, err)
+		return Checked{}, fmt.Errorf("the new binary %s crashed during its check (%w); the file may be incomplete",
+			p.Path, err)
 	case err != nil:
-		return Checked{}, fmt.Errorf("the new binary %s failed its check (%w): %s", p.Path, err, cmp.Or(said, "no output"))
+		return Checked{}, fmt.Errorf("the new binary %s failed its check (%w): %s",
+			p.Path, err, cmp.Or(said, "no output"))
 	case json.Unmarshal(stdout.kept, &answer) != nil || answer.Release == "":
 		return Checked{}, fmt.Errorf("%s did not respond like a hawser binary", p.Path)
 	case !answer.Raw:
@@ -97,7 +100,8 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 
 // outdatedError is not ErrUnsupported, because the cluster would also refuse the node after a restart.
 func outdatedError(path string) error {
-	return fmt.Errorf("%s is hawser 0.3.0 or earlier, but this release can roll back only to 0.4.0; roll every node back to 0.4.0 first", path)
+	return fmt.Errorf("%s is hawser 0.3.0 or earlier, but this release can roll back only to 0.4.0; "+
+		"roll every node back to 0.4.0 first", path)
 }
 
 // Answer is the new binary's side of Check. It reads the request from in, and writes the result of
@@ -111,7 +115,8 @@ func Answer(in io.Reader, out io.Writer, release string, check func(Request) err
 	if err := check(r); err != nil {
 		answer.Unsupported = errors.Is(err, ErrUnsupported)
 		answer.Refusal = strings.TrimPrefix(err.Error(), ErrUnsupported.Error()+": ")
-		answer.Refusal = answer.Refusal[:min(len(answer.Refusal), maxOutputBytes/8)] // escaping can make the text six times as long
+		// Escaping can make the text six times as long.
+		answer.Refusal = answer.Refusal[:min(len(answer.Refusal), maxOutputBytes/8)]
 	}
 	return json.NewEncoder(out).Encode(answer)
 }
@@ -127,5 +132,7 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 
 // withoutVariable returns a copy of environ without the variable of the given name.
 func withoutVariable(environ []string, name string) []string {
-	return slices.DeleteFunc(slices.Clone(environ), func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
+	return slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
+		return strings.HasPrefix(entry, name+"=")
+	})
 }

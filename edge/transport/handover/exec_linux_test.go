@@ -27,7 +27,8 @@ func runChild(scenario string) any {
 	}
 	if state != nil {
 		again, err := Inherit(os.Environ())
-		return fmt.Sprintf("secret %s, stop %v, loaded twice %v, %v", state.GetResumeSecret(), state.GetStop(), again != nil, err)
+		return fmt.Sprintf("secret %s, stop %v, loaded twice %v, %v",
+			state.GetResumeSecret(), state.GetStop(), again != nil, err)
 	}
 	file, err := os.Stat(os.Args[0])
 	if err != nil {

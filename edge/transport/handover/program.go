@@ -63,7 +63,8 @@ type Checked struct {
 // Unchanged returns an error if the binary has been replaced or modified since the check began.
 func (c Checked) Unchanged() error {
 	now, err := os.Stat(c.path)
-	if err != nil || !os.SameFile(now, c.file) || !now.ModTime().Equal(c.file.ModTime()) || now.Size() != c.file.Size() {
+	if err != nil || !os.SameFile(now, c.file) || !now.ModTime().Equal(c.file.ModTime()) ||
+		now.Size() != c.file.Size() {
 		return fmt.Errorf("%s has changed since it was checked", c.path)
 	}
 	return nil

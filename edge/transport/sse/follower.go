@@ -71,7 +71,8 @@ func newFollower(channels []string, options *clientv1.Subscribe, lastID string) 
 	positions := readPositions(lastID)
 	for _, name := range channels {
 		if f.find(name) == nil {
-			f.channels = append(f.channels, followedChannel{name: strings.Clone(name), position: positions[name]}) // the name is part of the whole request line
+			// The name is part of the whole request line.
+			f.channels = append(f.channels, followedChannel{name: strings.Clone(name), position: positions[name]})
 		}
 	}
 	return f
@@ -99,7 +100,9 @@ func (f *follower) eventID() string {
 // firstCommands returns a frame that contains the connect command and a subscribe command
 // for each channel.
 func (f *follower) firstCommands() []byte {
-	b := codec.AppendClient([]byte("["), codec.JSON, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{ClientName: "http"}}})
+	b := codec.AppendClient([]byte("["), codec.JSON, &clientv1.ClientMessage{
+		Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{ClientName: "http"}},
+	})
 	for i := range f.channels {
 		b = f.appendSubscribe(append(b, ','), i)
 	}
@@ -108,8 +111,17 @@ func (f *follower) firstCommands() []byte {
 
 func (f *follower) appendSubscribe(b []byte, i int) []byte {
 	c := f.channels[i]
-	return codec.AppendClient(b, codec.JSON, &clientv1.ClientMessage{Id: uint32(i + 1), Body: &clientv1.ClientMessage_Subscribe{
-		Subscribe: &clientv1.Subscribe{Channel: c.name, Since: c.position, Recover: f.options.GetRecover(), Filter: f.options.GetFilter()}}})
+	return codec.AppendClient(b, codec.JSON, &clientv1.ClientMessage{
+		Id: uint32(i + 1),
+		Body: &clientv1.ClientMessage_Subscribe{
+			Subscribe: &clientv1.Subscribe{
+				Channel: c.name,
+				Since:   c.position,
+				Recover: f.options.GetRecover(),
+				Filter:  f.options.GetFilter(),
+			},
+		},
+	})
 }
 
 // handleText updates the follower's state from a server text frame and writes the frame as
@@ -182,7 +194,8 @@ func (f *follower) record(m *clientv1.ServerMessage, engine sender) {
 		f.disconnect = body.Disconnect
 	case *clientv1.ServerMessage_Subscribed:
 		if c := f.find(body.Subscribed.GetChannel()); c != nil {
-			if c.state = stateSubscribed; !body.Subscribed.GetState() { // on a state channel, the state messages carry the position
+			c.state = stateSubscribed
+			if !body.Subscribed.GetState() { // on a state channel, the state messages carry the position
 				c.position = body.Subscribed.GetPosition()
 			}
 		}
@@ -221,7 +234,8 @@ func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 	case i >= len(f.channels), i < 0 && f.connected:
 	case i < 0 && temporary:
 		f.temporary = true
-	case temporary && f.anonymous && e.GetCode() == http.StatusUnauthorized: // a client on a read-only event stream cannot send the login RPC
+	case temporary && f.anonymous && e.GetCode() == http.StatusUnauthorized:
+		// A client on a read-only event stream cannot send the login RPC.
 		f.refusal, f.channels[i].state = cmp.Or(f.refusal, refuseAnonymous), stateRefused
 	case temporary:
 		c := &f.channels[i]
@@ -254,7 +268,8 @@ func (f *follower) handleClose(code cause.Code, data []byte, out *output) {
 	out.start()
 }
 
-var refuseAnonymous = admission.NewRefusal(http.StatusUnauthorized, "bad_token", "the event stream request is not authenticated; send a token, or send a cookie that the connect hook accepts", 0)
+var refuseAnonymous = admission.NewRefusal(http.StatusUnauthorized, "bad_token",
+	"the event stream request is not authenticated; send a token, or send a cookie that the connect hook accepts", 0)
 
 // refusalReasons lists the error codes that are used directly as the HTTP status.
 var refusalReasons = map[int]string{400: "bad_request", 401: "bad_token", 403: "forbidden", 404: "not_found"}

@@ -57,9 +57,20 @@ func TestFollowerChoosesStatus(t *testing.T) {
 		{"subscribed", []string{connected, subscribedA, `{"id":2,"subscribed":{"channel":"b"}}`}, 0, 200},
 		{"one of two refused", []string{connected, subscribedA, `{"id":2,"error":{"code":403}}`}, 0, 200},
 		{"all unknown", []string{connected, `{"id":1,"error":{"code":404}}`, `{"id":2,"error":{"code":403}}`}, 0, 404},
-		{"the application's own code", []string{connected, `{"id":1,"error":{"code":1001}}`, `{"id":2,"error":{"code":1001}}`}, 0, 403},
-		{"refused and unavailable", []string{connected, `{"id":1,"error":{"code":403}}`, `{"id":2,"error":{"code":500}}`}, 0, 200},
-		{"login by rpc required", []string{connected, `{"id":1,"error":{"code":401,"temporary":true}}`, `{"id":2,"error":{"code":401,"temporary":true}}`}, 0, 401},
+		{"the application's own code",
+			[]string{connected, `{"id":1,"error":{"code":1001}}`, `{"id":2,"error":{"code":1001}}`}, 0, 403},
+		{"refused and unavailable",
+			[]string{connected, `{"id":1,"error":{"code":403}}`, `{"id":2,"error":{"code":500}}`}, 0, 200},
+		{
+			"login by rpc required",
+			[]string{
+				connected,
+				`{"id":1,"error":{"code":401,"temporary":true}}`,
+				`{"id":2,"error":{"code":401,"temporary":true}}`,
+			},
+			0,
+			401,
+		},
 		{"bad token", []string{`{"error":{"code":401}}`}, cause.BadToken, 401},
 		{"refused login", []string{`{"error":{"code":403}}`}, cause.BadToken, 403},
 		{"failed login", []string{`{"error":{"code":500}}`}, cause.BadToken, 200},
@@ -67,7 +78,16 @@ func TestFollowerChoosesStatus(t *testing.T) {
 		{"blocked user", nil, cause.Forbidden, 403},
 		{"slow login", nil, cause.ConnectTimeout, 200},
 		{"drain after one refusal", []string{connected, `{"id":1,"error":{"code":403}}`}, cause.Shutdown, 200},
-		{"too much to hold", []string{connected, subscribedA, `{"publication":{"channel":"a","data":"` + strings.Repeat("x", maxHeldBytes) + `"}}`}, 0, 200},
+		{
+			"too much to hold",
+			[]string{
+				connected,
+				subscribedA,
+				`{"publication":{"channel":"a","data":"` + strings.Repeat("x", maxHeldBytes) + `"}}`,
+			},
+			0,
+			200,
+		},
 	} {
 		s := newStory("", "a", "b")
 		s.receive(tt.frames...)
@@ -78,7 +98,8 @@ func TestFollowerChoosesStatus(t *testing.T) {
 		if s.out.isHolding() && body == "" {
 			got = 0
 		}
-		if got != tt.want || (got == 200) != strings.Contains(body, "data: ") || got == 200 && tt.close != 0 && !strings.Contains(body, "retry: ") {
+		if got != tt.want || (got == 200) != strings.Contains(body, "data: ") ||
+			got == 200 && tt.close != 0 && !strings.Contains(body, "retry: ") {
 			t.Errorf("%s: got %d and %.200q, want %d", tt.name, got, body, tt.want)
 		}
 	}
@@ -90,7 +111,8 @@ func TestFollowerRetriesSubscription(t *testing.T) {
 	for range 8 {
 		s.receive(`{"id":1,"error":{"code":503,"temporary":true}}`)
 	}
-	if want := `{"id":1,"subscribe":{"channel":"a","since":{"incarnation":"k","seq":41}}}`; len(s.sent) != 8 || s.sent[7] != want {
+	want := `{"id":1,"subscribe":{"channel":"a","since":{"incarnation":"k","seq":41}}}`
+	if len(s.sent) != 8 || s.sent[7] != want {
 		t.Fatalf("got %q, want %s eight times", s.sent, want)
 	}
 	if s.delays[0] >= 2*retryBackoff.First || s.delays[7] < retryBackoff.Max/2 || s.delays[7] >= 2*retryBackoff.Max {
@@ -109,7 +131,12 @@ func TestFollowerReportsGaps(t *testing.T) {
 		want                bool
 	}{
 		{"new client", "", `{"id":1,` + lost, false},
-		{"recovered", "a=k.4", `{"id":1,"subscribed":{"channel":"a","recoverable":true,"position":{"incarnation":"k","seq":4},"recovered":true}}`, false},
+		{
+			"recovered",
+			"a=k.4",
+			`{"id":1,"subscribed":{"channel":"a","recoverable":true,"position":{"incarnation":"k","seq":4},"recovered":true}}`,
+			false,
+		},
 		{"beyond retention", "a=k.4", `{"id":1,` + lost, true},
 		{"damaged id", "%zz", `{"id":1,` + lost, true},
 		{"no history", "a=", subscribedA, true},
@@ -130,7 +157,8 @@ func TestFollowerReportsGaps(t *testing.T) {
 }
 
 func TestFollowerTracksPositions(t *testing.T) {
-	s := newStory("chat=k3x9.41&news=a.7&other=a.1&bad=x&long="+strings.Repeat("x", 65)+".1", "chat", "news", "bad", "long", "room", "chat")
+	s := newStory("chat=k3x9.41&news=a.7&other=a.1&bad=x&long="+strings.Repeat("x", 65)+".1", "chat", "news", "bad",
+		"long", "room", "chat")
 	s.receive(`[{"id":5,"subscribed":{"channel":"room","recoverable":true,"position":{"incarnation":"b","seq":5}}},{"publication":{"channel":"chat","seq":42,"data":1}}]`,
 		`{"publication":{"channel":"bad","data":1}}`)
 	if got, want := s.eventID(), "chat=k3x9.42&news=a.7&bad=&long=&room=b.5"; got != want {

@@ -19,7 +19,8 @@ func TestJudge(t *testing.T) {
 		want cause.End
 	}{
 		{unix.ECONNABORTED, kernelState{closed: true}, cause.EndDestroyed},
-		{&net.OpError{Op: "read", Err: os.NewSyscallError("read", unix.EHOSTUNREACH)}, kernelState{closed: true, unacked: true}, cause.EndUnreachable},
+		{&net.OpError{Op: "read", Err: os.NewSyscallError("read", unix.EHOSTUNREACH)},
+			kernelState{closed: true, unacked: true}, cause.EndUnreachable},
 		{unix.EPIPE, kernelState{closed: true}, cause.EndFIN},
 		{nil, kernelState{closed: true, pending: unix.ETIMEDOUT, probed: true}, cause.EndKeepalive},
 		// These cases apply to systems without TCP_INFO.

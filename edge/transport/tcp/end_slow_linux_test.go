@@ -37,13 +37,17 @@ func TestOf(t *testing.T) {
 			readEnd(t, node)
 			return readEnd(t, node)
 		}},
-		{"the client closes, and refuses data after that", cause.EndFIN, func(t *testing.T, node, client *net.TCPConn) error {
-			client.Close()
-			testkit.Eventually(t, "the FIN", func() bool { return info(t, node).State == unix.BPF_TCP_CLOSE_WAIT })
-			node.Write([]byte("x"))
-			testkit.Eventually(t, "the reset", func() bool { return info(t, node).State == unix.BPF_TCP_CLOSE })
-			return readEnd(t, node)
-		}},
+		{
+			"the client closes, and refuses data after that",
+			cause.EndFIN,
+			func(t *testing.T, node, client *net.TCPConn) error {
+				client.Close()
+				testkit.Eventually(t, "the FIN", func() bool { return info(t, node).State == unix.BPF_TCP_CLOSE_WAIT })
+				node.Write([]byte("x"))
+				testkit.Eventually(t, "the reset", func() bool { return info(t, node).State == unix.BPF_TCP_CLOSE })
+				return readEnd(t, node)
+			},
+		},
 		{"data is not acknowledged", cause.EndUnacked, func(t *testing.T, node, client *net.TCPConn) error {
 			option(t, node, unix.TCP_USER_TIMEOUT, 500)
 			testkit.Vanish(t, client)
@@ -58,7 +62,12 @@ func TestOf(t *testing.T) {
 		}},
 		{"probes have no answer", cause.EndKeepalive, func(t *testing.T, node, client *net.TCPConn) error {
 			testkit.Vanish(t, client)
-			node.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2})
+			node.SetKeepAliveConfig(net.KeepAliveConfig{
+				Enable:   true,
+				Idle:     time.Second,
+				Interval: time.Second,
+				Count:    2,
+			})
 			return readEnd(t, node)
 		}},
 		{"the node closes", cause.EndUnknown, func(t *testing.T, node, client *net.TCPConn) error {

@@ -17,8 +17,14 @@ func (c *Conn) Export() *handoverv1.Records {
 	if c.err != nil || c.in.suite == 0 || c.out.suite == 0 {
 		return nil
 	}
-	return &handoverv1.Records{Suite: uint32(c.in.suite), Read: c.in.export(), Write: c.out.export(),
-		Partial: bytes.Clone(c.partial), MessageBytes: uint32(c.messageBytes), UpdateRequested: c.updateRequested.Load()}
+	return &handoverv1.Records{
+		Suite:           uint32(c.in.suite),
+		Read:            c.in.export(),
+		Write:           c.out.export(),
+		Partial:         bytes.Clone(c.partial),
+		MessageBytes:    uint32(c.messageBytes),
+		UpdateRequested: c.updateRequested.Load(),
+	}
 }
 
 // Import is called instead of Init to continue a connection from the result of Export. It
@@ -45,13 +51,19 @@ func (c *Conn) Import(cache *Cache, r *handoverv1.Records) error {
 
 func (k *keys) export() *handoverv1.Keys {
 	s := suites[k.suite]
-	return &handoverv1.Keys{Secret: bytes.Clone(k.secret[:s.secretBytes]), Key: bytes.Clone(k.key[:s.keyBytes]), Iv: bytes.Clone(k.iv[:]), Sequence: k.sequence}
+	return &handoverv1.Keys{
+		Secret:   bytes.Clone(k.secret[:s.secretBytes]),
+		Key:      bytes.Clone(k.key[:s.keyBytes]),
+		Iv:       bytes.Clone(k.iv[:]),
+		Sequence: k.sequence,
+	}
 }
 
 // restore moves exported keys into k.
 func (k *keys) restore(id uint32, from *handoverv1.Keys) error {
 	s, known := suites[uint16(id)]
-	if !known || len(from.GetSecret()) != s.secretBytes || len(from.GetKey()) != s.keyBytes || len(from.GetIv()) != len(k.iv) {
+	if !known || len(from.GetSecret()) != s.secretBytes || len(from.GetKey()) != s.keyBytes ||
+		len(from.GetIv()) != len(k.iv) {
 		return fmt.Errorf("tlsrecord: the exported keys do not fit cipher suite %#04x", id)
 	}
 	k.suite, k.layout, k.sequence = uint16(id), s.layout, from.GetSequence()

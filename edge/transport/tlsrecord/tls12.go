@@ -24,10 +24,15 @@ const (
 
 // ExpandMaster returns the values of Position.Secret for a TLS 1.2 connection. Each consists of
 // the direction's key and IV (RFC 5246 §6.3). The caller should overwrite them after Init.
-func ExpandMaster(id uint16, master Secret, clientRandom, serverRandom [RandomBytes]byte) (client, server Secret, err error) {
+func ExpandMaster(
+	id uint16,
+	master Secret,
+	clientRandom, serverRandom [RandomBytes]byte,
+) (client, server Secret, err error) {
 	s, known := suites[id]
 	if !known || s.layout == tls13 || len(master) != masterBytes {
-		return nil, nil, fmt.Errorf("tlsrecord: unsupported cipher suite %#04x with a master secret of %d bytes", id, len(master))
+		return nil, nil, fmt.Errorf("tlsrecord: unsupported cipher suite %#04x with a master secret of %d bytes",
+			id, len(master))
 	}
 	seed := slices.Concat([]byte("key expansion"), serverRandom[:], clientRandom[:])
 	block := s.prf(master, seed, 2*(s.keyBytes+s.ivBytes()))

@@ -23,7 +23,8 @@ var suites12 = []uint16{
 func TestPRF(t *testing.T) {
 	secret, seed := unhex("9bbe436ba940f017b17652849a71db35"), unhex("a0ba9f936cda311827a6f796ffd5198c")
 	want := unhex("e3f229ba727be17b8d122620557cd453c2aab21d07c3d495329b52d4e61edb5a6b301791e90d35c9c9a46b4e14baf9af")
-	if got := (suite{hash: sha256.New}).prf(secret, append([]byte("test label"), seed...), len(want)); !bytes.Equal(got, want) {
+	got := (suite{hash: sha256.New}).prf(secret, append([]byte("test label"), seed...), len(want))
+	if !bytes.Equal(got, want) {
 		t.Errorf("got %x, want %x", got, want)
 	}
 }
@@ -52,7 +53,11 @@ func newReference12(t *testing.T, cert tls.Certificate, suite uint16) *reference
 	serverSide, clientSide := &firstWrite{Conn: a}, &firstWrite{Conn: b}
 	r := &reference{suite: suite, serverWire: &scripted{Conn: serverSide}, clientWire: &scripted{Conn: clientSide}}
 	r.server = tls.Server(r.serverWire, &tls.Config{Certificates: []tls.Certificate{cert}, KeyLogWriter: &log})
-	r.client = tls.Client(r.clientWire, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite}})
+	r.client = tls.Client(r.clientWire, &tls.Config{
+		InsecureSkipVerify: true,
+		MaxVersion:         tls.VersionTLS12,
+		CipherSuites:       []uint16{suite},
+	})
 	done := make(chan error, 1)
 	go func() { done <- r.client.Handshake() }()
 	err := r.server.Handshake()
@@ -60,7 +65,8 @@ func newReference12(t *testing.T, cert tls.Certificate, suite uint16) *reference
 		err = <-done
 	}
 	if err == nil {
-		r.clientSecret, r.serverSecret, err = ExpandMaster(suite, unhex(strings.Fields(log.String())[2]), clientSide.random(), serverSide.random())
+		r.clientSecret, r.serverSecret, err = ExpandMaster(suite, unhex(strings.Fields(log.String())[2]),
+			clientSide.random(), serverSide.random())
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +99,8 @@ func sealAny(t *testing.T, c *Conn, kind byte, content string) []byte {
 	}
 	length := len(content) + k.overhead() - HeaderBytes
 	record := []byte{kind, 3, 3, byte(length >> 8), byte(length)}
-	additional := append(binary.BigEndian.AppendUint64(nil, k.sequence), kind, 3, 3, byte(len(content)>>8), byte(len(content)))
+	additional := append(binary.BigEndian.AppendUint64(nil, k.sequence), kind, 3, 3,
+		byte(len(content)>>8), byte(len(content)))
 	nonce := k.nextNonce()
 	if k.layout == tls12GCM {
 		nonce[saltBytes] ^= 0xa5
@@ -154,7 +161,8 @@ func FuzzAgainstCryptoTLS12(f *testing.F) {
 		r, cache := newReference12(t, cert, suites12[int(suite)%len(suites12)]), NewCache(int(chunk%3))
 		server, client := r.pair12(t, cache)
 		cache.epoch.Store(setupSweeps)
-		stream := slices.Concat(play12(t, client, script), sealAny(t, client, typeData, "end"), sealAny(t, client, typeAlert, "\x01\x00"))
+		stream := slices.Concat(play12(t, client, script), sealAny(t, client, typeData, "end"),
+			sealAny(t, client, typeAlert, "\x01\x00"))
 
 		r.serverWire.input = bytes.NewReader(stream)
 		want, wantErr := io.ReadAll(r.server)
@@ -233,7 +241,8 @@ func TestTLS12_RefusesRenegotiation(t *testing.T) {
 	}
 	record, _ := server.SealAlert(nil, ErrRenegotiation.Alert)
 	aead, _ := client.in.expand()
-	if content, kind, err := client.in.open(aead, nil, record); string(content) != "\x02\x0a" || kind != typeAlert || err != nil {
+	content, kind, err := client.in.open(aead, nil, record)
+	if string(content) != "\x02\x0a" || kind != typeAlert || err != nil {
 		t.Errorf("got %x in a record of type %d, %v; want the fatal alert unexpected_message", content, kind, err)
 	}
 }
@@ -267,7 +276,8 @@ func TestTLS12_RecordErrors(t *testing.T) {
 				stream = append(stream, sealAny(t, client, test.kind, test.content)...)
 			}
 			if got, err := server.Open(nil, stream); len(got) > 0 || err != test.want {
-				t.Errorf("%s, %s: got %d bytes, %v; want no data, %v", tls.CipherSuiteName(suite), name, len(got), err, test.want)
+				t.Errorf("%s, %s: got %d bytes, %v; want no data, %v",
+					tls.CipherSuiteName(suite), name, len(got), err, test.want)
 			}
 		}
 	}

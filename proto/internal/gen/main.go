@@ -25,12 +25,31 @@ import (
 )
 
 // files lists the schema files, relative to proto/.
-var files = []string{"client/v1/client.proto", "cluster/v1/ring.proto", "cluster/v1/feed.proto", "cluster/v1/users.proto", "cluster/v1/observe.proto", "cluster/v1/journal.proto",
-	"cluster/v1/presence.proto", "cluster/v1/inquiry.proto", "cluster/v1/tenant.proto", "cluster/v1/usage.proto", "cluster/v1/region.proto",
-	"cluster/v1/broadcast.proto", "cluster/v1/region_presence.proto", "cluster/v1/home.proto",
-	"app/v1/app.proto", "app/v1/hooks.proto", "xds/v1/xds.proto", "otlp/v1/otlp.proto",
-	"support/handover/v1/process.proto", "support/pause/v1/pause.proto", "support/statemap/v1/log.proto", "support/carried/v1/carried.proto",
-	"support/live/v1/live.proto"}
+var files = []string{
+	"client/v1/client.proto",
+	"cluster/v1/ring.proto",
+	"cluster/v1/feed.proto",
+	"cluster/v1/users.proto",
+	"cluster/v1/observe.proto",
+	"cluster/v1/journal.proto",
+	"cluster/v1/presence.proto",
+	"cluster/v1/inquiry.proto",
+	"cluster/v1/tenant.proto",
+	"cluster/v1/usage.proto",
+	"cluster/v1/region.proto",
+	"cluster/v1/broadcast.proto",
+	"cluster/v1/region_presence.proto",
+	"cluster/v1/home.proto",
+	"app/v1/app.proto",
+	"app/v1/hooks.proto",
+	"xds/v1/xds.proto",
+	"otlp/v1/otlp.proto",
+	"support/handover/v1/process.proto",
+	"support/pause/v1/pause.proto",
+	"support/statemap/v1/log.proto",
+	"support/carried/v1/carried.proto",
+	"support/live/v1/live.proto",
+}
 
 func main() {
 	if err := run("proto"); err != nil {
@@ -77,7 +96,8 @@ func run(root string) error {
 // addFile adds f to the code generator request. It adds the files that f imports first,
 // because the generator requires that order.
 func addFile(request *pluginpb.CodeGeneratorRequest, f protoreflect.FileDescriptor) {
-	if slices.ContainsFunc(request.ProtoFile, func(d *descriptorpb.FileDescriptorProto) bool { return d.GetName() == f.Path() }) {
+	if slices.ContainsFunc(request.ProtoFile,
+		func(d *descriptorpb.FileDescriptorProto) bool { return d.GetName() == f.Path() }) {
 		return
 	}
 	for i := range f.Imports().Len() {

@@ -70,7 +70,8 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 // nextFreePort returns the next free ephemeral port. The caller must hold Network.mu.
 func (h *Host) nextFreePort() int {
 	for {
-		if h.port++; h.port > 65535 {
+		h.port++
+		if h.port > 65535 {
 			h.port = firstPort
 		}
 		if h.listeners[h.port] == nil {
@@ -224,7 +225,8 @@ func (n *Network) establish(k *circuit, to *Host, port int) (done bool, err erro
 	} else {
 		at += there.losslessDelay(there.path.link.Load())
 	}
-	if done = l.offer(&k.ends[1], now, at); done {
+	done = l.offer(&k.ends[1], now, at)
+	if done {
 		n.addCircuit(k)
 	}
 	return done, nil

@@ -43,7 +43,8 @@ type TLS struct {
 	CertFile, KeyFile string // client certificate and key; set both or neither
 }
 
-// natsOptions returns the options that all of the node's NATS connections share. Each attempt to connect increments dials.
+// natsOptions returns the options that all of the node's NATS connections share. Each attempt to connect
+// increments dials.
 func (a Access) natsOptions(dials *atomic.Uint64) []nats.Option {
 	options := []nats.Option{
 		nats.CustomInboxPrefix("_INBOX." + a.NodeID),

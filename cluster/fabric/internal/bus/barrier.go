@@ -73,7 +73,8 @@ func (b *Barrier) Awaited() []string {
 
 func (b *Barrier) answer(m *nats.Msg) {
 	if string(m.Data) != b.process && IsInbox(m.Reply) {
-		_ = b.nodes.publisher.Push(Outgoing{Subject: m.Reply, Data: []byte(b.process), Urgent: true}) // the sender repeats its request
+		// The sender repeats its request.
+		_ = b.nodes.publisher.Push(Outgoing{Subject: m.Reply, Data: []byte(b.process), Urgent: true})
 	}
 }
 
@@ -125,7 +126,8 @@ func (b *Barrier) Pass(ctx context.Context, l *Link) error {
 	retry := time.NewTicker(barrierRetry)
 	defer retry.Stop()
 	for {
-		_ = l.Connection.PublishRequest(b.Subject(), b.inbox+strconv.FormatUint(id, 36), []byte(b.process)) // a failure is retried
+		// A failure is retried.
+		_ = l.Connection.PublishRequest(b.Subject(), b.inbox+strconv.FormatUint(id, 36), []byte(b.process))
 		select {
 		case <-p.done:
 			b.Passed.Add(1)

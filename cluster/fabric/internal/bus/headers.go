@@ -123,6 +123,18 @@ func (s *Subjects) BuildPublication(tenant string, p *clientv1.Publication) (Out
 	if bad == nil {
 		bad = CheckUser(from.GetUser())
 	}
-	return Outgoing{Subject: subject, Client: from != nil, User: from.GetUser(), Claims: string(from.GetClaims()), Session: from.GetSession(), SenderData: string(from.GetData()),
-		Tags: WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, FromClient: p.FromClient, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
+	return Outgoing{
+		Subject:    subject,
+		Client:     from != nil,
+		User:       from.GetUser(),
+		Claims:     string(from.GetClaims()),
+		Session:    from.GetSession(),
+		SenderData: string(from.GetData()),
+		Tags:       WriteTags(p.Tags),
+		Event:      p.Event,
+		Exclude:    p.ExcludeSession,
+		FromClient: p.FromClient,
+		Trace:      trace.Join(p.Traceparent, p.Tracestate),
+		Data:       p.Data,
+	}, bad
 }

@@ -236,11 +236,13 @@ func (l *Link) handleClosed(connection *nats.Conn) {
 func (l *Link) handleError(_ *nats.Conn, sub *nats.Subscription, err error) {
 	if errors.Is(err, nats.ErrSlowConsumer) && sub != nil {
 		l.OnSlow(sub)
-		l.Log.Error("NATS messages dropped because this node cannot process them fast enough (slow consumer)", "link", l.Name, "subject", sub.Subject)
+		l.Log.Error("NATS messages dropped because this node cannot process them fast enough (slow consumer)",
+			"link", l.Name, "subject", sub.Subject)
 		return
 	}
 	if errors.Is(err, nats.ErrMaxSubscriptionsExceeded) {
-		l.Log.Error("NATS subscription limit reached; increase max_subscriptions for this node's NATS user and account, or increase nats.data_connections", "link", l.Name)
+		l.Log.Error("NATS subscription limit reached; increase max_subscriptions for this node's NATS user and account, or increase nats.data_connections",
+			"link", l.Name)
 		return
 	}
 	var broken *net.OpError

@@ -20,16 +20,18 @@ import (
 // user and the claims if the channel rule requires them. Backends may set the same headers
 // on their own publications.
 const (
-	HeaderUser       = "Hw-User"            // for an anonymous user, omitted in messages to backends and empty in messages to subscribers
-	HeaderSession    = "Hw-Session"         // in a publication to subscribers, sent along with the user
-	HeaderClaims     = "Hw-Claims"          // omitted if the user has no public claims
-	HeaderSenderData = "Hw-Sender-Data"     // the data from the publisher's subscription token; omitted if there is none
-	HeaderPath       = "Hw-Path"            // sent only with RPCs from a client that connected to a custom URL path
-	HeaderTrace      = trace.Header         // omitted if the message is not traced
-	HeaderTags       = "Hw-Tags"            // publication tags for filtering; omitted if there are none
-	HeaderEvent      = "Hw-Event"           // the publication's event name; omitted if there is none
-	HeaderExclude    = "Hw-Exclude-Session" // the session that must not receive the publication; omitted if there is none
-	HeaderOrigin     = "Hw-Origin"          // "client" if a client has published directly to subscribers; otherwise omitted
+	// For an anonymous user, omitted in messages to backends and empty in messages to subscribers.
+	HeaderUser       = "Hw-User"
+	HeaderSession    = "Hw-Session"     // in a publication to subscribers, sent along with the user
+	HeaderClaims     = "Hw-Claims"      // omitted if the user has no public claims
+	HeaderSenderData = "Hw-Sender-Data" // the data from the publisher's subscription token; omitted if there is none
+	HeaderPath       = "Hw-Path"        // sent only with RPCs from a client that connected to a custom URL path
+	HeaderTrace      = trace.Header     // omitted if the message is not traced
+	HeaderTags       = "Hw-Tags"        // publication tags for filtering; omitted if there are none
+	HeaderEvent      = "Hw-Event"       // the publication's event name; omitted if there is none
+	// The session that must not receive the publication; omitted if there is none.
+	HeaderExclude = "Hw-Exclude-Session"
+	HeaderOrigin  = "Hw-Origin" // "client" if a client has published directly to subscribers; otherwise omitted
 )
 
 const originClient = "client"
@@ -52,11 +54,13 @@ type Outgoing struct {
 	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
 	Request        uint64      // ID of the request in the Requests table
 	Dials          uint64      // if not 0, the message fails unless Link.Dials still has this value
-	Urgent         bool        // if true, the message is queued even if the queue is full; only for heartbeats and barriers
-	OnAbsent       func()      // if set, it is called when nothing subscribes to a request, which then stays open
-	IsDelayed      func() bool // if it returns true when a request times out, the request gets that time once more; may be nil
-	Sent           func(error) // called after the attempt to send; may be nil
-	Received       func(error) // called when the server has received the message, or may have missed it; may be nil
+	// If true, the message is queued even if the queue is full; only for heartbeats and barriers.
+	Urgent   bool
+	OnAbsent func() // if set, it is called when nothing subscribes to a request, which then stays open
+	// If it returns true when a request times out, the request gets that time once more; may be nil.
+	IsDelayed func() bool
+	Sent      func(error) // called after the attempt to send; may be nil
+	Received  func(error) // called when the server has received the message, or may have missed it; may be nil
 
 	messageID string // header value; see SetMessageID
 	isKept    bool   // see KeepData
@@ -160,10 +164,20 @@ func (o *Outgoing) buildHeaders() [headerFields]header {
 	if o.FromClient {
 		origin = originClient
 	}
-	return [...]header{{HeaderSession, o.Session, false}, {HeaderUser, o.User, o.Client}, {HeaderClaims, o.Claims, false},
-		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false},
-		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}, {HeaderSenderData, o.SenderData, false},
-		{HeaderOrigin, origin, false}, {nats.MsgIdHdr, o.messageID, false}}
+	return [...]header{
+		{HeaderSession, o.Session, false},
+		{HeaderUser, o.User, o.Client},
+		{HeaderClaims, o.Claims, false},
+		{HeaderPath, o.Path, false},
+		{HeaderTrace, parent, false},
+		{trace.StateHeader, state, false},
+		{HeaderTags, o.Tags, false},
+		{HeaderEvent, o.Event, false},
+		{HeaderExclude, o.Exclude, false},
+		{HeaderSenderData, o.SenderData, false},
+		{HeaderOrigin, origin, false},
+		{nats.MsgIdHdr, o.messageID, false},
+	}
 }
 
 // isPlain reports whether o has no headers other than those in the o.Header map.
@@ -246,7 +260,12 @@ func (p *Publisher) Push(o Outgoing) *status.Error {
 // Write sends m on the caller's goroutine, so a flood slows its source down instead of filling the queue. It may
 // block on the socket, and does not use the LiveRoute.
 func (p *Publisher) Write(m *nats.Msg) error {
-	err := p.link.Connection.PublishMsg(&nats.Msg{Subject: p.Bypass(m.Subject), Reply: m.Reply, Header: m.Header, Data: m.Data})
+	err := p.link.Connection.PublishMsg(&nats.Msg{
+		Subject: p.Bypass(m.Subject),
+		Reply:   m.Reply,
+		Header:  m.Header,
+		Data:    m.Data,
+	})
 	p.Count(err)
 	return err
 }

@@ -72,11 +72,13 @@ type call struct {
 // returns. The wake function must not block.
 func NewRequests(p *Publisher, most int, timeout time.Duration, wake func()) *Requests {
 	return &Requests{
-		publisher:    p,
-		max:          most,
-		errFull:      status.ErrRequestsFull,
-		timeout:      timeout,
-		NoResponders: func(method string) *status.Error { return status.Unavailable("no service is available for " + method) },
+		publisher: p,
+		max:       most,
+		errFull:   status.ErrRequestsFull,
+		timeout:   timeout,
+		NoResponders: func(method string) *status.Error {
+			return status.Unavailable("no service is available for " + method)
+		},
 		// The table can hold the maximum number of requests plus the same number of Deliver
 		// calls. The channel's capacity is twice that total, so that late or duplicate
 		// replies do not displace valid replies.
@@ -96,7 +98,13 @@ func (r *Requests) Send(o Outgoing, method string, now time.Time, done func([]by
 // SendTo is like Send, but for a subject that may also be stored in a backend's JetStream
 // stream. It does not mistake that stream's acknowledgement for the response.
 func (r *Requests) SendTo(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
-	id, refused := r.register(&call{method: method, subject: subject, done: done, isDelayed: o.IsDelayed, onAbsent: o.OnAbsent}, now)
+	id, refused := r.register(&call{
+		method:    method,
+		subject:   subject,
+		done:      done,
+		isDelayed: o.IsDelayed,
+		onAbsent:  o.OnAbsent,
+	}, now)
 	if refused != nil {
 		done(nil, refused)
 		return 0
@@ -250,7 +258,8 @@ func serviceError(method string, m *nats.Msg) *status.Error {
 	if failure.Message == "" {
 		failure.Message = method + " failed"
 	}
-	failure.Temporary = failure.Code == 429 || failure.Code == status.CodeUnavailable || failure.Code == status.CodeTimeout
+	failure.Temporary = failure.Code == 429 || failure.Code == status.CodeUnavailable ||
+		failure.Code == status.CodeTimeout
 	return failure
 }
 

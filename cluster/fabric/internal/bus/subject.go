@@ -49,7 +49,8 @@ func NewSubjects(prefix, node string) Subjects {
 // AddressedTo returns the value of Addressed on the given node. The tenant and the session follow it.
 func (s *Subjects) AddressedTo(node string) string { return s.internal + "direct." + node + "." }
 
-// ListenersOn returns the prefix of the subjects on which a node reports whether a tenant's messages for sessions have listeners.
+// ListenersOn returns the prefix of the subjects on which a node reports whether a tenant's messages for
+// sessions have listeners.
 func (s *Subjects) ListenersOn(node string) string { return s.Listeners + "." + node + "." }
 
 // IsDirect reports whether a subject addresses a user or a session.

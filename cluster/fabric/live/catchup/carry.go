@@ -10,7 +10,8 @@ import (
 )
 
 // This file saves and restores a Sender's state during an in-place upgrade. The new process keeps the sender's ID and
-// continues its numbering, so the lanes see only a sender that was silent for a while. Several nodes can therefore pause at once.
+// continues its numbering, so the lanes see only a sender that was silent for a while. Several nodes can
+// therefore pause at once.
 
 // Export returns the state for Import. It must be called instead of Leave, after the last message has been sent.
 func (s *Sender) Export(now time.Time) *pausev1.Sender {

@@ -74,7 +74,10 @@ func TestLongPauseOfSenderIsALoss(t *testing.T) {
 func TestCarriedMessageIsUnchanged(t *testing.T) {
 	w := newWorld(t)
 	header := nats.Header{"Name": {"one", "\xff"}}
-	for _, m := range []*nats.Msg{{Subject: "hw.user.a.\xff", Reply: "_INBOX.x", Header: header, Data: []byte{0}}, {Subject: news, Data: []byte("x")}} {
+	for _, m := range []*nats.Msg{
+		{Subject: "hw.user.a.\xff", Reply: "_INBOX.x", Header: header, Data: []byte{0}},
+		{Subject: news, Data: []byte("x")},
+	} {
 		if err := w.sender.send(m, w.now); err != nil {
 			t.Fatal(err)
 		}

@@ -35,9 +35,9 @@
 //     that none of these things happened.
 //  6. A loss is reported if the sender no longer has a missing message, or has stopped responding.
 //
-// An in-place upgrade is one more cause under rule 4, because [Tracker.Export] passes the positions to the next process,
-// and [Sender.Export] passes the retained messages.
-// In a healthy cluster, a node thus does nothing for the messages that it does not receive.
+// An in-place upgrade is one more cause under rule 4, because [Tracker.Export] passes the positions to the
+// next process, and [Sender.Export] passes the retained messages. In a healthy cluster, a node thus does
+// nothing for the messages that it does not receive.
 //
 // # Goroutines
 //

@@ -11,7 +11,8 @@ import (
 const (
 	// retention is how long a sender can repeat a message.
 	retention = time.Minute
-	// maxLogBytes limits the retained messages, and messageOverhead is the memory that each needs apart from its contents.
+	// maxLogBytes limits the retained messages, and messageOverhead is the memory that each needs apart
+	// from its contents.
 	maxLogBytes, messageOverhead = 32 << 20, 128
 	// headerOverhead is the memory that a message's map of headers needs apart from its contents.
 	headerOverhead = 384
@@ -91,7 +92,9 @@ func (t *tenantLog) after(number uint64) []message {
 	if t == nil {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(t.messages, number+1, func(m message, n uint64) int { return cmp.Compare(m.number, n) })
+	i, _ := slices.BinarySearchFunc(t.messages, number+1, func(m message, n uint64) int {
+		return cmp.Compare(m.number, n)
+	})
 	return t.messages[i:]
 }
 

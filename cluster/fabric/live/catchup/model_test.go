@@ -41,13 +41,28 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{
-		t: t, now: time.Unix(1000, 0), subjects: NewSubjects("hw"), accepts: true,
-		subscribed: map[string]time.Time{}, sent: map[string]int{}, needed: map[string][]int{}, delivered: map[string][]int{},
+		t:          t,
+		now:        time.Unix(1000, 0),
+		subjects:   NewSubjects("hw"),
+		accepts:    true,
+		subscribed: map[string]time.Time{},
+		sent:       map[string]int{},
+		needed:     map[string][]int{},
+		delivered:  map[string][]int{},
 	}
 	config := func(node string, uptime time.Duration) Config {
-		return Config{Subjects: w.subjects, Node: node, Process: node + "-1", Start: w.now.Add(-uptime), Interval: time.Second, Counters: &w.counters}
+		return Config{
+			Subjects: w.subjects,
+			Node:     node,
+			Process:  node + "-1",
+			Start:    w.now.Add(-uptime),
+			Interval: time.Second,
+			Counters: &w.counters,
+		}
 	}
-	w.sender, w.witness = NewSender(config("sender", time.Hour), senderLink{w}), NewSender(config("witness", time.Minute), witnessLink{senderLink{w}})
+	w.sender, w.witness =
+		NewSender(config("sender", time.Hour), senderLink{w}),
+		NewSender(config("witness", time.Minute), witnessLink{senderLink{w}})
 	w.sender.conn, w.witness.conn = w, w
 	w.tracker = NewTracker(config("receiver", 0), w, 0, 64)
 	w.wait(3)
@@ -239,7 +254,9 @@ func (w *world) importSender(exported *pausev1.Sender, pause time.Duration) {
 // TestModel checks that random faults cause no repetition, no reordering and no silent loss. If the log is large
 // enough, they must cause no loss at all.
 func TestModel(t *testing.T) {
-	subjects := []string{"hw.fire.a.x", "hw.fire.a.y", "hw.fire.a.z", "hw.fire.b.x", "hw.fire.b.y", "hw.user.a.ann", "hw.session.b.s1"}
+	subjects := []string{
+		"hw.fire.a.x", "hw.fire.a.y", "hw.fire.a.z", "hw.fire.b.x", "hw.fire.b.y", "hw.user.a.ann", "hw.session.b.s1",
+	}
 	var fetched, losses uint64
 	for seed := range uint64(1000) {
 		w, rng, isSmall := newWorld(t), rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
@@ -289,7 +306,9 @@ func (w *world) check(subjects []string, mayLose bool) error {
 			return fmt.Errorf("%s: got %v", subject, got)
 		}
 		tenant, key := w.subjects.keyOf(subject)
-		isReported := slices.ContainsFunc(w.lost, func(s string) bool { return s == key || s == "tenant "+tenant || s == "tenant " })
+		isReported := slices.ContainsFunc(w.lost, func(s string) bool {
+			return s == key || s == "tenant "+tenant || s == "tenant "
+		})
 		for _, n := range w.needed[subject] {
 			if !slices.Contains(got, n) && !isReported {
 				return fmt.Errorf("%s: message %d was lost silently; got %v", subject, n, got)

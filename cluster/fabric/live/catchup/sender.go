@@ -123,7 +123,8 @@ func (s *Sender) send(m *nats.Msg, now time.Time) error {
 	return nil
 }
 
-// nextNumber returns a number that is never less than the uptime, so that no delay is overestimated. The caller must hold mu.
+// nextNumber returns a number that is never less than the uptime, so that no delay is overestimated. The
+// caller must hold mu.
 func (s *Sender) nextNumber(now time.Time) uint64 {
 	s.number = max(s.number, micros(now.Sub(s.cfg.Start))) + 1
 	return s.number
@@ -232,7 +233,8 @@ func (s *Sender) expire(now time.Time) {
 func (s *Sender) receive(m *nats.Msg, now time.Time) {
 	if st, isResponse := s.cfg.Subjects.parse(m.Subject); isResponse {
 		if bus.IsInbox(st.inbox) {
-			_ = s.conn.PublishMsg(&nats.Msg{Subject: st.inbox, Header: m.Header, Data: m.Data}) // otherwise the request times out
+			// Otherwise the request times out.
+			_ = s.conn.PublishMsg(&nats.Msg{Subject: st.inbox, Header: m.Header, Data: m.Data})
 		}
 		return
 	}

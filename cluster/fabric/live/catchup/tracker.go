@@ -70,7 +70,8 @@ type queuedRequest struct {
 	due time.Time
 }
 
-// NewTracker returns the Tracker of the lane with the given index, whose queue has room for the given number of messages.
+// NewTracker returns the Tracker of the lane with the given index, whose queue has room for the given
+// number of messages.
 func NewTracker(cfg Config, lane Lane, index, capacity int) *Tracker {
 	return &Tracker{
 		cfg:      cfg,
@@ -159,7 +160,8 @@ func (t *Tracker) admit(m *nats.Msg, elapsed uint64, now time.Time) bool {
 		return false
 	}
 	missing := st.previous
-	if g := s.gaps[key]; st.previous == 0 && g.until < st.number { // the sender has forgotten what the lane is waiting for
+	if g := s.gaps[key]; st.previous == 0 && g.until < st.number {
+		// The sender has forgotten what the lane is waiting for.
 		missing = g.until
 	}
 	if missing > position {

@@ -109,7 +109,8 @@ func (r *Router) endRound(to Session) {
 	r.startRound(to, r.cfg.Transport.Home(to), next)
 }
 
-// Stats counts the messages that were sent to one node, that then needed a search, and that found too many others waiting.
+// Stats counts the messages that were sent to one node, that then needed a search, and that found too many
+// others waiting.
 type Stats struct{ Addressed, Searched, Refused uint64 }
 
 // Stats returns the current counters.

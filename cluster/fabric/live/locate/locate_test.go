@@ -73,7 +73,9 @@ func (r *rig) SendToAll(_ Session, data []byte, done func(Result)) {
 func (r *rig) send(texts ...string) {
 	for _, text := range texts {
 		data := []byte(text)
-		r.Send(ann, data, func(isDelivered bool, err error) { r.record(fmt.Sprint(text, " ", isDelivered, " ", err), nil) })
+		r.Send(ann, data, func(isDelivered bool, err error) {
+			r.record(fmt.Sprint(text, " ", isDelivered, " ", err), nil)
+		})
 		clear(data)
 	}
 }
@@ -214,7 +216,8 @@ func TestLimits(t *testing.T) {
 	for i := range 3 * maxKnown {
 		known.set(Session{ID: strconv.Itoa(i)}, "n2")
 	}
-	if n := len(known.newer) + len(known.older); n > maxKnown || known.get(Session{ID: strconv.Itoa(3*maxKnown - 1)}) != "n2" {
+	n := len(known.newer) + len(known.older)
+	if n > maxKnown || known.get(Session{ID: strconv.Itoa(3*maxKnown - 1)}) != "n2" {
 		t.Errorf("%d sessions are known, want at most %d including the latest", n, maxKnown)
 	}
 }

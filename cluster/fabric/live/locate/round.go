@@ -45,7 +45,9 @@ func (rd *round) sendToNode() {
 	r.addressed.Add(uint64(len(rd.messages)))
 	cancels := make([]func(), len(rd.messages))
 	for i, m := range rd.messages {
-		cancels[i] = r.cfg.Transport.SendTo(rd.node, rd.to, m.data, rd.giveUp, func(result Result) { rd.handleAnswer(m, result) })
+		cancels[i] = r.cfg.Transport.SendTo(rd.node, rd.to, m.data, rd.giveUp, func(result Result) {
+			rd.handleAnswer(m, result)
+		})
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,7 +88,9 @@ func (rd *round) search() {
 	}
 	rd.router.searched.Add(uint64(len(lookups)))
 	for _, l := range lookups {
-		rd.router.cfg.Transport.Search(l.except, rd.to, l.data, func(result Result) { rd.handleSearch(l.message, result) })
+		rd.router.cfg.Transport.Search(l.except, rd.to, l.data, func(result Result) {
+			rd.handleSearch(l.message, result)
+		})
 	}
 }
 
@@ -107,7 +111,9 @@ func (rd *round) giveUp() {
 	var searched []*message
 	rd.router.mu.Lock()
 	if !rd.hasGivenUp {
-		searched = slices.DeleteFunc(slices.Clone(rd.messages), func(m *message) bool { return !m.isNowhereElse || m.isDelivered })
+		searched = slices.DeleteFunc(slices.Clone(rd.messages), func(m *message) bool {
+			return !m.isNowhereElse || m.isDelivered
+		})
 	}
 	rd.hasGivenUp = true
 	rd.router.mu.Unlock()

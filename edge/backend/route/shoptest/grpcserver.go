@@ -150,7 +150,8 @@ func order(ctx context.Context, q, answer *message) (*message, error) {
 		answer.Set(field(answer, "text"), protoreflect.ValueOfString(strings.Repeat("x", 2<<20)))
 		return answer, nil
 	default:
-		answer.Set(field(answer, "text"), protoreflect.ValueOfString(fmt.Sprintf("%d × %s", q.Get(field(q, "count")).Int(), item)))
+		answer.Set(field(answer, "text"),
+			protoreflect.ValueOfString(fmt.Sprintf("%d × %s", q.Get(field(q, "count")).Int(), item)))
 		return answer, nil
 	case "metadata":
 	}

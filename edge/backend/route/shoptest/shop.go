@@ -80,7 +80,9 @@ var sources embed.FS
 func Descriptors(t *testing.T) string {
 	t.Helper()
 	open := func(name string) (io.ReadCloser, error) { return sources.Open(path.Join("testdata", name)) }
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: open})}
+	compiler := protocompile.Compiler{
+		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: open}),
+	}
 	files, err := compiler.Compile(t.Context(), "google/protobuf/timestamp.proto", "shop.proto")
 	if err != nil {
 		t.Fatal(err)

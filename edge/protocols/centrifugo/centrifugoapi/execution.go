@@ -75,7 +75,8 @@ type execution struct {
 	readBytes int
 }
 
-var errNotStarted = api.NewError(504, "the call timed out before this operation started, so the operation was not performed")
+var errNotStarted = api.NewError(504,
+	"the call timed out before this operation started, so the operation was not performed")
 
 // runAll starts the commands in order. A command that does not publish waits for all earlier
 // commands, so that it observes their effects.
@@ -125,7 +126,8 @@ func (x *execution) countRead(size int) error {
 // checkRoom fails if the response has reached its limit.
 func (x *execution) checkRoom() error {
 	if x.readBytes > maxReadBytes {
-		return limitExceeded.errorf("the response would be larger than %d MiB; request less data at a time", maxReadBytes>>20)
+		return limitExceeded.errorf("the response would be larger than %d MiB; request less data at a time",
+			maxReadBytes>>20)
 	}
 	return nil
 }

@@ -34,7 +34,12 @@ var _ api.Gateway = (*Gateway)(nil)
 func New(tenant, apiKey string, cluster Cluster) *Gateway {
 	g := &Gateway{tenant: tenant, cluster: cluster, isUnknown: func(string) bool { return false }}
 	if apiKey != "" {
-		g.ownKeys = []api.Key{{Name: "centrifugo", Tenant: tenant, Scopes: api.Scopes, Hash: sha256.Sum256([]byte(apiKey))}}
+		g.ownKeys = []api.Key{{
+			Name:   "centrifugo",
+			Tenant: tenant,
+			Scopes: api.Scopes,
+			Hash:   sha256.Sum256([]byte(apiKey)),
+		}}
 	}
 	return g
 }
@@ -71,7 +76,9 @@ func isMethod(name string) bool { return name == batchMethod || newCommand(name)
 
 var (
 	errNoKey      = api.NewError(401, `missing API key; send the header "X-API-Key: KEY"`)
-	errUnknownKey = api.NewError(401, "no such key; the key must be centrifugo.api_key, belong to the tenant or be listed in applications.keys on this node")
+	errUnknownKey = api.NewError(401,
+		"no such key; the key must be centrifugo.api_key, belong to the tenant or be listed in applications.keys "+
+			"on this node")
 )
 
 // Authenticate implements api.Gateway.
@@ -87,7 +94,8 @@ func (g *Gateway) Authenticate(r *http.Request, find func(bearer string) *api.Ke
 	case listed == nil:
 		return nil, errUnknownKey
 	case listed.Tenant != g.tenant && listed.Tenant != api.AnyTenant:
-		return nil, api.NewError(403, fmt.Sprintf("API key %s is not valid for the tenant in centrifugo.tenant", listed.Name))
+		return nil, api.NewError(403,
+			fmt.Sprintf("API key %s is not valid for the tenant in centrifugo.tenant", listed.Name))
 	}
 	narrowed := *listed
 	narrowed.Tenant = g.tenant

@@ -68,7 +68,11 @@ func (c *historyCommand) read(x *execution) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	result := &historyResult{Publications: []publication{}, Epoch: last.GetPosition().GetIncarnation(), Offset: last.GetPosition().GetSeq()}
+	result := &historyResult{
+		Publications: []publication{},
+		Epoch:        last.GetPosition().GetIncarnation(),
+		Offset:       last.GetPosition().GetSeq(),
+	}
 	if c.Since != nil && c.Since.Epoch != "" && c.Since.Epoch != result.Epoch {
 		return nil, unrecoverablePosition.plain()
 	}
@@ -122,7 +126,12 @@ func (c *historyCommand) nextPage(page *appv1.HistoryResponse, end uint64) *appv
 	return nil
 }
 
-func (c *historyCommand) appendPage(x *execution, result *historyResult, page *appv1.HistoryResponse, rule *channelrule.Rule) error {
+func (c *historyCommand) appendPage(
+	x *execution,
+	result *historyResult,
+	page *appv1.HistoryResponse,
+	rule *channelrule.Rule,
+) error {
 	inOrder := slices.All(page.GetPublications())
 	if c.Reverse {
 		inOrder = slices.Backward(page.GetPublications())

@@ -17,7 +17,8 @@ var errTooManyCommands = api.NewError(400, fmt.Sprintf("the request has more tha
 // malformed returns the error for a request that cannot be decoded.
 func malformed(err error) error {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && e.Field != "" {
-		return api.NewError(400, fmt.Sprintf("malformed request: the field %q has the wrong type or is out of range", names.Clip(e.Field)))
+		return api.NewError(400,
+			fmt.Sprintf("malformed request: the field %q has the wrong type or is out of range", names.Clip(e.Field)))
 	} else if ok {
 		return api.NewError(400, "malformed request: expected a JSON object")
 	}

@@ -86,7 +86,11 @@ func (c *subscribeCommand) start(x *execution) outcome {
 		return completed(nil, err)
 	}
 	return c.apply(x, func(t target) error {
-		response, err := x.call.Subscribe(&appv1.SubscribeRequest{User: t.user, Session: t.session, Channels: []string{c.Channel}}, data)
+		response, err := x.call.Subscribe(&appv1.SubscribeRequest{
+			User:     t.user,
+			Session:  t.session,
+			Channels: []string{c.Channel},
+		}, data)
 		if err != nil {
 			return err
 		}
@@ -105,7 +109,9 @@ type unsubscribeCommand struct {
 
 func (c *unsubscribeCommand) start(x *execution) outcome {
 	if c.Channel == "" {
-		return completed(nil, notAvailable.errorf(`hawser cannot unsubscribe from all channels at once; set "channel", or use disconnect`))
+		return completed(nil, notAvailable.errorf(
+			`hawser cannot unsubscribe from all channels at once; set "channel", or use disconnect`,
+		))
 	}
 	if err := x.checkNamespace(api.ScopeUsers, c.Channel); err != nil {
 		return completed(nil, err)
@@ -147,8 +153,13 @@ func (c *disconnectCommand) close(x *execution, t target) error {
 	if d := c.Disconnect; centrifugoproxy.IsCloseCode(d.Code) {
 		const maxReasonBytes = 123 // RFC 6455 §5.5
 		// The disconnect must happen even if a node misses the code, and reports such a node itself.
-		_, _ = x.cluster.Change(x.call.Context(), &clusterv1.ChangeAsk{Tenant: x.call.Key.Tenant, User: t.user, Session: t.session,
-			CloseCode: d.Code, CloseReason: strings.ToValidUTF8(d.Reason[:min(len(d.Reason), maxReasonBytes)], "")})
+		_, _ = x.cluster.Change(x.call.Context(), &clusterv1.ChangeAsk{
+			Tenant:      x.call.Key.Tenant,
+			User:        t.user,
+			Session:     t.session,
+			CloseCode:   d.Code,
+			CloseReason: strings.ToValidUTF8(d.Reason[:min(len(d.Reason), maxReasonBytes)], ""),
+		})
 	}
 	if asksToReconnect(c.Disconnect.Code) {
 		return x.expireAfter(t, 0, nil)
@@ -222,6 +233,11 @@ func (c *refreshCommand) start(x *execution) outcome {
 // expireAfter sets the remaining lifetime of connections. It also replaces their claims, unless
 // claims is nil.
 func (x *execution) expireAfter(t target, lifetime time.Duration, claims []byte) error {
-	_, err := x.call.Do(&appv1.RefreshRequest{User: t.user, Session: t.session, ExpiresMs: uint64(max(1, lifetime.Milliseconds())), Claims: claims})
+	_, err := x.call.Do(&appv1.RefreshRequest{
+		User:      t.user,
+		Session:   t.session,
+		ExpiresMs: uint64(max(1, lifetime.Milliseconds())),
+		Claims:    claims,
+	})
 	return err
 }

@@ -22,13 +22,19 @@ func (t *translation) fitRules() {
 		return
 	}
 	last := t.rules[len(t.rules)-1]
-	rules := slices.DeleteFunc(t.rules[:len(t.rules)-1], func(rule fields) bool { return slices.Equal(rule[1:], last[1:]) })
+	rules := slices.DeleteFunc(t.rules[:len(t.rules)-1], func(rule fields) bool {
+		return slices.Equal(rule[1:], last[1:])
+	})
 	if len(rules) >= maxRules {
 		refusal := [2]string{"subscribe", "refuse"}
-		rules = slices.DeleteFunc(rules, func(rule fields) bool { return strings.HasPrefix(rule[0][1], `"$`) && !slices.Contains(rule, refusal) })
+		rules = slices.DeleteFunc(rules, func(rule fields) bool {
+			return strings.HasPrefix(rule[0][1], `"$`) && !slices.Contains(rule, refusal)
+		})
 		rules = append(rules, fields{{"pattern", strconv.Quote("$*")}, last[1]})
-		t.block(t.path("channel.", "")+"namespaces", fmt.Sprintf(`a cluster can have only %d rules, so the channels that start with "$" share one rule `+
-			`without history, presence or publishing; if you use such channels, add a rule such as "$chat:*" before it`, maxRules))
+		t.block(t.path("channel.", "")+"namespaces",
+			fmt.Sprintf(`a cluster can have only %d rules, so the channels that start with "$" share one rule `+
+				`without history, presence or publishing; if you use such channels, add a rule such as "$chat:*" before it`,
+				maxRules))
 	}
 	t.rules = append(rules, last)
 }
@@ -43,7 +49,8 @@ func (t *translation) reserveStorage() {
 	}
 	if needed > defaultStoreMiB {
 		t.nats.add("max_store", word(fmt.Sprint(needed, "MiB")))
-		t.note(t.path("channel.", "")+"namespaces", fmt.Sprintf("each rule with history can use %dMiB of disk space, so nats.max_store was raised; "+
-			"set history_bytes in the rules to use less", ruleStoreMiB))
+		t.note(t.path("channel.", "")+"namespaces",
+			fmt.Sprintf("each rule with history can use %dMiB of disk space, so nats.max_store was raised; "+
+				"set history_bytes in the rules to use less", ruleStoreMiB))
 	}
 }

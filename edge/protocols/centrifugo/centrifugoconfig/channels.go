@@ -45,7 +45,9 @@ func (t *translation) requireDefault(path, value, consequence string) bool {
 
 func (t *translation) translateChannels() {
 	hasUsualNames := true
-	for _, s := range [][2]string{{"private_prefix", "$"}, {"namespace_boundary", ":"}, {"user_boundary", "#"}, {"user_separator", ","}} {
+	for _, s := range [][2]string{
+		{"private_prefix", "$"}, {"namespace_boundary", ":"}, {"user_boundary", "#"}, {"user_separator", ","},
+	} {
 		path := t.path("channel.", "channel_") + s[0]
 		isUsual := t.requireDefault(path, s[1], "all channels are closed; write the rules by hand")
 		hasUsualNames = hasUsualNames && isUsual
@@ -56,7 +58,8 @@ func (t *translation) translateChannels() {
 	}
 	t.eachNamespace(t.path("channel.", "")+"namespaces", t.path("channel.without_namespace.", ""), t.translateNamespace)
 	if t.hasPersonalChannel() {
-		t.centrifugo.add("personal_prefix", strings.TrimPrefix(t.text(t.path(personalSection, "user_")+"personal_channel_namespace")+":#", ":"))
+		t.centrifugo.add("personal_prefix",
+			strings.TrimPrefix(t.text(t.path(personalSection, "user_")+"personal_channel_namespace")+":#", ":"))
 	}
 }
 
@@ -91,7 +94,9 @@ func (t *translation) isTranslatable(prefix string) bool {
 	if t.text(prefix+"subscription_type") != "stream" {
 		paths = append(paths, prefix+"subscription_type")
 	}
-	return !t.blockIfSet("not supported, so the namespace is closed; use a subscribe proxy or subscription tokens, and write its rules by hand", paths...)
+	return !t.blockIfSet("not supported, so the namespace is closed; use a subscribe proxy or subscription tokens, "+
+		"and write its rules by hand",
+		paths...)
 }
 
 func (t *translation) translateNamespace(name, prefix string) {
@@ -116,7 +121,8 @@ func (t *translation) translateNamespace(name, prefix string) {
 	}
 	hasPresence, hasEvents := t.flag(prefix+"presence"), t.flag(prefix+"join_leave")
 	if forces := t.flag(prefix+"force_push_join_leave") && hasEvents; forces && name == "" && len(t.namespaces) > 1 {
-		t.block(prefix+"force_push_join_leave", "not translated; list these channels in centrifugo.force_push_join_leave")
+		t.block(prefix+"force_push_join_leave",
+			"not translated; list these channels in centrifugo.force_push_join_leave")
 	} else if forces {
 		t.joinLeave = append(t.joinLeave, patternsOf(name)...)
 	}
@@ -137,15 +143,19 @@ func (t *translation) translatePermissions(name, prefix string) (allow []string,
 		allow = slices.DeleteFunc(allow, func(p string) bool { return strings.HasPrefix(p, action) })
 	}
 	if t.text(prefix+"force_recovery_mode") == "cache" {
-		t.block(prefix+"force_recovery_mode", `not supported; add "recovery" to the namespace to let clients recover all missed publications`)
+		t.block(prefix+"force_recovery_mode",
+			`not supported; add "recovery" to the namespace to let clients recover all missed publications`)
 		drop("recovery")
 	}
 	if !t.flag(prefix + "presence") { // join_leave alone does not reveal the list of members
-		t.noteIfSet("not translated, because presence is off", prefix+"allow_presence_for_client", prefix+"allow_presence_for_subscriber")
+		t.noteIfSet("not translated, because presence is off", prefix+"allow_presence_for_client",
+			prefix+"allow_presence_for_subscriber")
 		drop("presence")
 	}
-	t.noteIfSet("a client must subscribe before it can read", prefix+"allow_history_for_client", prefix+"allow_presence_for_client")
-	t.blockIfSet("not supported, so subscriptions end when they expire; refresh them with subscription tokens, or omit expire_at",
+	t.noteIfSet("a client must subscribe before it can read", prefix+"allow_history_for_client",
+		prefix+"allow_presence_for_client")
+	t.blockIfSet("not supported, so subscriptions end when they expire; refresh them with subscription tokens, "+
+		"or omit expire_at",
 		prefix+t.path("sub_refresh_proxy_enabled", "proxy_sub_refresh"))
 	for _, always := range []string{"force_positioning", "allow_positioning", "allow_tags_filter"} {
 		t.flag(prefix + always)
@@ -158,7 +168,8 @@ func (t *translation) translatePermissions(name, prefix string) (allow []string,
 	if enabled {
 		drop("publish")
 	}
-	mayPublish = mayPublish || slices.Contains(allow, "publish_for_client") || slices.Contains(allow, "publish_for_subscriber")
+	mayPublish = mayPublish || slices.Contains(allow, "publish_for_client") ||
+		slices.Contains(allow, "publish_for_subscriber")
 	if !mayPublish {
 		return allow, false
 	}
@@ -173,8 +184,10 @@ func (t *translation) translateHistory(prefix string, allow []string) (rule fiel
 	switch {
 	case size <= 0 || age <= 0:
 		return nil
-	case age < minHistoryAge && slices.ContainsFunc(allow, func(p string) bool { return p == "recovery" || strings.HasPrefix(p, "history") }):
-		t.note(prefix+"history_ttl", "raised to the minimum of 2m, so clients can read and recover publications for that long")
+	case age < minHistoryAge &&
+		slices.ContainsFunc(allow, func(p string) bool { return p == "recovery" || strings.HasPrefix(p, "history") }):
+		t.note(prefix+"history_ttl",
+			"raised to the minimum of 2m, so clients can read and recover publications for that long")
 		age = minHistoryAge
 	}
 	size = clamp(t, prefix+"history_size", "history_messages", size, 1, maxHistoryMessages)

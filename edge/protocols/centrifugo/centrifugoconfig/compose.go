@@ -52,7 +52,8 @@ func (in *input) readCompose(text, dir string) error {
 		return errors.New(`no service has a Centrifugo image or the name "centrifugo"`)
 	}
 	if len(names) > 1 {
-		in.notes = append(in.notes, fmt.Sprintf("several services run Centrifugo, and only %q was translated; compare it with the others", names[0]))
+		in.notes = append(in.notes, fmt.Sprintf(
+			"several services run Centrifugo, and only %q was translated; compare it with the others", names[0]))
 	}
 	s := file.Services[names[0]]
 	if s.Extends != nil {
@@ -68,7 +69,8 @@ func (in *input) readCompose(text, dir string) error {
 	if in.flags, err = s.parseFlags(scope); err != nil {
 		return err
 	}
-	if usesFile := in.flags["c"]+in.flags["config"] != "" || mountedConfig.MatchString(fmt.Sprint(s.Volumes)); usesFile && in.root == nil {
+	usesFile := in.flags["c"]+in.flags["config"] != "" || mountedConfig.MatchString(fmt.Sprint(s.Volumes))
+	if usesFile && in.root == nil {
 		return errors.New("the service also has a configuration file; name it with --from-centrifugo")
 	}
 	in.variables, err = s.readVariables(dir, scope)

@@ -128,7 +128,8 @@ func detectFormat(path, text string) string {
 
 func decodeJSON(text string) (root map[string]any, err error) {
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); ok {
-		return nil, fmt.Errorf("the file is not valid JSON (line %d)", 1+strings.Count(text[:min(int(syntax.Offset), len(text))], "\n"))
+		return nil, fmt.Errorf("the file is not valid JSON (line %d)",
+			1+strings.Count(text[:min(int(syntax.Offset), len(text))], "\n"))
 	}
 	if !unmarshalJSON(text, &root) {
 		return nil, errors.New("the file is not a JSON object")

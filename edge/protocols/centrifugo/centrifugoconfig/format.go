@@ -74,6 +74,7 @@ func (t *translation) format() string {
 	section("centrifugo", t.centrifugo)
 	list("  proxies:\n", "    - %s\n", "\n      ", proxies)
 	list("  namespaces:\n", "    - {%s}\n", ", ", t.namespaces)
-	list("channels:\n  # With \"app\", a subscription token, the namespace or its proxy decides.\n", "  - {%s}\n", ", ", t.rules)
+	list("channels:\n  # With \"app\", a subscription token, the namespace or its proxy decides.\n", "  - {%s}\n",
+		", ", t.rules)
 	return b.String()
 }

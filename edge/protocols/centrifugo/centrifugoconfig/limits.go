@@ -28,7 +28,8 @@ func (t *translation) translateLimits() {
 	if n := t.readLimit(client+"connection_limit", "edge.max_connections", 1, maxConnections); n > 0 {
 		t.edge.add("max_connections", n)
 	}
-	message := t.readLimit(t.path("websocket.", "websocket_")+"message_size_limit", "edge.max_message_bytes", minMessageBytes, maxMessageBytes)
+	message := t.readLimit(t.path("websocket.", "websocket_")+"message_size_limit", "edge.max_message_bytes",
+		minMessageBytes, maxMessageBytes)
 	if message > 0 {
 		t.edge.add("max_message_bytes", formatBytes(message))
 	}

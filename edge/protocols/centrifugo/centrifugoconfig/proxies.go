@@ -110,14 +110,16 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 	}
 	u, err := url.Parse(t.text(at.own + "endpoint"))
 	if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) || u.Hostname() == "" {
-		t.block(at.own+"endpoint", "not an HTTP URL, so the requests that need this proxy are refused; serve the proxy over HTTP, and translate again")
+		t.block(at.own+"endpoint", "not an HTTP URL, so the requests that need this proxy are refused; "+
+			"serve the proxy over HTTP, and translate again")
 		return false
 	}
 	p, static := &proxy{kind: kind, at: at, namespaces: namespaces}, t.staticHeaders(at, u.User)
 	u.User = nil
 	p.options.add("type", word(kind))
 	p.options.add("url", u.String())
-	timeout := clamp(t, at.own+"timeout", "the proxy's timeout", cmp.Or(t.duration(at.own+"timeout"), time.Second), 10*time.Millisecond, time.Minute)
+	timeout := clamp(t, at.own+"timeout", "the proxy's timeout", cmp.Or(t.duration(at.own+"timeout"), time.Second),
+		10*time.Millisecond, time.Minute)
 	p.options.add("timeout", word(textfile.Duration(timeout)))
 	p.options.add("headers", t.headerNames(at.shared+"http_headers"))
 	if t.isV6 {
@@ -136,13 +138,15 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 
 func (t *translation) staticHeaders(at proxyPaths, user *url.Userinfo) (lines []string) {
 	if password, _ := user.Password(); user != nil {
-		lines = append(lines, "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+		lines = append(lines,
+			"Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
 	}
 	path := at.shared + t.path("http.static_headers", "static_http_headers")
 	headers := t.textMap(path)
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		if strings.Contains(headers[name], "${") {
-			t.block(path, "a header refers to a variable that has no value here; write the value into the proxy's static_headers")
+			t.block(path,
+				"a header refers to a variable that has no value here; write the value into the proxy's static_headers")
 		}
 		lines = append(lines, http.CanonicalHeaderKey(name)+": "+headers[name])
 	}
@@ -165,7 +169,9 @@ func (t *translation) translateStatuses(path string) (all []string) {
 	for _, prefix := range t.items(path) {
 		action, code, text := "error", t.number(prefix+"to_error.code"), t.text(prefix+"to_error.message")
 		if code == 0 {
-			action, code, text = "disconnect", t.number(prefix+"to_disconnect.code"), t.text(prefix+"to_disconnect.reason")
+			action = "disconnect"
+			code = t.number(prefix + "to_disconnect.code")
+			text = t.text(prefix + "to_disconnect.reason")
 		} else if t.flag(prefix + "to_error.temporary") {
 			action = "temporary"
 		}

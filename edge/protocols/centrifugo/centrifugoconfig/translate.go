@@ -121,7 +121,9 @@ func (t *translation) reportIfSet(report func(path, text string), text string, p
 }
 
 // plainOrigin matches the origins whose meaning is the same in both products.
-var plainOrigin = regexp.MustCompile(`^(\*|null|file://|[a-z][a-z0-9+.-]*://(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*(:\d+)?)$`)
+var plainOrigin = regexp.MustCompile(
+	`^(\*|null|file://|[a-z][a-z0-9+.-]*://(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*(:\d+)?)$`,
+)
 
 // loopbackOrigin matches the patterns for any port of the visitor's machine.
 var loopbackOrigin = regexp.MustCompile(`^(https?://)?(localhost|127\.0\.0\.1):?\*$`)
@@ -171,7 +173,8 @@ func (t *translation) blockTokenKeys(token string) bool {
 	if !usesJWKS {
 		remedy += ", or set centrifugo.token_secret to do without it"
 	}
-	isRestricted := t.blockIfSet("hawser cannot apply this setting to tokens in Centrifugo's format, so the token keys are left out; "+remedy,
+	isRestricted := t.blockIfSet("hawser cannot apply this setting to tokens in Centrifugo's format, "+
+		"so the token keys are left out; "+remedy,
 		token+"audience_regex", token+"issuer_regex", token+"user_id_claim",
 		t.path("client.subscription_token.enabled", "separate_subscription_token_config"))
 	return usesJWKS || isRestricted
@@ -195,7 +198,8 @@ func (t *translation) translateTokens() {
 		switch {
 		case key == "":
 		case t.PublicKey != "":
-			t.block(path, "hawser accepts only one public key for these tokens, and uses the RSA key; sign all tokens with that key")
+			t.block(path, "hawser accepts only one public key for these tokens, and uses the RSA key; "+
+				"sign all tokens with that key")
 		default:
 			t.PublicKey = key
 			t.centrifugo.add("token_public_key_file", PublicKeyFile)
@@ -210,7 +214,8 @@ var placeholder = regexp.MustCompile(`\$\{[A-Za-z_].*\}|^\$[A-Z][A-Z0-9]*_[A-Z0-
 func (t *translation) secret(path string) string {
 	text := t.text(path)
 	if placeholder.MatchString(text) {
-		t.block(path, "left out, because the value is a placeholder; set "+t.variableOf(path)+" to the real value, and translate again")
+		t.block(path, "left out, because the value is a placeholder; set "+t.variableOf(path)+
+			" to the real value, and translate again")
 		return ""
 	}
 	return text
@@ -222,9 +227,13 @@ func (t *translation) translateAPI() {
 	if t.flag(api + t.path("disabled", "disable")) {
 		return
 	}
-	isInsecure := t.blockIfSet("hawser always requires an API key; make the backend send centrifugo.api_key in the X-API-Key header", api+"insecure")
+	isInsecure := t.blockIfSet(
+		"hawser always requires an API key; make the backend send centrifugo.api_key in the X-API-Key header",
+		api+"insecure",
+	)
 	if !isInsecure && !t.isSet(api+"key") {
-		t.block(api+"key", "not set, so the backend cannot call the HTTP API; set "+t.variableOf(api+"key")+" and translate again, or set centrifugo.api_key")
+		t.block(api+"key", "not set, so the backend cannot call the HTTP API; set "+t.variableOf(api+"key")+
+			" and translate again, or set centrifugo.api_key")
 	}
 	isInternal := false
 	if !t.flag(api + "external") {
@@ -239,7 +248,8 @@ func (t *translation) translateAPI() {
 
 func (t *translation) translateLogin() {
 	client := t.path("client.", "")
-	allows, refuses := t.flag(client+"allow_anonymous_connect_without_token"), t.flag(client+"disallow_anonymous_connection_tokens")
+	allows := t.flag(client + "allow_anonymous_connect_without_token")
+	refuses := t.flag(client + "disallow_anonymous_connection_tokens")
 	isGuardLost := !t.useClientProxy("connect")
 	hasLogin := len(t.proxies) > 0 || t.centrifugo.has("token_secret") || t.PublicKey != ""
 	t.useClientProxy("refresh")
@@ -272,6 +282,7 @@ func (t *translation) noteInsecureMode(admitsGuests bool) {
 	if !admitsGuests {
 		remedy = `set "centrifugo.anonymous: allow" for clients without a token, and ` + remedy
 	}
-	t.block(t.path("client.", "client_")+"insecure", "hawser has no insecure mode, so it checks all permissions; "+remedy+
-		`. To let clients publish, also add "publish: app, publish_to: channel" to the rules`)
+	t.block(t.path("client.", "client_")+"insecure",
+		"hawser has no insecure mode, so it checks all permissions; "+remedy+
+			`. To let clients publish, also add "publish: app, publish_to: channel" to the rules`)
 }

@@ -18,35 +18,111 @@ func TestTranslate(t *testing.T) {
 	)
 	// The texts in "want" and "unwanted" are separated by "|".
 	for name, c := range map[string]struct{ settings, want, unwanted, note string }{
-		"version 5": {settings: v5 + `"port":"9000","allowed_origins":["https://*.a.org","http://localhost:*"],"proxy_http_headers":["Cookie"],
+		"version 5": {
+			settings: v5 +
+				`"port":"9000","allowed_origins":["https://*.a.org","http://localhost:*"],"proxy_http_headers":["Cookie"],
 			"proxy_connect_endpoint":"http://u:p@app/c","proxy_rpc_endpoint":"http://app/r","proxy_subscribe_endpoint":"http://app/s","proxy_subscribe_timeout":"2s",
 			"proxy_static_http_headers":{"X-Key":"a, b"},"proxy_http_status_code_transforms":[{"status_code":403,"to_error":{"code":103,"message":"no way"}}],
 			"namespaces":[{"name":"aa","proxy_subscribe":true},{"name":"bb","Proxy_Subscribe":"true","history_size":3,"history_ttl":"1h"}]`,
 			want: `":9000"|api_key: "hush"|["https://*.a.org"]|"http://app/c"|["Authorization: Basic dTpw", "X-Key: a, b"]|headers: ["Cookie"]|type: rpc|timeout: 2s|` +
 				`namespaces: ["aa", "bb"]|"403 error 103 no way"|"$bb:*", subscribe: app, class: history, history_messages: 3, history_age: 1h`,
-			note: `allowed_origins[1]: "http://localhost:*" was left out, so such pages cannot connect; add "loopback"`},
-		"granular mode": {settings: `"api_disable":true,"granular_proxy_mode":true,"connect_proxy_name":"p","proxies":[{"name":"p","endpoint":"http://app/p","binary_encoding":true}],
+			note: `allowed_origins[1]: "http://localhost:*" was left out, so such pages cannot connect; add "loopback"`,
+		},
+		"granular mode": {
+			settings: `"api_disable":true,"granular_proxy_mode":true,"connect_proxy_name":"p","proxies":[{"name":"p","endpoint":"http://app/p","binary_encoding":true}],
 			"publish_proxy_name":"p","rpc_namespaces":[{"name":"cart","rpc_proxy_name":"p"}]`,
-			want: `type: connect|type: publish|namespaces: [""]|namespaces: ["cart"]|binary: true|publish: app`},
-		"personal channel":         {settings: v5 + `"user_subscribe_to_personal":true,"token_issuer":"i"`, want: `personal_prefix: "#"|token_issuer: "i"`},
-		"limits":                   {settings: v5 + `"client_channel_limit":5,"websocket_message_size_limit":1000`, want: "max_channels: 5|max_message_bytes: 1000B"},
-		"old keys in version 6":    {settings: v6 + open, unwanted: "for_client", note: "allow_subscribe_for_client"},
-		"gRPC proxy":               {settings: v5 + open + `,"proxy_subscribe":true,"proxy_subscribe_endpoint":"grpc://a:1","proxy_publish":true`, unwanted: "for_client|publish: app", note: "proxy_subscribe_endpoint"},
-		"gRPC connect proxy":       {settings: v5 + `"allow_anonymous_connect_without_token":true,"proxy_connect_endpoint":"a:1"`, unwanted: "anonymous", note: "allow_anonymous"},
-		"stream proxy":             {settings: v5 + open + `,"proxy_subscribe_stream":true`, want: "subscribe: refuse", unwanted: "for_client", note: "proxy_subscribe_stream"},
-		"expression":               {settings: v6 + `"channel":{"without_namespace":{` + open + `,"subscribe_cel":"hush"}}`, unwanted: "subscribe: app", note: "subscribe_cel"},
-		"other private prefix":     {settings: v5 + open + `,"channel_private_prefix":"private-"`, unwanted: "subscribe: app", note: "channel_private_prefix"},
-		"audience":                 {settings: v5 + `"token_audience_regex":"a","allow_anonymous_connect_without_token":true`, want: "anonymous: allow", unwanted: "token_secret", note: "token_audience"},
-		"internal port":            {settings: v5 + `"internal_port":9000`, unwanted: "api_key", note: "internal_port"},
-		"TLS":                      {settings: v6 + `"http_server":{"tls":{"enabled":true,"key_pem":"hush"}}`, want: "127.0.0.1:8000", note: "tls.key_pem"},
-		"short history":            {settings: v5 + `"history_size":1,"history_ttl":"30s","force_recovery":true`, want: "history_age: 2m", note: "history_ttl"},
-		"insecure mode":            {settings: v5 + `"client_insecure":true,"disallow_anonymous_connection_tokens":true`, want: "anonymous: refuse", unwanted: "allow", note: "client_insecure"},
-		"invalid header name":      {settings: v5 + `"proxy_connect_endpoint":"http://a/c","proxy_http_headers":["Cookie","a b"]`, want: `["Cookie"]`, note: "item 2"},
-		"WebSocket origin":         {settings: v5 + `"allowed_origins":["ws://a.org"]`, unwanted: "origins", note: `"ws://a.org" was left out, so such pages cannot connect; add each origin`},
-		"origins in one string":    {settings: v6 + `"client":{"allowed_origins":"http://a.org http://b.org"}`, unwanted: "origins", note: "allowed_origins[0]"},
-		"insecure without a login": {settings: `"client_insecure":true`, want: "anonymous: allow", unwanted: "for_client", note: "subscribe_for_anonymous"},
-		"placeholder":              {settings: v5 + `"token_rsa_public_key":"${hush}"`, unwanted: "public_key", note: "CENTRIFUGO_TOKEN_RSA_PUBLIC_KEY"},
-		"a key with a line break":  {settings: v5 + `"x\nauth: {allow_anonymous: true} #":1`, unwanted: "auth", note: "not translated"},
+			want: `type: connect|type: publish|namespaces: [""]|namespaces: ["cart"]|binary: true|publish: app`,
+		},
+		"personal channel": {
+			settings: v5 + `"user_subscribe_to_personal":true,"token_issuer":"i"`,
+			want:     `personal_prefix: "#"|token_issuer: "i"`,
+		},
+		"limits": {
+			settings: v5 + `"client_channel_limit":5,"websocket_message_size_limit":1000`,
+			want:     "max_channels: 5|max_message_bytes: 1000B",
+		},
+		"old keys in version 6": {settings: v6 + open, unwanted: "for_client", note: "allow_subscribe_for_client"},
+		"gRPC proxy": {
+			settings: v5 + open +
+				`,"proxy_subscribe":true,"proxy_subscribe_endpoint":"grpc://a:1","proxy_publish":true`,
+			unwanted: "for_client|publish: app",
+			note:     "proxy_subscribe_endpoint",
+		},
+		"gRPC connect proxy": {
+			settings: v5 + `"allow_anonymous_connect_without_token":true,"proxy_connect_endpoint":"a:1"`,
+			unwanted: "anonymous",
+			note:     "allow_anonymous",
+		},
+		"stream proxy": {
+			settings: v5 + open + `,"proxy_subscribe_stream":true`,
+			want:     "subscribe: refuse",
+			unwanted: "for_client",
+			note:     "proxy_subscribe_stream",
+		},
+		"expression": {
+			settings: v6 + `"channel":{"without_namespace":{` + open + `,"subscribe_cel":"hush"}}`,
+			unwanted: "subscribe: app",
+			note:     "subscribe_cel",
+		},
+		"other private prefix": {
+			settings: v5 + open + `,"channel_private_prefix":"private-"`,
+			unwanted: "subscribe: app",
+			note:     "channel_private_prefix",
+		},
+		"audience": {
+			settings: v5 + `"token_audience_regex":"a","allow_anonymous_connect_without_token":true`,
+			want:     "anonymous: allow",
+			unwanted: "token_secret",
+			note:     "token_audience",
+		},
+		"internal port": {settings: v5 + `"internal_port":9000`, unwanted: "api_key", note: "internal_port"},
+		"TLS": {
+			settings: v6 + `"http_server":{"tls":{"enabled":true,"key_pem":"hush"}}`,
+			want:     "127.0.0.1:8000",
+			note:     "tls.key_pem",
+		},
+		"short history": {
+			settings: v5 + `"history_size":1,"history_ttl":"30s","force_recovery":true`,
+			want:     "history_age: 2m",
+			note:     "history_ttl",
+		},
+		"insecure mode": {
+			settings: v5 + `"client_insecure":true,"disallow_anonymous_connection_tokens":true`,
+			want:     "anonymous: refuse",
+			unwanted: "allow",
+			note:     "client_insecure",
+		},
+		"invalid header name": {
+			settings: v5 + `"proxy_connect_endpoint":"http://a/c","proxy_http_headers":["Cookie","a b"]`,
+			want:     `["Cookie"]`,
+			note:     "item 2",
+		},
+		"WebSocket origin": {
+			settings: v5 + `"allowed_origins":["ws://a.org"]`,
+			unwanted: "origins",
+			note:     `"ws://a.org" was left out, so such pages cannot connect; add each origin`,
+		},
+		"origins in one string": {
+			settings: v6 + `"client":{"allowed_origins":"http://a.org http://b.org"}`,
+			unwanted: "origins",
+			note:     "allowed_origins[0]",
+		},
+		"insecure without a login": {
+			settings: `"client_insecure":true`,
+			want:     "anonymous: allow",
+			unwanted: "for_client",
+			note:     "subscribe_for_anonymous",
+		},
+		"placeholder": {
+			settings: v5 + `"token_rsa_public_key":"${hush}"`,
+			unwanted: "public_key",
+			note:     "CENTRIFUGO_TOKEN_RSA_PUBLIC_KEY",
+		},
+		"a key with a line break": {
+			settings: v5 + `"x\nauth: {allow_anonymous: true} #":1`,
+			unwanted: "auth",
+			note:     "not translated",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := mustTranslate(t, Deployment{File: writeFile(t, "config.json", "{"+c.settings+"}")})
@@ -64,20 +140,59 @@ func TestLimits(t *testing.T) {
 	for _, c := range []struct{ settings, want, unwanted, note string }{
 		{settings: v6, want: "outbox_bytes: 1MiB", unwanted: "max_"},
 		{settings: v6 + `,"client.queue_max_size":100000`, want: "outbox_bytes: 100000B"},
-		{settings: v5 + `,"client_queue_max_size":1`, want: "outbox_bytes: 65536B", note: "edge.outbox_bytes was set to 65536"},
+		{
+			settings: v5 + `,"client_queue_max_size":1`,
+			want:     "outbox_bytes: 65536B",
+			note:     "edge.outbox_bytes was set to 65536",
+		},
 		{settings: v5 + `,"client_queue_max_size":2000000000`, want: "outbox_bytes: 256MiB", note: "out of range"},
-		{settings: v5 + `,"client_queue_max_size":1,"websocket_message_size_limit":1`, want: "max_message_bytes: 128B|outbox_bytes: 4096B", note: "out of range"},
-		{settings: v6 + `,"websocket.message_size_limit":524288`, want: "max_message_bytes: 524288B|outbox_bytes: 1MiB"},
-		{settings: v6 + `,"websocket.message_size_limit":2000000000`, want: "max_message_bytes: 64MiB|outbox_bytes: 64MiB", note: "out of range"},
-		{settings: v6 + `,"client.channel_limit":100000`, want: "max_channels: 10000\n", note: "100000 is out of range, so edge.max_channels was set to 10000"},
+		{
+			settings: v5 + `,"client_queue_max_size":1,"websocket_message_size_limit":1`,
+			want:     "max_message_bytes: 128B|outbox_bytes: 4096B",
+			note:     "out of range",
+		},
+		{
+			settings: v6 + `,"websocket.message_size_limit":524288`,
+			want:     "max_message_bytes: 524288B|outbox_bytes: 1MiB",
+		},
+		{
+			settings: v6 + `,"websocket.message_size_limit":2000000000`,
+			want:     "max_message_bytes: 64MiB|outbox_bytes: 64MiB",
+			note:     "out of range",
+		},
+		{
+			settings: v6 + `,"client.channel_limit":100000`,
+			want:     "max_channels: 10000\n",
+			note:     "100000 is out of range, so edge.max_channels was set to 10000",
+		},
 		{settings: v6 + `,"client.channel_limit":-1`, want: "max_channels: 10000\n", note: "no limit"},
 		{settings: v6 + `,"client.connection_limit":20000000`, want: "max_connections: 10000000", note: "out of range"},
-		{settings: v6 + `,"client.user_connection_limit":2000000`, want: "max_sessions_per_user: 1000000", note: "out of range"},
-		{settings: v6 + `,"client.subscribe_to_user_personal_channel":{"enabled":true,"single_connection":true}`, want: "max_sessions_per_user: 1\n"},
-		{settings: v5 + `,"user_subscribe_to_personal":true,"user_personal_single_connection":true,"client_user_connection_limit":5`, want: "max_sessions_per_user: 1\n", note: "oldest"},
+		{
+			settings: v6 + `,"client.user_connection_limit":2000000`,
+			want:     "max_sessions_per_user: 1000000",
+			note:     "out of range",
+		},
+		{
+			settings: v6 + `,"client.subscribe_to_user_personal_channel":{"enabled":true,"single_connection":true}`,
+			want:     "max_sessions_per_user: 1\n",
+		},
+		{
+			settings: v5 +
+				`,"user_subscribe_to_personal":true,"user_personal_single_connection":true,"client_user_connection_limit":5`,
+			want: "max_sessions_per_user: 1\n",
+			note: "oldest",
+		},
 		{settings: v5 + `,"user_personal_single_connection":true`, unwanted: "max_sessions_per_user"},
-		{settings: v5 + `,"proxy_rpc_endpoint":"http://app/r","proxy_rpc_timeout":"600s"`, want: "timeout: 1m", note: "proxy_rpc_timeout: 10m0s is out of range"},
-		{settings: v5 + `,"history_size":200000,"history_ttl":"1s","force_recovery":true`, want: "history_messages: 100000,", note: "history_size: 200000"},
+		{
+			settings: v5 + `,"proxy_rpc_endpoint":"http://app/r","proxy_rpc_timeout":"600s"`,
+			want:     "timeout: 1m",
+			note:     "proxy_rpc_timeout: 10m0s is out of range",
+		},
+		{
+			settings: v5 + `,"history_size":200000,"history_ttl":"1s","force_recovery":true`,
+			want:     "history_messages: 100000,",
+			note:     "history_size: 200000",
+		},
 		{settings: v5 + `,"history_size":1,"history_ttl":"1000h"`, want: "history_age: 720h", note: "history_ttl"},
 	} {
 		got := mustTranslate(t, Deployment{File: writeFile(t, "config.json", "{"+c.settings+"}")})
@@ -87,11 +202,16 @@ func TestLimits(t *testing.T) {
 }
 
 func TestJWKSNote(t *testing.T) {
-	got, err := Translate(Deployment{File: writeFile(t, "config.json", `{"api_key":"hush","token_jwks_public_endpoint":"https://id.example/hush","token_issuer_regex":"a"}`)})
+	got, err := Translate(Deployment{
+		File: writeFile(t, "config.json",
+			`{"api_key":"hush","token_jwks_public_endpoint":"https://id.example/hush","token_issuer_regex":"a"}`),
+	})
 	if err != nil || strings.Contains(got.YAML, "secret") {
 		t.Fatalf("got %v, want no advice to set a secret in\n%s", err, got.YAML)
 	}
-	for _, text := range []string{"auth.jwks_url", "auth.audience", "auth.tenant", `"channels"`, "subscription tokens"} {
+	for _, text := range []string{
+		"auth.jwks_url", "auth.audience", "auth.tenant", `"channels"`, "subscription tokens",
+	} {
 		wantNote(t, got, text)
 	}
 	got.YAML += `auth: {jwks_url: "https://id.example/keys", audience: a, issuer: i, tenant: app}`
@@ -110,7 +230,12 @@ func writeFile(t *testing.T, name, text string) string {
 }
 
 func load(got Translation) (config.Config, error) {
-	return config.Load(config.Sources{Base: config.Default(), File: "hawser.yml", Input: strings.NewReader(got.YAML), WithoutStored: true})
+	return config.Load(config.Sources{
+		Base:          config.Default(),
+		File:          "hawser.yml",
+		Input:         strings.NewReader(got.YAML),
+		WithoutStored: true,
+	})
 }
 
 // mustTranslate also requires a node to accept the result.
@@ -150,9 +275,12 @@ func wantNote(t *testing.T, got Translation, text string) {
 }
 
 func TestBlockersComeFirst(t *testing.T) {
-	got := mustTranslate(t, Deployment{File: writeFile(t, "config.json", `{"admin":{"enabled":true},"sse":{"enabled":true},"http_api":{"insecure":true},
+	got := mustTranslate(t, Deployment{
+		File: writeFile(t, "config.json",
+			`{"admin":{"enabled":true},"sse":{"enabled":true},"http_api":{"insecure":true},
 		"client":{"insecure":true,"token":{"hmac_secret_key":"hush"}},"consumers":[{"name":"off","type":"kafka","kafka":{"topics":["a"]}},
-		{"name":"db","enabled":true,"type":"postgresql","postgresql":{"dsn":"hush","outbox_table_name":"outbox"}}]}`)})
+		{"name":"db","enabled":true,"type":"postgresql","postgresql":{"dsn":"hush","outbox_table_name":"outbox"}}]}`),
+	})
 	remedies := []string{"centrifugo.api_key", "centrifugo.anonymous: allow", "WebSocket", "outbox.url"}
 	if len(got.Notes) != len(remedies)+1 || got.Notes[len(remedies)] != "admin.enabled: not translated" {
 		t.Fatalf("got %q, want one note for each feature, and the harmless note last", got.Notes)
@@ -173,8 +301,18 @@ func TestManyNamespaces(t *testing.T) {
 		{count: 15, options: history, unwanted: "max_store"},
 		{count: 20, options: history, want: "max_store", note: "nats.max_store"},
 		{count: 127, options: history, want: `"$n126:*", subscribe: app, class: history`, note: "nats.max_store"},
-		{count: 130, options: history, want: `"n129:*", subscribe: app, class: history|{pattern: "$*", subscribe: app}`, note: "256 rules"},
-		{count: 400, options: `,"allow_subscribe_for_client":true`, want: `{name: "n399", allow: ["subscribe_for_client"]}`, unwanted: "n399:*"},
+		{
+			count:   130,
+			options: history,
+			want:    `"n129:*", subscribe: app, class: history|{pattern: "$*", subscribe: app}`,
+			note:    "256 rules",
+		},
+		{
+			count:    400,
+			options:  `,"allow_subscribe_for_client":true`,
+			want:     `{name: "n399", allow: ["subscribe_for_client"]}`,
+			unwanted: "n399:*",
+		},
 	} {
 		got := mustTranslate(t, withNamespaces(t, c.count, c.options))
 		wantSettings(t, got, c.want, c.unwanted)
@@ -191,14 +329,24 @@ func withNamespaces(t *testing.T, count int, options string) Deployment {
 	for i := range count {
 		namespaces = append(namespaces, fmt.Sprintf(`{"name":"n%d"%s}`, i, options))
 	}
-	return Deployment{File: writeFile(t, "config.json", `{"token_hmac_secret_key":"hush","api_key":"hush","namespaces":[`+strings.Join(namespaces, ",")+`]}`)}
+	return Deployment{
+		File: writeFile(t, "config.json",
+			`{"token_hmac_secret_key":"hush","api_key":"hush","namespaces":[`+strings.Join(namespaces, ",")+`]}`),
+	}
 }
 
 func TestInvalidInput(t *testing.T) {
-	for _, text := range []string{"", "null", "[]", "port: 1", "{}{}", `{"channel":{"namespaces":"[]"}}`, `{"namespaces":[1]}`, `{"namespaces":[{"name":"*"}]}`,
-		`{"namespaces":[{"name":"aa"},{"name":"aa"}]}`, `{"proxy_subscribe":"yes"}`, `{"proxy_subscribe":{"a":1}}`, `{"channel_regex":"("}`,
-		`{"history_ttl":300}`, `{"presence":true,"Presence":false}`} {
-		if _, err := Translate(Deployment{File: writeFile(t, "config.json", text), Version: 5 + strings.Count(text, `"channel"`)}); err == nil {
+	for _, text := range []string{
+		"", "null", "[]", "port: 1", "{}{}", `{"channel":{"namespaces":"[]"}}`, `{"namespaces":[1]}`,
+		`{"namespaces":[{"name":"*"}]}`, `{"namespaces":[{"name":"aa"},{"name":"aa"}]}`, `{"proxy_subscribe":"yes"}`,
+		`{"proxy_subscribe":{"a":1}}`, `{"channel_regex":"("}`, `{"history_ttl":300}`,
+		`{"presence":true,"Presence":false}`,
+	} {
+		_, err := Translate(Deployment{
+			File:    writeFile(t, "config.json", text),
+			Version: 5 + strings.Count(text, `"channel"`),
+		})
+		if err == nil {
 			t.Errorf("%q was accepted", text)
 		}
 	}

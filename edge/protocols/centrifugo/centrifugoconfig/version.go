@@ -18,8 +18,11 @@ const version5Names = `token_(hmac_secret_key|(rsa|ecdsa)_public_key|jwks_public
 var (
 	version5Key      = regexp.MustCompile(`^(` + version5Names + `|client_\w+|admin_\w+|log_level|port|address)$`)
 	version5Variable = regexp.MustCompile(`^` + variablePrefix + `(?i:` + version5Names + `)$`)
-	version6Key      = regexp.MustCompile(`^(client|channel|rpc|http_api|http_server|engine|admin|log|websocket|health|prometheus)\.`)
-	version6Variable = regexp.MustCompile(`^` + variablePrefix + `(CLIENT_(TOKEN|PROXY|ALLOWED|ALLOW)_|CHANNEL_(NAMESPACES|WITHOUT_NAMESPACE_|PROXY_)|` +
+	version6Key      = regexp.MustCompile(
+		`^(client|channel|rpc|http_api|http_server|engine|admin|log|websocket|health|prometheus)\.`,
+	)
+	version6Variable = regexp.MustCompile(`^` + variablePrefix +
+		`(CLIENT_(TOKEN|PROXY|ALLOWED|ALLOW)_|CHANNEL_(NAMESPACES|WITHOUT_NAMESPACE_|PROXY_)|` +
 		`HTTP_(API|SERVER)_|ENGINE_(TYPE|REDIS_)|(ADMIN|HEALTH|PROMETHEUS)_ENABLED)`)
 
 	// version3Key matches the options that Centrifugo 4 or an earlier version has removed.
@@ -28,7 +31,9 @@ var (
 )
 
 func matchingNames[V any](all map[string]V, expression *regexp.Regexp) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return !expression.MatchString(name) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+		return !expression.MatchString(name)
+	})
 }
 
 // keysByVersion returns the keys of the file that only version 5 or only version 6 knows.
@@ -57,7 +62,8 @@ func (in *input) chooseVersion() (int, error) {
 		if len(five) == 0 || in.isCompleteAsVersion6() {
 			return 6, nil
 		}
-		return 0, fmt.Errorf("the settings are a mixture of Centrifugo 5 (%s) and Centrifugo 6 (%s), and each version ignores those of the other; "+
+		return 0, fmt.Errorf("the settings are a mixture of Centrifugo 5 (%s) and Centrifugo 6 (%s), "+
+			"and each version ignores those of the other; "+
 			"add --centrifugo-version with the version that you run", summarize(five), summarize(six))
 	case len(five) > 0 || len(matchingNames(newSource(in, false).values, version3Key)) > 0:
 		return 5, nil
@@ -74,14 +80,20 @@ func (in *input) isCompleteAsVersion6() bool {
 	if secret != "" {
 		return other == "" || other == secret
 	}
-	logins := []string{"client.token.rsa_public_key", "client.token.ecdsa_public_key", "client.proxy.connect.enabled", "client.allow_anonymous_connect_without_token"}
+	logins := []string{
+		"client.token.rsa_public_key",
+		"client.token.ecdsa_public_key",
+		"client.proxy.connect.enabled",
+		"client.allow_anonymous_connect_without_token",
+	}
 	return slices.ContainsFunc(logins, s.isSet)
 }
 
 // noteOtherVersions names the settings that the chosen version ignores because they belong to another version.
 func (t *translation) noteOtherVersions(in *input) {
 	if old := matchingNames(t.values, version3Key); len(old) > 0 && !t.isV6 {
-		t.addBlocker(summarize(old) + ": these keys belong to Centrifugo 3 or earlier, which is not supported. They were ignored, as version 5 ignores them. " +
+		t.addBlocker(summarize(old) + ": these keys belong to Centrifugo 3 or earlier, which is not supported. " +
+			"They were ignored, as version 5 ignores them. " +
 			`If you run the old version, update your client libraries, and add "subscribe_for_client" and the other permissions to centrifugo.namespaces`)
 	}
 	keys, keys6 := in.keysByVersion()
@@ -90,8 +102,10 @@ func (t *translation) noteOtherVersions(in *input) {
 		keys, names = keys6, names6
 	}
 	if ignored := slices.Concat(keys, names); len(ignored) > 0 {
-		t.addBlocker(fmt.Sprintf("%s: the settings are a mixture of versions. These belong to Centrifugo %s, and were ignored, as version %s ignores them. "+
-			"If you run version %[2]s, add --centrifugo-version %[2]s", summarize(ignored), t.path("5", "6"), t.path("6", "5")))
+		t.addBlocker(fmt.Sprintf("%s: the settings are a mixture of versions. These belong to Centrifugo %s, "+
+			"and were ignored, as version %s ignores them. "+
+			"If you run version %[2]s, add --centrifugo-version %[2]s",
+			summarize(ignored), t.path("5", "6"), t.path("6", "5")))
 	}
 }
 

@@ -36,14 +36,16 @@ func (s *Section) Open(h module.Host) (module.Service, error) {
 			s := next.(*Section)
 			return func() {
 				if previous := configure(s); previous != "" && previous != s.Tenant {
-					h.Cluster.Reauthenticate(map[string]bool{previous: true}, codec.CentrifugoJSON, codec.CentrifugoProto)
+					h.Cluster.Reauthenticate(map[string]bool{previous: true}, codec.CentrifugoJSON,
+						codec.CentrifugoProto)
 				}
 			}, nil
 		},
 		Gateway: func(current module.Section) api.Gateway {
 			if s := current.(*Section); s.Tenant != "" {
 				policy := s.policy()
-				return centrifugoapi.New(s.Tenant, s.APIKey.Reveal(), h.Cluster.Sessions()).WithNamespaces(policy.IsUnknown)
+				return centrifugoapi.New(s.Tenant, s.APIKey.Reveal(), h.Cluster.Sessions()).
+					WithNamespaces(policy.IsUnknown)
 			}
 			return nil
 		},

@@ -72,7 +72,8 @@ func (p *Policy) CheckName(channel string) *Error {
 	case n == nil && p.Namespaces[""] != nil: // the list is complete
 		return errUnknownChannel
 	case n == nil:
-	case n.Regex != nil && !n.Regex.MatchString(rest), n.Regex == nil && strings.ContainsFunc(channel, func(r rune) bool { return r > unicode.MaxASCII }):
+	case n.Regex != nil && !n.Regex.MatchString(rest),
+		n.Regex == nil && strings.ContainsFunc(channel, func(r rune) bool { return r > unicode.MaxASCII }):
 		return errBadName
 	}
 	return nil

@@ -30,7 +30,12 @@ type clientKey struct {
 
 // NewPool returns an empty Pool. The result of newReporter receives the failures of one proxy.
 func NewPool(r hooks.Recorder, newReporter func(url string) func(error)) *Pool {
-	return &Pool{recorder: r, newReporter: newReporter, closing: make(chan struct{}), clients: map[clientKey]*hooks.Client{}}
+	return &Pool{
+		recorder:    r,
+		newReporter: newReporter,
+		closing:     make(chan struct{}),
+		clients:     map[clientKey]*hooks.Client{},
+	}
 }
 
 // Use gives each proxy its client. The other clients are closed after their requests have had time to complete.
@@ -64,8 +69,12 @@ func (p *Pool) Use(proxies []*Proxy) {
 func (p *Pool) open(key clientKey) {
 	address, _, _ := strings.Cut(key.url, "?") // the query may hold a secret
 	report := p.newReporter(address)
-	client, err := hooks.NewPoster(hooks.Config{URL: key.url, Timeout: key.timeout, MaxInFlight: hooks.DefaultMaxInFlight}, key.inOrder, p.recorder,
-		func(err error) { report(reword(err)) })
+	client, err := hooks.NewPoster(
+		hooks.Config{URL: key.url, Timeout: key.timeout, MaxInFlight: hooks.DefaultMaxInFlight},
+		key.inOrder,
+		p.recorder,
+		func(err error) { report(reword(err)) },
+	)
 	if err != nil {
 		report(err)
 		return
@@ -81,7 +90,12 @@ func (p *Pool) retire(client *hooks.Client) {
 	}
 }
 
-var proxyTerms = strings.NewReplacer("hooks.timeout", "the proxy's timeout", ", or hooks.max_in_flight is too low", "", "either the", "the", " hook", " proxy")
+var proxyTerms = strings.NewReplacer(
+	"hooks.timeout", "the proxy's timeout",
+	", or hooks.max_in_flight is too low", "",
+	"either the", "the",
+	" hook", " proxy",
+)
 
 // reword removes the names of the hooks' settings, which do not apply to a proxy.
 func reword(err error) error { return errors.New(proxyTerms.Replace(err.Error())) }

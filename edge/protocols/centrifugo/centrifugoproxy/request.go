@@ -68,7 +68,8 @@ type Request struct {
 }
 
 var (
-	errNotJSON  = status.Permanent(http.StatusBadRequest, "the data must be JSON, because the proxy does not use the binary encoding")
+	errNotJSON = status.Permanent(http.StatusBadRequest,
+		"the data must be JSON, because the proxy does not use the binary encoding")
 	errUnusable = status.Temporary(status.Unavailable, "the proxy is unavailable; try again later")
 )
 
@@ -154,7 +155,10 @@ func (p *Proxy) headerOf(c Caller) http.Header {
 }
 
 // transportHeaders would change how the request or its response is transferred.
-var transportHeaders = []string{"Accept-Encoding", "Connection", "Content-Encoding", "Expect", "Idempotency-Key", "Te", "Transfer-Encoding", "Upgrade", "X-Idempotency-Key"}
+var transportHeaders = []string{
+	"Accept-Encoding", "Connection", "Content-Encoding", "Expect", "Idempotency-Key", "Te", "Transfer-Encoding",
+	"Upgrade", "X-Idempotency-Key",
+}
 
 // IsHeaderValue reports whether HTTP can carry the value in a header.
 func IsHeaderValue(value string) bool {

@@ -7,7 +7,8 @@ import (
 
 func TestGuestHasAnEmptyUser(t *testing.T) {
 	for _, kind := range []Kind{Connect, Refresh, Subscribe, Publish, RPC} {
-		if body, _ := (&Proxy{Kind: kind}).encode(Request{}); bytes.Contains(body, []byte(`"user":""`)) == (kind == Connect) {
+		body, _ := (&Proxy{Kind: kind}).encode(Request{})
+		if bytes.Contains(body, []byte(`"user":""`)) == (kind == Connect) {
 			t.Errorf("got the %s request %s, want an empty user in all requests except connect", kind, body)
 		}
 	}
@@ -24,7 +25,10 @@ func TestClientCannotShapeTheRequest(t *testing.T) {
 		}
 	}
 	p := &Proxy{Headers: []string{"A"}, ClientHeaders: []string{"A", "B", "Upgrade"}}
-	h := p.headerOf(Caller{Header: map[string]string{"A": "real"}, ClientHeader: map[string]string{"A": "forged", "B": "1\r\nC: 2", "Upgrade": "h2c"}})
+	h := p.headerOf(Caller{
+		Header:       map[string]string{"A": "real"},
+		ClientHeader: map[string]string{"A": "forged", "B": "1\r\nC: 2", "Upgrade": "h2c"},
+	})
 	h.Del("User-Agent")
 	if len(h) != 1 || h.Get("A") != "real" {
 		t.Errorf("got the headers %v, want only the real A", h)

@@ -131,7 +131,8 @@ func (s *Section) Check(k module.Checker, n module.Surroundings) {
 			name, value := field[0], field[1]
 			switch j, used := first[field]; {
 			case !names.IsToken(value) || len(value) > maxNameBytes:
-				k.Fail(path(name), value, "must consist of 1 to %d letters, digits, underscores and hyphens", maxNameBytes)
+				k.Fail(path(name), value, "must consist of 1 to %d letters, digits, underscores and hyphens",
+					maxNameBytes)
 			case used:
 				k.Fail(path(name), value, "is already used by pusher.apps[%d]", j)
 			default:
@@ -142,7 +143,8 @@ func (s *Section) Check(k module.Checker, n module.Surroundings) {
 			k.Fail(path("tenant"), app.Tenant, "is a reserved name; choose another tenant")
 		}
 		if (app.Secret == "") == (app.SecretFile == "") {
-			k.Fail(path("secret"), app.Secret, "set either secret or secret_file; generate a secret with hawser token keygen")
+			k.Fail(path("secret"), app.Secret,
+				"set either secret or secret_file; generate a secret with hawser token keygen")
 		}
 		k.CheckTags(app, path(""))
 	}
@@ -152,18 +154,21 @@ func (s *Section) Check(k module.Checker, n module.Surroundings) {
 func (s *Section) Warnings(n module.Surroundings) (all []string) {
 	for i, app := range s.Apps {
 		if j := slices.IndexFunc(n.Rules, isTokenCatchAll); j >= 0 && !app.PublicChannels && !app.IsDev() {
-			all = append(all, fmt.Sprintf("pusher.apps[%d].public_channels: channels[%d] (\">\") requires a token, so Pusher clients "+
+			all = append(all, fmt.Sprintf("pusher.apps[%d].public_channels: channels[%d] (\">\") requires a token, "+
+				"so Pusher clients "+
 				"can subscribe only to public channels that an earlier rule allows; "+
 				"set public_channels to open the other public channels of the tenant %s", i, j, app.resolve().Tenant))
 		}
 		if n.MaxPayload > 0 && app.MaxEventBytes > n.MaxPayload {
-			all = append(all, fmt.Sprintf("pusher.apps[%d].max_event_bytes %s: the embedded NATS server accepts messages up to %s, "+
-				"so larger events fail with status 413", i, app.MaxEventBytes, n.MaxPayload))
+			all = append(all,
+				fmt.Sprintf("pusher.apps[%d].max_event_bytes %s: the embedded NATS server accepts messages up to %s, "+
+					"so larger events fail with status 413", i, app.MaxEventBytes, n.MaxPayload))
 		}
 		secret, err := app.Secret.OrFile(app.SecretFile)
 		if err == nil && len(secret) < minSecretBytes && !(app.IsDev() && n.IsLocal) {
 			all = append(all, fmt.Sprintf("pusher.apps[%d].secret: the secret is shorter than %d bytes, "+
-				"so a client could guess it from a signature; generate a secret with hawser token keygen", i, minSecretBytes))
+				"so a client could guess it from a signature; generate a secret with hawser token keygen",
+				i, minSecretBytes))
 		}
 	}
 	return all

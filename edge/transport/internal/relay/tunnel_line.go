@@ -40,7 +40,13 @@ type lineTunnel struct {
 var _ LineHandler = (*lineTunnel)(nil)
 
 func newLineTunnel(e *Entry, client net.Conn) *lineTunnel {
-	return &lineTunnel{entry: e, client: client, result: make(chan error, 1), writable: make(chan struct{}, 1), done: make(chan struct{})}
+	return &lineTunnel{
+		entry:    e,
+		client:   client,
+		result:   make(chan error, 1),
+		writable: make(chan struct{}, 1),
+		done:     make(chan struct{}),
+	}
 }
 
 // abort implements tunnel.
@@ -140,7 +146,8 @@ func (t *lineTunnel) send(b []byte) error {
 	for len(b) > 0 {
 		n := t.line.Write(b)
 		t.entry.recorder.Relayed(n)
-		if b = b[n:]; len(b) == 0 {
+		b = b[n:]
+		if len(b) == 0 {
 			break
 		}
 		select {

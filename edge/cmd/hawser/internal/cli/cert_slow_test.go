@@ -16,7 +16,9 @@ func TestNobodyThere(t *testing.T) {
 	url := server.URL
 	server.Close()
 	r := run("HAWSER_ADMIN= "+url+",", "node", "ls")
-	if r.Code != command.ExitFailed || r.Stderr != "hawser: cannot connect to a node at "+url+"; start a node with hawser dev, or specify a different address with --admin or HAWSER_ADMIN\n" {
+	if r.Code != command.ExitFailed ||
+		r.Stderr != "hawser: cannot connect to a node at "+url+
+			"; start a node with hawser dev, or specify a different address with --admin or HAWSER_ADMIN\n" {
 		t.Errorf("got %+v", r)
 	}
 }

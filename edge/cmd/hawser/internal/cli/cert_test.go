@@ -40,10 +40,12 @@ func TestCertificates(t *testing.T) {
 		}
 	}
 	url := serveTLS(t, dir)
-	if r := run("node", "ls", "--admin", url, "--ca", filepath.Join(dir, "ca.crt")); r.Code != command.ExitOK || !strings.Contains(r.Stdout, "n1 *") {
+	r := run("node", "ls", "--admin", url, "--ca", filepath.Join(dir, "ca.crt"))
+	if r.Code != command.ExitOK || !strings.Contains(r.Stdout, "n1 *") {
 		t.Errorf("with --ca: %+v", r)
 	}
-	if r := run("node", "ls", "--admin", url); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "certificate") {
+	if r := run("node", "ls", "--admin", url); r.Code != command.ExitFailed ||
+		!strings.Contains(r.Stderr, "certificate") {
 		t.Errorf("without --ca: %+v", r)
 	}
 }
@@ -52,13 +54,16 @@ func TestCertificates(t *testing.T) {
 // listed in its configuration.
 func TestClientCertificate(t *testing.T) {
 	dir := t.TempDir()
-	for _, step := range []string{"ca DIR", "node DIR node-1 --host 127.0.0.1", "client DIR ann", "client DIR mallory"} {
+	for _, step := range []string{
+		"ca DIR", "node DIR node-1 --host 127.0.0.1", "client DIR ann", "client DIR mallory",
+	} {
 		if r := run(strings.Fields("cert " + strings.ReplaceAll(step, "DIR", dir))...); r.Code != command.ExitOK {
 			t.Fatalf("cert %s: %+v", step, r)
 		}
 	}
 	file := func(name string) string { return filepath.Join(dir, name) }
-	node := hawser.Start(t, nil, append(freePorts(t), "--admin.certificates=CN:ann:operator", "--admin.tls_client_ca_file="+file("ca.crt"),
+	node := hawser.Start(t, nil, append(freePorts(t), "--admin.certificates=CN:ann:operator",
+		"--admin.tls_client_ca_file="+file("ca.crt"),
 		"--admin.tls_cert_file="+file("node-1.crt"), "--admin.tls_key_file="+file("node-1.key")))
 	url := strings.TrimSuffix(banner(t, node, "admin")[0], "/readyz")
 	for _, step := range []struct {
@@ -67,7 +72,8 @@ func TestClientCertificate(t *testing.T) {
 		want string
 	}{
 		{"cluster freeze --cert ann.crt --key ann.key", command.ExitOK, "outcome"},
-		{"token join --cert ann.crt --key ann.key", command.ExitFailed, "forbidden: ann (CN:ann) has the operator role"},
+		{"token join --cert ann.crt --key ann.key", command.ExitFailed,
+			"forbidden: ann (CN:ann) has the operator role"},
 		{"cluster freeze --cert mallory.crt --key mallory.key", command.ExitFailed, "unauthorized"},
 		{"cluster freeze", command.ExitFailed, "--cert and --key"},
 		{"cluster freeze --cert ann.crt", command.ExitUsage, "must be used together"},
@@ -123,7 +129,8 @@ func TestAdminEnvIsNoSetting(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(filepath.Dir(path))
-	if r := run("HAWSER_ADMIN=http://127.0.0.1:8090", "HAWSER_ADMIN_TOKEN=x", "config", "check", path); r.Code != command.ExitOK {
+	r := run("HAWSER_ADMIN=http://127.0.0.1:8090", "HAWSER_ADMIN_TOKEN=x", "config", "check", path)
+	if r.Code != command.ExitOK {
 		t.Errorf("got %+v", r)
 	}
 }

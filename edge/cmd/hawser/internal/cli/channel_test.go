@@ -29,21 +29,28 @@ func TestChannelCommands(t *testing.T) {
 		{[]string{"pub", "demo", channel, "secret", "--event=typed", url}, command.ExitOK, ``},
 		{[]string{"pub", "demo", channel, "2", url}, command.ExitOK, ``},
 		{[]string{"pub", "demo", "chat:other", "kept", url}, command.ExitOK, ``},
-		{[]string{"sub", "demo", channel, "--history=2", "--count=2", "--details", url}, command.ExitOK, `^20\S+Z\t1\ttyped\tsecret\n20\S+Z\t2\t-\t2\n`},
-		{[]string{"explain", "channel", "demo", channel, admin}, command.ExitOK,
-			`(?s)^channel +demo/chat:ann@example\.org/50% off\nNATS subject +hw\.pub\.demo\.chat:ann@example\.org/50%25%20off\n.*history +2 publications`},
+		{[]string{"sub", "demo", channel, "--history=2", "--count=2", "--details", url}, command.ExitOK,
+			`^20\S+Z\t1\ttyped\tsecret\n20\S+Z\t2\t-\t2\n`},
+		{
+			[]string{"explain", "channel", "demo", channel, admin},
+			command.ExitOK,
+			`(?s)^channel +demo/chat:ann@example\.org/50% off\nNATS subject +hw\.pub\.demo\.chat:ann@example\.org/50%25%20off\n.*history +2 publications`,
+		},
 		{[]string{"channel", "purge", "demo", channel, admin}, command.ExitUsage, `add --yes`},
 		{[]string{"explain", "channel", "demo", channel, admin}, command.ExitOK, `history +2 publications`},
-		{[]string{"channel", "purge", "demo", channel, "--yes", admin}, command.ExitOK, `^purged channel chat:ann@example\.org/50% off in tenant demo\n$`},
+		{[]string{"channel", "purge", "demo", channel, "--yes", admin}, command.ExitOK,
+			`^purged channel chat:ann@example\.org/50% off in tenant demo\n$`},
 		{[]string{"explain", "channel", "demo", channel, admin}, command.ExitOK, `history +no publications`},
 		{[]string{"pub", "demo", channel, "new", url}, command.ExitOK, ``},
 		{[]string{"sub", "demo", channel, "--history=3", "--count=1", url}, command.ExitOK, `^new\n`},
 		{[]string{"sub", "demo", "chat:other", "--history=3", "--count=1", url}, command.ExitOK, `^kept\n`},
-		{[]string{"channel", "purge", "demo", "state:board", "--yes", admin}, command.ExitOK, `^purged channel state:board`},
+		{[]string{"channel", "purge", "demo", "state:board", "--yes", admin}, command.ExitOK,
+			`^purged channel state:board`},
 		{[]string{"channel", "purge", "demo", "fire.x", "--yes", admin}, command.ExitFailed, `history`},
 		{[]string{"channel", "purge", "demo", "chat:*", "--yes", admin}, command.ExitUsage, `wildcard`},
 	} {
-		if r := run(step.args...); r.Code != step.code || !regexp.MustCompile(step.want).MatchString(r.Stdout+r.Stderr) {
+		r := run(step.args...)
+		if r.Code != step.code || !regexp.MustCompile(step.want).MatchString(r.Stdout+r.Stderr) {
 			t.Errorf("%q: got %+v, want exit %d and %s", step.args, r, step.code, step.want)
 		}
 	}

@@ -19,6 +19,7 @@ func Main(p command.Process) int { return command.Run(p, newCommands(p)...) }
 
 func newCommands(p command.Process) []*cobra.Command {
 	return slices.Concat(serve.New(p), operate.New(p), keys.New(p), []*cobra.Command{
-		simulate.New(p), newConfig(p), newFront(p), newFilter(), newOutbox(p), newPub(p), newSub(p), bench.Command(), newCauses(), newVersion(),
+		simulate.New(p), newConfig(p), newFront(p), newFilter(), newOutbox(p), newPub(p), newSub(p), bench.Command(),
+		newCauses(), newVersion(),
 	})
 }

@@ -46,8 +46,9 @@ func newConfigCheck(p command.Process) *cobra.Command {
 				fmt.Fprintln(cmd.ErrOrStderr(), "hawser: warning:", warning)
 			}
 			if cfg.Source == config.Awaited { // a running node reports this only if its cluster turns out to have none
-				fmt.Fprintln(cmd.ErrOrStderr(), "hawser: warning: the node has no shared settings, such as the auth section, "+
-					"so it serves clients only if its cluster has stored them with hawser config apply")
+				fmt.Fprintln(cmd.ErrOrStderr(),
+					"hawser: warning: the node has no shared settings, such as the auth section, "+
+						"so it serves clients only if its cluster has stored them with hawser config apply")
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: ok\n", cmp.Or(s.Path(), "defaults and environment"))
 			return nil

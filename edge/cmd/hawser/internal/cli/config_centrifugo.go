@@ -28,14 +28,17 @@ func translateCentrifugo(w, messages io.Writer, d centrifugoconfig.Deployment, o
 	}
 	switch {
 	case refusal != nil && out != "":
-		return fmt.Errorf("%s was not written, because a node would refuse it; to complete it by hand, omit --out\n%w", out, refusal)
+		return fmt.Errorf("%s was not written, because a node would refuse it; to complete it by hand, omit --out\n%w",
+			out, refusal)
 	case refusal != nil:
 		_, err = io.WriteString(w, t.YAML)
 		return errors.Join(errors.New("the result is incomplete, and a node would refuse it"), refusal, err)
 	case out != "":
 		return writeTranslation(w, t, out)
 	case t.PublicKey != "":
-		return errors.New("the configuration contains a public key, which needs a file of its own; add --out hawser.yml")
+		return errors.New(
+			"the configuration contains a public key, which needs a file of its own; add --out hawser.yml",
+		)
 	}
 	_, err = io.WriteString(w, t.YAML)
 	return err
@@ -44,7 +47,12 @@ func translateCentrifugo(w, messages io.Writer, d centrifugoconfig.Deployment, o
 // checkTranslation validates a translation as "hawser config check" would. Of hawser's own
 // variables, it applies those that can supply the credentials that the deployment lacks.
 func checkTranslation(t centrifugoconfig.Translation, environ []string) error {
-	s := config.Sources{Base: config.Default(), File: "translation", Input: strings.NewReader(t.YAML), WithoutStored: true}
+	s := config.Sources{
+		Base:          config.Default(),
+		File:          "translation",
+		Input:         strings.NewReader(t.YAML),
+		WithoutStored: true,
+	}
 	s.Environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
 		return !strings.HasPrefix(entry, "HAWSER_CENTRIFUGO_") && !strings.HasPrefix(entry, "HAWSER_AUTH_")
 	})

@@ -25,7 +25,10 @@ func TestTranslationIsChecked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			for file, text := range map[string]string{"config.yaml": "http_api: {key: hush}", "env": "CENTRIFUGO_LOG_LEVEL=info\n" + c.variables} {
+			for file, text := range map[string]string{
+				"config.yaml": "http_api: {key: hush}",
+				"env":         "CENTRIFUGO_LOG_LEVEL=info\n" + c.variables,
+			} {
 				if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 					t.Fatal(err)
 				}
@@ -40,10 +43,12 @@ func TestTranslationIsChecked(t *testing.T) {
 				return
 			}
 			files, _ := os.ReadDir(".")
-			if r.Code == command.ExitOK || !strings.Contains(r.Stderr, c.refusal) || strings.Contains(r.Stderr, "hush") || len(files) != 2 {
+			if r.Code == command.ExitOK || !strings.Contains(r.Stderr, c.refusal) ||
+				strings.Contains(r.Stderr, "hush") || len(files) != 2 {
 				t.Errorf("got %+v and the files %v, want %q and no new file", r, files, c.refusal)
 			}
-			if draft := run(strings.Fields(translate)...); draft.Code == command.ExitOK || !strings.Contains(draft.Stdout, "api_key") {
+			draft := run(strings.Fields(translate)...)
+			if draft.Code == command.ExitOK || !strings.Contains(draft.Stdout, "api_key") {
 				t.Errorf("got %+v, want a failure and the incomplete result", draft)
 			}
 		})

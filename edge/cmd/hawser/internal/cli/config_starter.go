@@ -45,11 +45,15 @@ func newConfigStarter(p command.Process) *cobra.Command {
 			if cmd.Flags().Changed("centrifugo-version") && from.Version != 5 && from.Version != 6 {
 				return command.Usage(errors.New("--centrifugo-version must be 5 or 6"))
 			}
-			if slices.ContainsFunc([]string{"from-centrifugo", "centrifugo-env", "centrifugo-version"}, cmd.Flags().Changed) {
+			if slices.ContainsFunc([]string{"from-centrifugo", "centrifugo-env", "centrifugo-version"},
+				cmd.Flags().Changed) {
 				return translateCentrifugo(cmd.OutOrStdout(), cmd.ErrOrStderr(), from, out)
 			}
-			if slices.ContainsFunc(p.Environ, func(entry string) bool { return strings.HasPrefix(entry, "CENTRIFUGO_") }) {
-				fmt.Fprintln(cmd.ErrOrStderr(), "The CENTRIFUGO_* variables were not translated. To translate them, add --centrifugo-version 5 or 6.")
+			if slices.ContainsFunc(p.Environ,
+				func(entry string) bool { return strings.HasPrefix(entry, "CENTRIFUGO_") }) {
+				fmt.Fprintln(cmd.ErrOrStderr(),
+					"The CENTRIFUGO_* variables were not translated. "+
+						"To translate them, add --centrifugo-version 5 or 6.")
 			}
 			bearer, _, err := appapi.NewKey("starter", appapi.AnyTenant, appapi.Scopes)
 			if err != nil {
@@ -61,14 +65,19 @@ func newConfigStarter(p command.Process) *cobra.Command {
 			if _, err := io.WriteString(cmd.OutOrStdout(), config.StarterWithKey(bearer)); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "API key: %s\nSave this key now, because the configuration contains only its hash.\n", bearer)
+			fmt.Fprintf(cmd.ErrOrStderr(),
+				"API key: %s\nSave this key now, because the configuration contains only its hash.\n", bearer)
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`; the token signing secret and the API key are saved next to it")
-	cmd.Flags().StringVar(&from.File, "from-centrifugo", "", "translate this Centrifugo configuration `file`, in JSON, YAML or TOML")
-	cmd.Flags().StringVar(&from.VariableFile, "centrifugo-env", "", "translate the CENTRIFUGO_* variables in this environment `file` or Compose file")
-	cmd.Flags().IntVar(&from.Version, "centrifugo-version", 0, "read the settings as this `version` of Centrifugo does, which must be 5 or 6")
+	cmd.Flags().StringVar(&out, "out", "",
+		"write the configuration to this `file`; the token signing secret and the API key are saved next to it")
+	cmd.Flags().StringVar(&from.File, "from-centrifugo", "",
+		"translate this Centrifugo configuration `file`, in JSON, YAML or TOML")
+	cmd.Flags().StringVar(&from.VariableFile, "centrifugo-env", "",
+		"translate the CENTRIFUGO_* variables in this environment `file` or Compose file")
+	cmd.Flags().IntVar(&from.Version, "centrifugo-version", 0,
+		"read the settings as this `version` of Centrifugo does, which must be 5 or 6")
 	return cmd
 }
 
@@ -99,7 +108,9 @@ func writeStarter(w, messages io.Writer, path, bearer string) error {
 	}
 	fmt.Fprintln(w, path)
 	if created {
-		fmt.Fprintf(messages, "API key: %s\nThe key is saved in %s for your application to use; %s contains only its hash.\n", bearer, keyFile, path)
+		fmt.Fprintf(messages,
+			"API key: %s\nThe key is saved in %s for your application to use; %s contains only its hash.\n",
+			bearer, keyFile, path)
 	}
 	return nil
 }
@@ -127,7 +138,9 @@ func readAPIKey(path string, minBytes int) (string, error) {
 	}
 	words := strings.Fields(text)
 	if len(words) != 1 || len(words[0]) < minBytes {
-		return "", fmt.Errorf("%s exists but does not contain an API key of at least %d characters; remove or rename the file", path, minBytes)
+		return "", fmt.Errorf(
+			"%s exists but does not contain an API key of at least %d characters; remove or rename the file",
+			path, minBytes)
 	}
 	return words[0], nil
 }

@@ -86,32 +86,40 @@ func newFront(p command.Process) *cobra.Command {
 	}
 	f := cmd.Flags()
 	b.sources.AddFileFlag(cmd)
-	f.StringArrayVar(&b.nodeFlags, "node", nil, "node to include, in the form `ID=ADDRESS`; if set, the command does not query the cluster (repeatable)")
+	f.StringArrayVar(&b.nodeFlags, "node", nil,
+		"node to include, in the form `ID=ADDRESS`; if set, the command does not query the cluster (repeatable)")
 	f.StringVar(&b.check, "check", "", "report problems in this existing configuration `file`")
-	f.StringVar(&b.out, "out", "", "write the configuration to this `file` instead of standard output; if the file exists, it is overwritten and any manual edits are lost")
+	f.StringVar(&b.out, "out", "",
+		"write the configuration to this `file` instead of standard output; "+
+			"if the file exists, it is overwritten and any manual edits are lost")
 	f.BoolVar(&b.follow, "follow", false, "keep running and rewrite the --out file whenever the placement ring changes")
-	f.StringVar(&b.run, "run", "", "shell `command` to run each time the --out file is written, such as \"nginx -s reload\"")
+	f.StringVar(&b.run, "run", "",
+		"shell `command` to run each time the --out file is written, such as \"nginx -s reload\"")
 	b.remote = remote.New(p, cmd)
 	_ = f.MarkHidden("output") // the load balancer determines the output format
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		b.kind, b.w, b.stderr = args[0], cmd.OutOrStdout(), cmd.ErrOrStderr()
 		if !slices.Contains(front.Kinds, b.kind) {
-			return command.Usagef("unknown load balancer %q: must be one of %s", b.kind, strings.Join(front.Kinds, ", "))
+			return command.Usagef("unknown load balancer %q: must be one of %s",
+				b.kind, strings.Join(front.Kinds, ", "))
 		}
 		if (b.follow || b.run != "") && b.out == "" {
 			return command.Usage(errors.New("--follow and --run require --out"))
 		}
 		if b.follow && len(b.nodeFlags) > 0 {
-			return command.Usage(errors.New("--follow cannot be combined with --node, because --follow reads the list of nodes from a running cluster"))
+			return command.Usage(errors.New("--follow cannot be combined with --node, " +
+				"because --follow reads the list of nodes from a running cluster"))
 		}
 		if b.configured, err = b.sources.Load(); err != nil {
 			return err
 		}
 		if b.configured.ServesTLS() {
 			if b.check == "" {
-				return command.Usage(errors.New("cannot generate a configuration that connects to the nodes without TLS, because " + frontTLSAdvice))
+				return command.Usage(errors.New("cannot generate a configuration that connects to the nodes without " +
+					"TLS, because " + frontTLSAdvice))
 			}
-			fmt.Fprintln(b.stderr, "hawser: --check does not verify that the load balancer reaches the nodes with TLS, but "+frontTLSAdvice)
+			fmt.Fprintln(b.stderr, "hawser: --check does not verify that the load balancer reaches the nodes "+
+				"with TLS, but "+frontTLSAdvice)
 		}
 		ctx, stop := p.Interruptible(cmd.Context())
 		defer stop()
@@ -135,7 +143,11 @@ func (b *balancerFile) checkFile() error {
 		return command.Usage(err)
 	}
 	edge := b.configured.Edge
-	found, err := front.Check(b.kind, text, front.Times{Ping: edge.PingInterval, Pong: edge.PongTimeout, Cut: edge.BalancerTimeout})
+	found, err := front.Check(b.kind, text, front.Times{
+		Ping: edge.PingInterval,
+		Pong: edge.PongTimeout,
+		Cut:  edge.BalancerTimeout,
+	})
 	if err != nil {
 		return command.Usage(err)
 	}
@@ -155,9 +167,11 @@ func (b *balancerFile) plan() (p front.Plan, err error) {
 	edge := b.configured.Edge
 	if b.kind != "nginx" && edge.BalancerListen == "" { // nginx does not query the nodes
 		if b.sources.Path() == "" {
-			return p, command.Usage(errors.New("edge.balancer_listen is not set, and no configuration file was specified; pass the nodes' configuration file with --config"))
+			return p, command.Usage(errors.New("edge.balancer_listen is not set, " +
+				"and no configuration file was specified; pass the nodes' configuration file with --config"))
 		}
-		return p, command.Usage(errors.New("edge.balancer_listen is not set, but the load balancer requires it for health checks; set it to an address such as :8091"))
+		return p, command.Usage(errors.New("edge.balancer_listen is not set, " +
+			"but the load balancer requires it for health checks; set it to an address such as :8091"))
 	}
 	p = front.Plan{Timeout: edge.BalancerTimeout, Proxy: len(edge.ProxyProtocolFrom) > 0}
 	if p.Timeout == 0 {
@@ -191,7 +205,12 @@ func (b *balancerFile) writeGiven(ctx context.Context) error {
 			return command.Usagef("--node %s: must have the form ID=ADDRESS, with a unique ID", given)
 		}
 		hosts[id] = host
-		state.Nodes = append(state.Nodes, &clusterv1.Node{Id: id, Weight: 100, HealthPermille: 1000, State: clusterv1.NodeState_NODE_STATE_ACTIVE})
+		state.Nodes = append(state.Nodes, &clusterv1.Node{
+			Id:             id,
+			Weight:         100,
+			HealthPermille: 1000,
+			State:          clusterv1.NodeState_NODE_STATE_ACTIVE,
+		})
 	}
 	return b.write(ctx, state, hosts)
 }
@@ -212,13 +231,15 @@ func (b *balancerFile) writeRing(ctx context.Context, from uint64, wait time.Dur
 	if err != nil || state == nil {
 		return from, err
 	}
-	if b.recheck = nil; ring.NewView(state).HasPools() {
+	b.recheck = nil
+	if ring.NewView(state).HasPools() {
 		b.recheck = update.GetState()
 	}
 	for _, n := range state.GetNodes() {
 		host, _, err := net.SplitHostPort(n.GetPeerAddr())
 		if err != nil {
-			return from, fmt.Errorf("node %s has no address in the placement ring; specify the nodes with --node", n.GetId())
+			return from, fmt.Errorf("node %s has no address in the placement ring; specify the nodes with --node",
+				n.GetId())
 		}
 		hosts[n.GetId()] = host
 	}
@@ -259,7 +280,13 @@ func (b *balancerFile) write(ctx context.Context, state *clusterv1.State, hosts 
 	points := view.Ring
 	for _, n := range state.GetNodes() {
 		if n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
-			plan.Nodes = append(plan.Nodes, front.Node{ID: n.GetId(), Pool: n.GetPool(), Host: hosts[n.GetId()], Percent: points.Percent(n.GetId()), Points: points.Points(n.GetId())})
+			plan.Nodes = append(plan.Nodes, front.Node{
+				ID:      n.GetId(),
+				Pool:    n.GetPool(),
+				Host:    hosts[n.GetId()],
+				Percent: points.Percent(n.GetId()),
+				Points:  points.Points(n.GetId()),
+			})
 		}
 	}
 	b.last = plan
@@ -273,7 +300,8 @@ func (b *balancerFile) checkNodes(ctx context.Context) error {
 	if len(b.last.Nodes) == 0 {
 		return nil
 	}
-	if b.monitor.Check(ctx, b.last); ctx.Err() != nil {
+	b.monitor.Check(ctx, b.last)
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return b.render(ctx, b.last)

@@ -24,10 +24,15 @@ func TestFrontFollow(t *testing.T) {
 	var printed, errs bytes.Buffer
 	done := make(chan int, 1)
 	go func() { // the test waits for this goroutine below
-		done <- Main(command.Process{Environ: []string{"HAWSER_ADMIN=" + strings.Join(f.URLs, ",")}, Stdin: strings.NewReader(""), Stdout: &printed, Stderr: &errs,
-			Notify: func(c chan<- os.Signal, _ ...os.Signal) { notified <- c },
+		done <- Main(command.Process{
+			Environ: []string{"HAWSER_ADMIN=" + strings.Join(f.URLs, ",")},
+			Stdin:   strings.NewReader(""),
+			Stdout:  &printed,
+			Stderr:  &errs,
+			Notify:  func(c chan<- os.Signal, _ ...os.Signal) { notified <- c },
 			Args: []string{"front", "envoy", "--config", config, "--follow", "--out", out,
-				"--run", "echo run >>" + ran + "; test $(wc -l <" + ran + ") != 1"}})
+				"--run", "echo run >>" + ran + "; test $(wc -l <" + ran + ") != 1"},
+		})
 	}()
 	has := func(path, want string) func() bool {
 		return func() bool {

@@ -36,7 +36,8 @@ func TestFront(t *testing.T) {
 		"nginx":   ":8080 weight=50 max_fails=3 fail_timeout=5s; # n2",
 		"envoy":   `{envoy.lb: {hash_key: "n3"}}`,
 	} {
-		if r := f.Run("front", kind, "--config", config); r.Code != command.ExitOK || !strings.Contains(r.Stdout, want) || r.Stderr != "" {
+		r := f.Run("front", kind, "--config", config)
+		if r.Code != command.ExitOK || !strings.Contains(r.Stdout, want) || r.Stderr != "" {
 			t.Errorf("%s: got %d, %s%s\nwant %s", kind, r.Code, r.Stdout, r.Stderr, want)
 		}
 	}
@@ -44,8 +45,10 @@ func TestFront(t *testing.T) {
 
 func TestFrontRefuses(t *testing.T) {
 	config := writeFile(t, "hawser.yml", frontConfig)
-	withACME := writeFile(t, "hawser.yml", frontConfig+"acme: {domains: [ws.example.test], directory: 'https://127.0.0.1:1/dir'}\n")
-	withFiles := writeFile(t, "hawser.yml", "edge: {tls_cert_file: /nowhere/public.crt, tls_key_file: /nowhere/public.key}\n")
+	withACME := writeFile(t, "hawser.yml",
+		frontConfig+"acme: {domains: [ws.example.test], directory: 'https://127.0.0.1:1/dir'}\n")
+	withFiles := writeFile(t, "hawser.yml",
+		"edge: {tls_cert_file: /nowhere/public.crt, tls_key_file: /nowhere/public.key}\n")
 	for _, tt := range []struct {
 		args []string
 		want string
@@ -61,7 +64,8 @@ func TestFrontRefuses(t *testing.T) {
 		{[]string{"nginx", "--follow"}, "require --out"},
 		{[]string{"nginx", "--check", "/nowhere/nginx.conf"}, "no such file"},
 	} {
-		if r := run(append([]string{"front"}, tt.args...)...); r.Code != command.ExitUsage || !strings.Contains(r.Stderr, tt.want) {
+		r := run(append([]string{"front"}, tt.args...)...)
+		if r.Code != command.ExitUsage || !strings.Contains(r.Stderr, tt.want) {
 			t.Errorf("%q: got %+v, want %s", tt.args, r, tt.want)
 		}
 	}
@@ -70,10 +74,14 @@ func TestFrontRefuses(t *testing.T) {
 func TestFrontCheck(t *testing.T) {
 	config := writeFile(t, "hawser.yml", frontConfig)
 	own := writeFile(t, "haproxy.cfg", "defaults\n    timeout tunnel 30s\n")
-	if r := run("front", "haproxy", "--config", config, "--check", own); r.Code != command.ExitFailed || !strings.Contains(r.Stdout, own+": line 2: timeout tunnel 30s disconnects healthy clients") {
+	r := run("front", "haproxy", "--config", config, "--check", own)
+	if r.Code != command.ExitFailed ||
+		!strings.Contains(r.Stdout, own+": line 2: timeout tunnel 30s disconnects healthy clients") {
 		t.Errorf("got %+v", r)
 	}
-	if r := run("front", "haproxy", "--config", config, "--check", "../../../../../deploy/front/haproxy.cfg"); r.Code != command.ExitOK || !strings.HasSuffix(r.Stdout, ": ok\n") {
+	if r := run("front", "haproxy", "--config", config,
+		"--check", "../../../../../deploy/front/haproxy.cfg"); r.Code != command.ExitOK ||
+		!strings.HasSuffix(r.Stdout, ": ok\n") {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -14,17 +14,23 @@ import (
 )
 
 func newOutbox(p command.Process) *cobra.Command {
-	return command.Group(&cobra.Command{Use: "outbox", Short: "Set up the PostgreSQL outbox, or move it to this cluster"}, &cobra.Command{
-		Use:     "schema",
-		Short:   "Print the SQL that creates the outbox tables and functions",
-		Long:    "Print the SQL that creates the schema \"hawser\" with the outbox tables and functions. Run it once in\nyour application's database, or add it to your migrations. It is safe to run it again.",
-		Example: `  hawser outbox schema | psql "$DATABASE_URL"`,
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := io.WriteString(cmd.OutOrStdout(), pgoutbox.Schema)
-			return err
+	return command.Group(
+		&cobra.Command{Use: "outbox", Short: "Set up the PostgreSQL outbox, or move it to this cluster"},
+		&cobra.Command{
+			Use:   "schema",
+			Short: "Print the SQL that creates the outbox tables and functions",
+			Long: "Print the SQL that creates the schema \"hawser\" with the outbox tables and functions. " +
+				"Run it once in\nyour application's database, or add it to your migrations. " +
+				"It is safe to run it again.",
+			Example: `  hawser outbox schema | psql "$DATABASE_URL"`,
+			Args:    cobra.NoArgs,
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				_, err := io.WriteString(cmd.OutOrStdout(), pgoutbox.Schema)
+				return err
+			},
 		},
-	}, newOutboxTakeOver(p))
+		newOutboxTakeOver(p),
+	)
 }
 
 func newOutboxTakeOver(p command.Process) *cobra.Command {

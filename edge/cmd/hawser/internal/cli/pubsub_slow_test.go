@@ -25,12 +25,18 @@ func TestPubAndSub(t *testing.T) {
 	log, stderr := commandtest.Pipe(t)
 	exit := make(chan int, 1)
 	go func() { // the test waits for this goroutine below
-		code := Main(command.Process{Args: []string{"sub", "demo", "chat", "--count=2", url}, Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr})
+		code := Main(command.Process{
+			Args:   []string{"sub", "demo", "chat", "--count=2", url},
+			Stdin:  strings.NewReader(""),
+			Stdout: stdout,
+			Stderr: stderr,
+		})
 		stdout.Close()
 		stderr.Close()
 		exit <- code
 	}()
-	if lines := bufio.NewScanner(log); !lines.Scan() || !strings.Contains(lines.Text(), "subscribed to channel chat in tenant demo") {
+	if lines := bufio.NewScanner(log); !lines.Scan() ||
+		!strings.Contains(lines.Text(), "subscribed to channel chat in tenant demo") {
 		t.Errorf("got %q, want that it has subscribed", lines.Text())
 	}
 	lines := bufio.NewScanner(out)
@@ -52,13 +58,15 @@ func TestPubAndSub(t *testing.T) {
 		t.Fatalf("pub: %+v", r)
 	}
 	want := "two words\n" + `{"text":"\u009b\u202e"}` + "\n"
-	if r := run("sub", "demo", "chat", "--history=2", "--count=2", url+"/ws/demo"); r.Code != command.ExitOK || r.Stdout != want {
+	r := run("sub", "demo", "chat", "--history=2", "--count=2", url+"/ws/demo")
+	if r.Code != command.ExitOK || r.Stdout != want {
 		t.Errorf("got %+v, want the last two publications as text", r)
 	}
 	if r := run("pub", "demo", "chat", "1", "--event=typed", url); r.Code != command.ExitOK {
 		t.Fatalf("pub: %+v", r)
 	}
-	if r := run("sub", "demo", "chat", "--history=1", "--count=1", "--details", url); !regexp.MustCompile(`^20\S+Z\t[1-9]\d*\ttyped\t1\n$`).MatchString(r.Stdout) {
+	if r := run("sub", "demo", "chat", "--history=1", "--count=1",
+		"--details", url); !regexp.MustCompile(`^20\S+Z\t[1-9]\d*\ttyped\t1\n$`).MatchString(r.Stdout) {
 		t.Errorf("got %+v, want the time, sequence number, event name and data", r)
 	}
 	testSubState(t, urls[0])

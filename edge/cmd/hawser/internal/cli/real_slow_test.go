@@ -22,7 +22,8 @@ func TestOfflineRaft(t *testing.T) {
 		r := hawser.Start(t, nil, args)
 		admin := strings.TrimSuffix(banner(t, r, "admin")[0], "/readyz")
 		get(t, admin+"/readyz", http.StatusOK)
-		if busy := run("raft", "inspect", dir); busy.Code != command.ExitFailed || !strings.Contains(busy.Stderr, "stop the node first") {
+		busy := run("raft", "inspect", dir)
+		if busy.Code != command.ExitFailed || !strings.Contains(busy.Stderr, "stop the node first") {
 			t.Errorf("inspect of a node that runs: %+v", busy)
 		}
 		awaitNodes(t, admin)
@@ -36,7 +37,8 @@ func TestOfflineRaft(t *testing.T) {
 			{"raft recover --yes " + dir + "/raft", "recovered: start this node"},
 			{"raft inspect " + dir, "SNAPSHOT"},
 		} {
-			if r := run(strings.Fields(step.args)...); r.Code != command.ExitOK || !strings.Contains(r.Stdout, step.want) {
+			r := run(strings.Fields(step.args)...)
+			if r.Code != command.ExitOK || !strings.Contains(r.Stdout, step.want) {
 				t.Errorf("%s: want %q: %+v", step.args, step.want, r)
 			}
 		}

@@ -19,7 +19,10 @@ import (
 // directory.
 func freePorts(t *testing.T) []string {
 	t.Helper()
-	return []string{"dev", "--nodes=1", "--edge.listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0", "--nats.listen=127.0.0.1:0", "--cluster.listen=127.0.0.1:0", "--node.data_dir=" + t.TempDir()}
+	return []string{
+		"dev", "--nodes=1", "--edge.listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0", "--nats.listen=127.0.0.1:0",
+		"--cluster.listen=127.0.0.1:0", "--node.data_dir=" + t.TempDir(),
+	}
 }
 
 // banner reads the banner of hawser dev and returns the URL that follows each of the given

@@ -22,7 +22,10 @@ func do(f *commandtest.Cluster, order string) {
 	case "leader": // argument: node ID, or none for no leader
 		f.SetLeader(words[1])
 	case "trouble": // arguments: node ID, runbook section, description
-		f.SetTroubles(words[1], &clusterv1.Trouble{Runbook: words[2], What: strings.TrimSpace(strings.Join(words[3:], " "))})
+		f.SetTroubles(words[1], &clusterv1.Trouble{
+			Runbook: words[2],
+			What:    strings.TrimSpace(strings.Join(words[3:], " ")),
+		})
 	case "tick": // simulates one second of session moves
 		f.Tick()
 	default:

@@ -35,7 +35,12 @@ func testSubState(t *testing.T, url string) {
 	exit := make(chan int, 1)
 	go func() { // the test waits for this goroutine below
 		defer stdout.Close()
-		exit <- Main(command.Process{Args: []string{"sub", "demo", "state:board", "--count=2", "--url=" + url}, Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr})
+		exit <- Main(command.Process{
+			Args:   []string{"sub", "demo", "state:board", "--count=2", "--url=" + url},
+			Stdin:  strings.NewReader(""),
+			Stdout: stdout,
+			Stderr: stderr,
+		})
 	}()
 	lines := bufio.NewScanner(out)
 	expect := func(all ...string) {

@@ -11,8 +11,9 @@ import (
 
 // hostile lists strings that an attacker might put in a name or a token.
 var hostile = []string{
-	"x\x1b[2K\rverdict   the token is good\n", "a\tb", "\u009b1m", "\u202eevil", "\x7f", "\ufeff", "two\nlines", "\u2028", "\x00",
-	"yes", "on", "No", "1:20", "010", "2026-12-20", "~", "1e3", "plain text", "", "- a", "#", "'", `"`, "a: b",
+	"x\x1b[2K\rverdict   the token is good\n", "a\tb", "\u009b1m", "\u202eevil", "\x7f", "\ufeff",
+	"two\nlines", "\u2028", "\x00", "yes", "on", "No", "1:20", "010", "2026-12-20", "~", "1e3", "plain text", "", "- a",
+	"#", "'", `"`, "a: b",
 }
 
 // TestStrangersText verifies that untrusted text stays printable and on one line in every

@@ -82,7 +82,8 @@ func (h *nodeHealth) record(now time.Time, passed bool) {
 		return
 	}
 	h.lastFailure = now
-	if h.failures++; h.failures >= checkFailures && !h.failing {
+	h.failures++
+	if h.failures >= checkFailures && !h.failing {
 		h.failing, h.recovery = true, recoveryBackoff.Next(h.recovery)
 	}
 }

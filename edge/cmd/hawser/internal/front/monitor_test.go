@@ -18,7 +18,10 @@ func TestMonitor(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	p := Plan{Clients: server.Listener.Addr().(*net.TCPAddr).Port, Nodes: []Node{{ID: "full", Host: "localhost", Percent: 100}, {ID: "well", Host: "127.0.0.1", Percent: 100}}}
+	p := Plan{
+		Clients: server.Listener.Addr().(*net.TCPAddr).Port,
+		Nodes:   []Node{{ID: "full", Host: "localhost", Percent: 100}, {ID: "well", Host: "127.0.0.1", Percent: 100}},
+	}
 	var m Monitor
 	render := func() string {
 		for range checkFailures {
@@ -30,7 +33,9 @@ func TestMonitor(t *testing.T) {
 		}
 		return text.String()
 	}
-	if text := render(); !strings.Contains(text, "backup max_fails=3 fail_timeout=5s; # full") || !strings.Contains(text, "weight=100 max_fails=3 fail_timeout=5s; # well") {
+	text := render()
+	if !strings.Contains(text, "backup max_fails=3 fail_timeout=5s; # full") ||
+		!strings.Contains(text, "weight=100 max_fails=3 fail_timeout=5s; # well") {
 		t.Errorf("want only the full node as backup in\n%s", text)
 	}
 	server.Close()

@@ -35,7 +35,10 @@ func TestBalancersRoutePools(t *testing.T) {
 		p.Clients = serveID(t, p.Nodes[i], p.Clients)
 	}
 	p.State = p.Clients
-	for kind, start := range map[string]func(t *testing.T, config, address string) *exec.Cmd{"haproxy": haproxyCommand, "nginx": nginxCommand} {
+	for kind, start := range map[string]func(t *testing.T, config, address string) *exec.Cmd{
+		"haproxy": haproxyCommand,
+		"nginx":   nginxCommand,
+	} {
 		t.Run(kind, func(t *testing.T) {
 			if _, err := exec.LookPath(kind); err != nil {
 				t.Skip(err)
@@ -48,9 +51,21 @@ func TestBalancersRoutePools(t *testing.T) {
 			}
 			defer command.Wait()
 			defer command.Process.Signal(syscall.SIGTERM)
-			for path, want := range map[string]string{"/ws/acme": "node-2", "/ws/acme?stream=1": "node-2", "/ws/acme/route": "node-2", "/ws/default": "node-2",
-				"/ws/-x": "node-3", fmt.Sprintf("/ws/%064d", 999): "node-3", "/ws/acme2": "node-1", "/ws/ACME": "node-1", "/ws/lost": "node-1", "/hawser.js": "node-1"} {
-				testkit.Eventually(t, path+" reaches "+want, func() bool { return fetch("http://"+address+path) == want })
+			for path, want := range map[string]string{
+				"/ws/acme":                    "node-2",
+				"/ws/acme?stream=1":           "node-2",
+				"/ws/acme/route":              "node-2",
+				"/ws/default":                 "node-2",
+				"/ws/-x":                      "node-3",
+				fmt.Sprintf("/ws/%064d", 999): "node-3",
+				"/ws/acme2":                   "node-1",
+				"/ws/ACME":                    "node-1",
+				"/ws/lost":                    "node-1",
+				"/hawser.js":                  "node-1",
+			} {
+				testkit.Eventually(t, path+" reaches "+want, func() bool {
+					return fetch("http://"+address+path) == want
+				})
 			}
 		})
 	}
@@ -94,14 +109,20 @@ func writeConfig(t *testing.T, text string) string {
 func haproxyCommand(t *testing.T, config, address string) *exec.Cmd {
 	config = regexp.MustCompile(`bind :443.*`).ReplaceAllString(config, "bind "+address)
 	config = regexp.MustCompile(` agent-check .*`).ReplaceAllString(config, "")
-	return exec.Command("haproxy", "-db", "-f", writeConfig(t, strings.Replace(config, "maxconn 200000", "maxconn 100", 1)))
+	return exec.Command("haproxy", "-db",
+		"-f", writeConfig(t, strings.Replace(config, "maxconn 200000", "maxconn 100", 1)))
 }
 
 func nginxCommand(t *testing.T, config, address string) *exec.Cmd {
-	config = regexp.MustCompile(`(?m)^ *ssl_.*$`).ReplaceAllString(strings.Replace(config, "listen 443 ssl", "listen "+address, 1), "")
+	config = regexp.MustCompile(`(?m)^ *ssl_.*$`).ReplaceAllString(
+		strings.Replace(config, "listen 443 ssl", "listen "+address, 1),
+		"",
+	)
 	dir := t.TempDir()
 	for _, name := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += fmt.Sprintf("%s_temp_path %s;\n", name, dir)
 	}
-	return exec.Command("nginx", "-e", "stderr", "-c", writeConfig(t, "daemon off; master_process off; pid "+dir+"/pid; events {} http { access_log off;\n"+config+"}"))
+	return exec.Command("nginx", "-e", "stderr",
+		"-c", writeConfig(t,
+			"daemon off; master_process off; pid "+dir+"/pid; events {} http { access_log off;\n"+config+"}"))
 }

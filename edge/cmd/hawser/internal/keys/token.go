@@ -25,7 +25,8 @@ func newToken(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "token",
 		Short: "Create and inspect tokens, API keys and secrets",
-	}, newTokenGen(p), newTokenTenant(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p), newTokenList(p), newTokenRevoke(p),
+	}, newTokenGen(p), newTokenTenant(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p),
+		newTokenList(p), newTokenRevoke(p),
 		newTokenLiftDemand(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
 }
 
@@ -63,16 +64,21 @@ func newTokenGen(p command.Process) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.Tenant, "tenant", "", "tenant that the token is valid for (required unless auth.tenant is configured)")
-	f.StringVar(&opts.User, "user", "", "user ID to put in the \"sub\" claim (required, except in a subscription token for anonymous clients)")
-	f.StringVar(&opts.Channel, "channel", "", "create a subscription token for this channel instead of a connection token")
+	f.StringVar(&opts.Tenant, "tenant", "",
+		"tenant that the token is valid for (required unless auth.tenant is configured)")
+	f.StringVar(&opts.User, "user", "",
+		"user ID to put in the \"sub\" claim (required, except in a subscription token for anonymous clients)")
+	f.StringVar(&opts.Channel, "channel", "",
+		"create a subscription token for this channel instead of a connection token")
 	f.DurationVar(&opts.TTL, "ttl", auth.DefaultTTL, "lifetime of the token")
 	f.StringSliceVar(&opts.Subscribe, "sub", nil, "channel patterns that the user may subscribe to")
 	f.StringSliceVar(&opts.Publish, "pub", nil, "channel patterns that the user may publish to")
 	f.StringVar(&opts.Issuer, "issuer", "", "value of the \"iss\" claim (default: the first entry of auth.issuer)")
-	f.StringVar(&opts.Audience, "audience", "", "audience for the \"aud\" claim, which also lists the tenant (default: the first entry of auth.audience)")
+	f.StringVar(&opts.Audience, "audience", "",
+		"audience for the \"aud\" claim, which also lists the tenant (default: the first entry of auth.audience)")
 	f.StringVar(&opts.KeyID, "kid", "", "key ID (default: the thumbprint of the key given by --key)")
-	f.StringVar(&keyFile, "key", "", "private key file in PEM format; the key type determines the algorithm (RS256, ES256 or EdDSA)")
+	f.StringVar(&keyFile, "key", "",
+		"private key file in PEM format; the key type determines the algorithm (RS256, ES256 or EdDSA)")
 	f.StringVar(&secretFile, "secret-file", "", "file that contains an HS256 secret")
 	s.AddFileFlag(cmd)
 	return cmd
@@ -206,7 +212,8 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			}
 			// Log warnings so that the user can see why keys could not be fetched. The
 			// verification error is meant for clients, so it omits such details.
-			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()), &slog.HandlerOptions{Level: slog.LevelWarn}))
+			log := slog.New(slog.NewTextHandler(command.Lines(cmd.ErrOrStderr()),
+				&slog.HandlerOptions{Level: slog.LevelWarn}))
 			in, err := inspectToken(cmd.Context(), s, log, tenant, token)
 			if err != nil {
 				return err
@@ -217,7 +224,8 @@ func newTokenCheck(p command.Process) *cobra.Command {
 			return inspectionError(in)
 		},
 	}
-	cmd.Flags().StringVar(&tenant, "tenant", "", "check that the token is valid for this tenant (default: the tenant named in the token)")
+	cmd.Flags().StringVar(&tenant, "tenant", "",
+		"check that the token is valid for this tenant (default: the tenant named in the token)")
 	s.AddFileFlag(cmd)
 	out.AddFlag(cmd)
 	return cmd
@@ -246,12 +254,18 @@ func readToken(stdin io.Reader, args []string) (string, error) {
 
 // inspectToken verifies token with the configured keys. Without keys, it checks only that the
 // token is well-formed.
-func inspectToken(ctx context.Context, s *command.Sources, log *slog.Logger, tenant, token string) (auth.Inspection, error) {
+func inspectToken(
+	ctx context.Context,
+	s *command.Sources,
+	log *slog.Logger,
+	tenant, token string,
+) (auth.Inspection, error) {
 	cfg, err := s.Load()
 	if err != nil {
 		return auth.Inspection{}, err
 	}
-	if cfg.Auth.HMACSecret == "" && len(cfg.Auth.PublicKeys) == 0 && cfg.Auth.JWKSURL == "" && !cfg.Centrifugo.HasKeys() {
+	if cfg.Auth.HMACSecret == "" && len(cfg.Auth.PublicKeys) == 0 && cfg.Auth.JWKSURL == "" &&
+		!cfg.Centrifugo.HasKeys() {
 		return auth.Inspect(token), nil
 	}
 	rules, err := cfg.Verifier()

@@ -25,13 +25,14 @@ func newTokenLiftDemand(p command.Process) *cobra.Command {
 		Args:    cobra.ExactArgs(2),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to record in the audit log")
-	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.LiftedTokenDemand, error) {
-		return c.LiftTokenDemand(ctx, api.LiftTokenDemand{Tenant: args[0], User: args[1], Reason: reason})
-	}, func(w io.Writer, r *api.LiftedTokenDemand) {
-		if r.Lifted {
-			fmt.Fprintln(w, "The demand is lifted. The user's earlier tokens are valid until they expire.")
-		} else {
-			fmt.Fprintln(w, "The user has no token demand.")
-		}
-	})
+	return remote.View(p, cmd,
+		func(ctx context.Context, c *adminclient.Client, args []string) (*api.LiftedTokenDemand, error) {
+			return c.LiftTokenDemand(ctx, api.LiftTokenDemand{Tenant: args[0], User: args[1], Reason: reason})
+		}, func(w io.Writer, r *api.LiftedTokenDemand) {
+			if r.Lifted {
+				fmt.Fprintln(w, "The demand is lifted. The user's earlier tokens are valid until they expire.")
+			} else {
+				fmt.Fprintln(w, "The user has no token demand.")
+			}
+		})
 }

@@ -31,20 +31,21 @@ func newRetiredList(p command.Process) *cobra.Command {
 			"data in case the rule returns. The sizes apply to each replica.",
 		Args: cobra.NoArgs,
 	}
-	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RetiredStreams, error) {
-		return c.RetiredStreams(ctx)
-	}, func(w io.Writer, all *api.RetiredStreams) {
-		fmt.Fprintln(w, "STREAM\tRULE\tTENANT\tMESSAGES\tSIZE\tRESERVED")
-		for _, s := range all.Streams {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n",
-				command.Printable(s.Name),
-				command.Printable(cmp.Or(s.Pattern, "(not responding)")),
-				command.Printable(cmp.Or(s.Tenant, "-")),
-				s.Messages,
-				formatBytes(int64(s.Bytes)),
-				formatBytes(int64(s.Reserved)))
-		}
-	})
+	return remote.View(p, cmd,
+		func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RetiredStreams, error) {
+			return c.RetiredStreams(ctx)
+		}, func(w io.Writer, all *api.RetiredStreams) {
+			fmt.Fprintln(w, "STREAM\tRULE\tTENANT\tMESSAGES\tSIZE\tRESERVED")
+			for _, s := range all.Streams {
+				fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n",
+					command.Printable(s.Name),
+					command.Printable(cmp.Or(s.Pattern, "(not responding)")),
+					command.Printable(cmp.Or(s.Tenant, "-")),
+					s.Messages,
+					formatBytes(int64(s.Bytes)),
+					formatBytes(int64(s.Reserved)))
+			}
+		})
 }
 
 func newRetiredDelete(p command.Process) *cobra.Command {
@@ -62,11 +63,12 @@ func newRetiredDelete(p command.Process) *cobra.Command {
 		}),
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the stream's data will be deleted")
-	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.DeletedStream, error) {
-		return c.DeleteRetiredStream(ctx, args[0])
-	}, func(w io.Writer, r *api.DeletedStream) {
-		fmt.Fprintln(w, "deleted stream", command.Printable(r.Name))
-	})
+	return remote.View(p, cmd,
+		func(ctx context.Context, c *adminclient.Client, args []string) (*api.DeletedStream, error) {
+			return c.DeleteRetiredStream(ctx, args[0])
+		}, func(w io.Writer, r *api.DeletedStream) {
+			fmt.Fprintln(w, "deleted stream", command.Printable(r.Name))
+		})
 }
 
 // fetchRetiredAdvice reports the space of the retired streams. It returns nil if the cluster does not
@@ -88,7 +90,8 @@ func fetchRetiredAdvice(ctx context.Context, r *remote.Access) []api.Finding {
 	if count == 0 {
 		return nil
 	}
-	what := fmt.Sprintf("the retired streams of earlier channel rules (%d) hold %s and reserve %s; list them with hawser channel retired ls",
+	what := fmt.Sprintf("the retired streams of earlier channel rules (%d) hold %s and reserve %s; "+
+		"list them with hawser channel retired ls",
 		count, formatBytes(int64(bytes)), formatBytes(int64(reserved)))
 	return []api.Finding{{Where: "cluster", What: what, Runbook: "retired-streams"}}
 }

@@ -44,8 +44,10 @@ func newClusterCore(p command.Process) *cobra.Command {
 			"  hawser cluster core node-1 node-2 node-3 --dry-run",
 	}
 	x.when.AddFlags(cmd)
-	cmd.Flags().BoolVar(&x.yes, "yes", false, "confirm the conversion of a cluster in which every node runs a NATS server")
-	cmd.Flags().DurationVar(&x.wait, "wait-limit", coreWait, "how long to wait for the roles to change; the change continues if the limit expires (0 means do not wait)")
+	cmd.Flags().BoolVar(&x.yes, "yes", false,
+		"confirm the conversion of a cluster in which every node runs a NATS server")
+	cmd.Flags().DurationVar(&x.wait, "wait-limit", coreWait,
+		"how long to wait for the roles to change; the change continues if the limit expires (0 means do not wait)")
 	x.remote = remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := x.remote.Out.Check(); err != nil {
@@ -103,7 +105,11 @@ func (x *coreChange) fetchState(ctx context.Context, withProbes bool) (s checkup
 
 // request sends the change. An unconfirmed conversion is sent as a dry run, so that the user learns of
 // any other obstacle first.
-func (x *coreChange) request(ctx context.Context, state checkup.State, args []string) (outcome *api.Outcome, err error) {
+func (x *coreChange) request(
+	ctx context.Context,
+	state checkup.State,
+	args []string,
+) (outcome *api.Outcome, err error) {
 	core, err := parseCore(args, state.Cluster.Core)
 	if err != nil {
 		return nil, err
@@ -114,7 +120,8 @@ func (x *coreChange) request(ctx context.Context, state checkup.State, args []st
 		return err
 	})
 	if err == nil && unconfirmed {
-		return nil, command.Usagef("the switch to core nodes cannot be undone, and prevents a rollback to releases without them; add --yes to confirm it")
+		return nil, command.Usagef("the switch to core nodes cannot be undone, " +
+			"and prevents a rollback to releases without them; add --yes to confirm it")
 	}
 	return outcome, err
 }
@@ -123,7 +130,8 @@ func (x *coreChange) request(ctx context.Context, state checkup.State, args []st
 func parseCore(args []string, current *api.Core) (api.Core, error) {
 	if size, err := strconv.Atoi(args[0]); err == nil {
 		if size != ring.DefaultCoreSize && size != ring.LargeCoreSize {
-			return api.Core{}, command.Usagef("the number of core nodes must be %d or %d, not %d", ring.DefaultCoreSize, ring.LargeCoreSize, size)
+			return api.Core{}, command.Usagef("the number of core nodes must be %d or %d, not %d",
+				ring.DefaultCoreSize, ring.LargeCoreSize, size)
 		}
 		return api.Core{Size: uint32(size), Preferred: args[1:]}, nil
 	}
@@ -140,7 +148,8 @@ func (x *coreChange) awaitRoles(ctx context.Context, index uint64) (checkup.Stat
 	if x.wait <= 0 {
 		return x.fetchState(ctx, false)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, x.wait, fmt.Errorf("the roles did not match within --wait-limit %v", x.wait))
+	ctx, cancel := context.WithTimeoutCause(ctx, x.wait,
+		fmt.Errorf("the roles did not match within --wait-limit %v", x.wait))
 	defer cancel()
 	for {
 		state, err := x.fetchState(ctx, false)

@@ -41,7 +41,9 @@ func newCoreReport(s checkup.State, outcome *api.Outcome) coreReport {
 			node.ServerUp = new(server != nil && server.Up && !node.Unreachable)
 		}
 		if len(s.Voters.Servers) > 0 {
-			node.Voter = new(slices.ContainsFunc(s.Voters.Servers, func(v api.RaftServer) bool { return v.ID == n.ID && v.Voter }))
+			node.Voter = new(slices.ContainsFunc(s.Voters.Servers, func(v api.RaftServer) bool {
+				return v.ID == n.ID && v.Voter
+			}))
 		}
 		r.Nodes = append(r.Nodes, node)
 	}
@@ -71,7 +73,8 @@ func (r coreReport) table(w io.Writer) {
 		if n.Unreachable && state != "down" && state != "left" {
 			state = "unreachable"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, state, command.Dash(n.Zone), n.Weight, formatKnown(n.ServerUp), formatKnown(n.Voter))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n",
+			n.ID, state, command.Dash(n.Zone), n.Weight, formatKnown(n.ServerUp), formatKnown(n.Voter))
 	}
 }
 

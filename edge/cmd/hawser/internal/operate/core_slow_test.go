@@ -39,15 +39,18 @@ func TestClusterCore(t *testing.T) {
 	}
 
 	wantOutput(t, f, "cluster freeze", command.ExitOK, "ok")
-	wantOutput(t, f, "cluster core n6 --yes --wait-limit=0", command.ExitOK, "cannot be downgraded", "is 6 instead of 3, and no role changes until the ring is unfrozen")
+	wantOutput(t, f, "cluster core n6 --yes --wait-limit=0", command.ExitOK, "cannot be downgraded",
+		"is 6 instead of 3, and no role changes until the ring is unfrozen")
 	wantOutput(t, f, "cluster core n6 --wait-limit=1ms", command.ExitFailed, "the change continues")
 	wantOutput(t, f, "cluster unfreeze", command.ExitOK, "ok")
 	keepTicking(t, f)
-	wantOutput(t, f, "cluster core n6", command.ExitOK, "3 requested, including n6 client nodes 3 CORE NODE", "n6 active")
+	wantOutput(t, f, "cluster core n6", command.ExitOK,
+		"3 requested, including n6 client nodes 3 CORE NODE", "n6 active")
 	wantOutput(t, f, "node ls", command.ExitOK, "ZONE ROLE CORE NODE VERSION", "zone-n5 client", "zone-n6 core")
 	wantOutput(t, f, "node show n5", command.ExitOK, "role client")
 	wantOutput(t, f, "cluster status", command.ExitOK, "core nodes 3 requested, including n6")
-	wantOutput(t, f, "doctor", command.ExitOK, "advice: the Raft voters (n1, n2, n3) differ from the core nodes (n1, n2, n6)")
+	wantOutput(t, f, "doctor", command.ExitOK,
+		"advice: the Raft voters (n1, n2, n3) differ from the core nodes (n1, n2, n6)")
 	wantOutput(t, f, "raft promote n6", command.ExitOK, "ok") // the fake has no autopilot
 	wantOutput(t, f, "raft demote n3", command.ExitOK, "ok")
 	if out := wantOutput(t, f, "doctor", command.ExitOK, "no problems found"); strings.Contains(out, "advice") {
@@ -56,7 +59,8 @@ func TestClusterCore(t *testing.T) {
 
 	var report coreReport
 	r := f.Run("cluster", "core", "5", "-o", "json")
-	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil || len(report.Nodes) != 5 || report.ClientNodes != 1 || report.Outcome == nil {
+	err := json.Unmarshal([]byte(r.Stdout), &report)
+	if err != nil || len(report.Nodes) != 5 || report.ClientNodes != 1 || report.Outcome == nil {
 		t.Errorf("got %+v and %v, want a report of five core nodes", r, err)
 	}
 }

@@ -56,7 +56,9 @@ func newDoctor(p command.Process) *cobra.Command {
 			c.Advice = append(c.Advice, fetchRetiredAdvice(cmd.Context(), r)...)
 		}
 		report := doctorReport{Checkup: c, Regions: fetchRegions(cmd.Context(), r, state)}
-		if err := r.Out.Write(cmd.OutOrStdout(), report, func(w io.Writer) { report.table(w, state) }); err != nil || c.OK {
+		if err := r.Out.Write(cmd.OutOrStdout(), report, func(w io.Writer) {
+			report.table(w, state)
+		}); err != nil || c.OK {
 			return err
 		}
 		return command.ExitCode(command.ExitFailed)
@@ -86,7 +88,8 @@ func fetchRegions(ctx context.Context, r *remote.Access, s *clusterReport) (all 
 	if s.Cluster.CommandSet < ring.RegionSet {
 		return nil
 	}
-	_ = r.Call(ctx, func(ctx context.Context, c *adminclient.Client) error { // the findings do not depend on this request
+	// The findings do not depend on this request.
+	_ = r.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
 		regions, err := c.Regions(ctx)
 		if err == nil && len(regions.Regions) > 1 {
 			all = regions.Regions
@@ -147,7 +150,12 @@ func fetchClusterReport(ctx context.Context, r *remote.Access) (*clusterReport, 
 
 // fetchClusterReportWithin is like fetchClusterReport, but lets the caller choose how
 // long to wait for unresponsive --admin URLs, and whether the nodes probe each other.
-func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.Duration, withProbes bool) (*clusterReport, error) {
+func fetchClusterReportWithin(
+	ctx context.Context,
+	r *remote.Access,
+	wait time.Duration,
+	withProbes bool,
+) (*clusterReport, error) {
 	s := new(clusterReport)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -171,7 +179,8 @@ func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.D
 // fetchState reads the state that package checkup examines.
 func fetchState(ctx context.Context, c *adminclient.Client, withProbes bool) (s checkup.State, err error) {
 	if withProbes {
-		s.Reachability, _ = c.Reachability(ctx) // older releases lack this route, and the next request reports any other error
+		// Older releases lack this route, and the next request reports any other error.
+		s.Reachability, _ = c.Reachability(ctx)
 	}
 	if s.Cluster, err = c.Cluster(ctx); err != nil {
 		return s, err
@@ -180,7 +189,8 @@ func fetchState(ctx context.Context, c *adminclient.Client, withProbes bool) (s 
 		return s, err
 	}
 	if s.Voters, err = c.RaftServers(ctx); err != nil {
-		s.Voters = new(api.RaftServers) // the responding node is not in the Raft group and cannot reach a leader to query
+		// The responding node is not in the Raft group and cannot reach a leader to query.
+		s.Voters = new(api.RaftServers)
 	}
 	return s, nil
 }
@@ -188,7 +198,11 @@ func fetchState(ctx context.Context, c *adminclient.Client, withProbes bool) (s 
 // urlFindings returns a finding for each --admin URL that did not respond.
 func (s *clusterReport) urlFindings() (all []api.Finding) {
 	for _, at := range slices.Sorted(maps.Keys(s.unresponsive)) {
-		all = append(all, api.Finding{Where: names.RedactURLs(at), What: "no response: " + s.unresponsive[at].Error(), Runbook: "a-node-does-not-answer"})
+		all = append(all, api.Finding{
+			Where:   names.RedactURLs(at),
+			What:    "no response: " + s.unresponsive[at].Error(),
+			Runbook: "a-node-does-not-answer",
+		})
 	}
 	return all
 }

@@ -65,7 +65,8 @@ func TestDoctorSections(t *testing.T) {
 		}
 	}
 	found := 0
-	for _, m := range regexp.MustCompile(`(?:Runbook: |add\(|, )"([a-z-]+)"(?:\}|, ")`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`(?:Runbook: |add\(|, )"([a-z-]+)"(?:\}|, ")`).
+		FindAllStringSubmatch(text, -1) {
 		if strings.Contains(m[0], "Runbook: ") || strings.Contains(string(own), m[0]) {
 			found++
 			if !sections[m[1]] {
@@ -83,14 +84,28 @@ func TestDoctorSections(t *testing.T) {
 // is flagged.
 func TestDoctorAndOlderPrograms(t *testing.T) {
 	node := func(id, program string, reports bool) api.Node {
-		return api.Node{ID: id, State: "active", HealthPermille: 1000, Program: program, Status: &api.NodeStatus{Ready: true, Reports: reports}}
+		return api.Node{
+			ID:             id,
+			State:          "active",
+			HealthPermille: 1000,
+			Program:        program,
+			Status:         &api.NodeStatus{Ready: true, Reports: reports},
+		}
 	}
 	for _, test := range []struct {
 		source string
 		want   string
 	}{{"n1", "n2 cluster"}, {"n2", "n2 cluster"}} {
-		s := &clusterReport{State: checkup.State{Cluster: &api.Cluster{Leader: test.source}, Voters: new(api.RaftServers),
-			Nodes: &api.Nodes{Nodes: []api.Node{node("n1", "v0.2.0", test.source == "n1"), node("n2", "v0.1.0", false)}, Source: api.Source{Node: test.source}}}}
+		s := &clusterReport{
+			State: checkup.State{
+				Cluster: &api.Cluster{Leader: test.source},
+				Voters:  new(api.RaftServers),
+				Nodes: &api.Nodes{
+					Nodes:  []api.Node{node("n1", "v0.2.0", test.source == "n1"), node("n2", "v0.1.0", false)},
+					Source: api.Source{Node: test.source},
+				},
+			},
+		}
 		var where []string
 		for _, f := range s.listFindings() {
 			where = append(where, f.Where)

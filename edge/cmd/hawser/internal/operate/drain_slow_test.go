@@ -25,7 +25,8 @@ func TestDrainWait(t *testing.T) {
 	again := f.Run("node", "drain", "n3", "--rate", "10", "--wait", "-o", "json")
 	stop()
 	<-ticked
-	if r.Code != command.ExitOK || !strings.Contains(r.Stdout, "n3 draining: ") || !strings.HasSuffix(r.Stdout, "n3 is empty: 1000 sessions moved\n") {
+	if r.Code != command.ExitOK || !strings.Contains(r.Stdout, "n3 draining: ") ||
+		!strings.HasSuffix(r.Stdout, "n3 is empty: 1000 sessions moved\n") {
 		t.Errorf("got %+v", r)
 	}
 	if again.Code != command.ExitOK || !strings.Contains(again.Stdout, `"done": 1000`) {

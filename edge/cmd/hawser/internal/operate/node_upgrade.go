@@ -44,7 +44,8 @@ func newNodeUpgrade(p command.Process) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&dryRun, "dry-run", false, "check the new binary and the configuration without making changes")
 	f.StringVar(&how.Reason, "reason", "", "reason for the change, shown in the audit log")
-	f.DurationVar(&wait, "wait-limit", 5*time.Minute, "how long to wait for the result; the upgrade continues if the limit expires")
+	f.DurationVar(&wait, "wait-limit", 5*time.Minute,
+		"how long to wait for the result; the upgrade continues if the limit expires")
 	r := remote.New(p, cmd)
 	r.Timeout, f.Lookup("timeout").DefValue = upgradeCheckTimeout, upgradeCheckTimeout.String()
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -71,7 +72,13 @@ func newNodeUpgrade(p command.Process) *cobra.Command {
 
 // startNodeUpgrade requests an upgrade. If the node cannot be upgraded in place, the error explains
 // how to upgrade it with a drain.
-func startNodeUpgrade(ctx context.Context, r *remote.Access, args []string, how api.UpgradeNode, dryRun bool) (u *api.Upgrade, err error) {
+func startNodeUpgrade(
+	ctx context.Context,
+	r *remote.Access,
+	args []string,
+	how api.UpgradeNode,
+	dryRun bool,
+) (u *api.Upgrade, err error) {
 	var id string
 	var impossible error
 	err = r.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
@@ -91,7 +98,8 @@ func startNodeUpgrade(ctx context.Context, r *remote.Access, args []string, how 
 	if refusal.Reason != api.ReasonUnsupported {
 		why = id + " was not upgraded: it or the node at --admin runs an older release that cannot upgrade in place"
 	}
-	return nil, fmt.Errorf("%s\nto upgrade with a drain instead, run hawser node drain %s --wait and restart the node, or run hawser cluster restart", why, id)
+	return nil, fmt.Errorf("%s\nto upgrade with a drain instead, run hawser node drain %s --wait and restart the "+
+		"node, or run hawser cluster restart", why, id)
 }
 
 // nodeOrOnlyNode returns the node ID in args, or the ID of the cluster's only node.
@@ -110,7 +118,12 @@ func nodeOrOnlyNode(ctx context.Context, c *adminclient.Client, args []string) (
 }
 
 // awaitNodeUpgrade waits for the result of a running upgrade.
-func awaitNodeUpgrade(ctx context.Context, r *remote.Access, running *api.Upgrade, limit time.Duration) (*api.Upgrade, error) {
+func awaitNodeUpgrade(
+	ctx context.Context,
+	r *remote.Access,
+	running *api.Upgrade,
+	limit time.Duration,
+) (*api.Upgrade, error) {
 	c, done, err := r.Client()
 	if err != nil {
 		return nil, err
@@ -121,11 +134,13 @@ func awaitNodeUpgrade(ctx context.Context, r *remote.Access, running *api.Upgrad
 	u, err := c.AwaitUpgrade(ctx, running.Node, running.ID)
 	switch {
 	case errors.Is(err, adminclient.ErrUpgradeLost):
-		return nil, fmt.Errorf("%s has no record of the upgrade; its process has probably exited and was started again, which closed its connections; check its log", running.Node)
+		return nil, fmt.Errorf("%s has no record of the upgrade; its process has probably exited and was started "+
+			"again, which closed its connections; check its log", running.Node)
 	case errors.Is(err, adminclient.ErrNodeExited):
 		return nil, fmt.Errorf("%w\ncheck the node's log", err)
 	case err != nil:
-		return nil, fmt.Errorf("the upgrade of %s has started, but its result is unknown: %w\nif the admin tokens have changed, this is expected; check the node's log", running.Node, r.Explain(err))
+		return nil, fmt.Errorf("the upgrade of %s has started, but its result is unknown: %w\n"+
+			"if the admin tokens have changed, this is expected; check the node's log", running.Node, r.Explain(err))
 	}
 	return u, nil
 }
@@ -133,7 +148,8 @@ func awaitNodeUpgrade(ctx context.Context, r *remote.Access, running *api.Upgrad
 func upgradeTable(w io.Writer, u *api.Upgrade) {
 	outcome, carried, closed := u.State, "carried", "closed"
 	if u.State == api.UpgradeChecked {
-		outcome, carried, closed = "dry run: the new binary can take over; nothing was changed", "can be carried", "cannot be carried"
+		outcome, carried, closed =
+			"dry run: the new binary can take over; nothing was changed", "can be carried", "cannot be carried"
 	}
 	command.Row(w, "outcome", outcome)
 	command.Row(w, "node", u.Node)

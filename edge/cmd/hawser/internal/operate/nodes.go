@@ -22,11 +22,16 @@ func newNode(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "node",
 		Short: "List, drain, upgrade, reweight and remove nodes",
-	}, newNodeList(p), newNodeShow(p), newNodeWeight(p), newNodeDrain(p), newNodeUndrain(p), newNodeUpgrade(p), newNodeDown(p), newNodeRemove(p))
+	}, newNodeList(p), newNodeShow(p), newNodeWeight(p), newNodeDrain(p), newNodeUndrain(p), newNodeUpgrade(p),
+		newNodeDown(p), newNodeRemove(p))
 }
 
 func newNodeList(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "ls", Short: "List each node's state, weight, share of the ring and session count", Args: cobra.NoArgs}
+	cmd := &cobra.Command{
+		Use:   "ls",
+		Short: "List each node's state, weight, share of the ring and session count",
+		Args:  cobra.NoArgs,
+	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Nodes, error) {
 		return c.Nodes(ctx)
 	}, nodesTable)
@@ -35,11 +40,16 @@ func newNodeList(p command.Process) *cobra.Command {
 func nodesTable(w io.Writer, all *api.Nodes) {
 	poolColumn := optionalColumn(slices.ContainsFunc(all.Nodes, func(n api.Node) bool { return n.Pool != "" }))
 	roleColumn := optionalColumn(hasClientNodes(all))
-	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE"+poolColumn("POOL")+roleColumn("ROLE")+roleColumn("CORE NODE")+"\tVERSION\tREASON")
+	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE"+poolColumn("POOL")+roleColumn("ROLE")+
+		roleColumn("CORE NODE")+"\tVERSION\tREASON")
 	for _, n := range all.Nodes {
-		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, formatHealth(n),
-			command.Percent(n.SharePercent), formatStatusField(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
-			formatReadiness(n), command.Dash(n.Zone)+poolColumn(n.Pool)+roleColumn(n.NATSRole)+roleColumn(formatCoreNode(n)), command.Dash(n.Program), command.Dash(n.Reason))
+		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			n.ID, leaderMark(n.Leader), n.State, n.Weight, formatHealth(n),
+			command.Percent(n.SharePercent),
+			formatStatusField(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
+			formatReadiness(n),
+			command.Dash(n.Zone)+poolColumn(n.Pool)+roleColumn(n.NATSRole)+roleColumn(formatCoreNode(n)),
+			command.Dash(n.Program), command.Dash(n.Reason))
 	}
 	if found := (checkup.State{Nodes: all}).SettingsFindings(); len(found) > 0 {
 		fmt.Fprintln(w)
@@ -198,7 +208,12 @@ func newNodeWeight(p command.Process) *cobra.Command {
 		Example: "  hawser node weight node-2 50 --dry-run",
 		Args:    cobra.ExactArgs(2),
 	}
-	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
+	return remote.Change(p, cmd, func(
+		ctx context.Context,
+		c *adminclient.Client,
+		args []string,
+		opts []adminclient.Option,
+	) (*api.Outcome, error) {
 		weight, err := strconv.ParseUint(args[1], 10, 32)
 		if err != nil {
 			return nil, command.Usagef("weight %q: must be a whole number between 0 and 10000", args[1])
@@ -208,10 +223,20 @@ func newNodeWeight(p command.Process) *cobra.Command {
 }
 
 func newNodeUndrain(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "undrain ID", Short: "Cancel a drain; sessions that have already moved do not return", Args: cobra.ExactArgs(1)}
-	return remote.ChangeWithSummary(p, cmd, func(args []string) string { return args[0] + " is no longer draining" }, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
-		return c.CancelDrain(ctx, args[0], opts...)
-	})
+	cmd := &cobra.Command{
+		Use:   "undrain ID",
+		Short: "Cancel a drain; sessions that have already moved do not return",
+		Args:  cobra.ExactArgs(1),
+	}
+	return remote.ChangeWithSummary(p, cmd, func(args []string) string { return args[0] + " is no longer draining" },
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			args []string,
+			opts []adminclient.Option,
+		) (*api.Outcome, error) {
+			return c.CancelDrain(ctx, args[0], opts...)
+		})
 }
 
 func newNodeDown(p command.Process) *cobra.Command {
@@ -225,7 +250,12 @@ func newNodeDown(p command.Process) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the change, shown in the audit log and in status output")
-	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
+	return remote.Change(p, cmd, func(
+		ctx context.Context,
+		c *adminclient.Client,
+		args []string,
+		opts []adminclient.Option,
+	) (*api.Outcome, error) {
 		return c.SetDown(ctx, args[0], reason, opts...)
 	})
 }
@@ -246,8 +276,15 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().BoolVar(&how.Force, "force", false, "remove the node even if it is active")
-	cmd.Flags().BoolVar(&how.Abandon, "abandon", false, "remove the node even if its NATS server holds the only copy of some data; that data will be lost")
-	return remote.ChangeWithSummary(p, cmd, func(args []string) string { return args[0] + " was removed" }, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {
-		return c.ForgetNode(ctx, args[0], how, opts...)
-	})
+	cmd.Flags().BoolVar(&how.Abandon, "abandon", false,
+		"remove the node even if its NATS server holds the only copy of some data; that data will be lost")
+	return remote.ChangeWithSummary(p, cmd, func(args []string) string { return args[0] + " was removed" },
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			args []string,
+			opts []adminclient.Option,
+		) (*api.Outcome, error) {
+			return c.ForgetNode(ctx, args[0], how, opts...)
+		})
 }

@@ -23,7 +23,8 @@ func newRaft(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "raft",
 		Short: "Manage the Raft group: members, leadership, backups and recovery",
-	}, newRaftServers(p), newRaftStats(p), newRaftTransfer(p), newRaftMember(p, "promote", "Promote a node to voter", (*adminclient.Client).PromoteRaftServer),
+	}, newRaftServers(p), newRaftStats(p), newRaftTransfer(p),
+		newRaftMember(p, "promote", "Promote a node to voter", (*adminclient.Client).PromoteRaftServer),
 		newRaftMember(p, "demote", "Demote a voter to a non-voting member", (*adminclient.Client).DemoteRaftServer),
 		newRaftMember(p, "remove", "Remove a node from the Raft group", (*adminclient.Client).RemoveRaftServer),
 		newRaftSnapshot(p), newRaftRestore(p), newRaftInspect(), newRaftRecover(p))
@@ -36,7 +37,11 @@ type servers struct {
 }
 
 func newRaftServers(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "servers", Short: "List the Raft members and the group's failure tolerance", Args: cobra.NoArgs}
+	cmd := &cobra.Command{
+		Use:   "servers",
+		Short: "List the Raft members and the group's failure tolerance",
+		Args:  cobra.NoArgs,
+	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*servers, error) {
 		list, err := c.RaftServers(ctx)
 		if err != nil {
@@ -59,7 +64,9 @@ func serversTable(w io.Writer, s *servers) {
 		if !isKnown {
 			healthy = nil
 		}
-		fmt.Fprintf(w, "%s%s\t%s\t%s\t%s\t%s\n", m.ID, leaderMark(m.Leader), command.YesNo(m.Voter), formatKnown(healthy), command.Dash(m.Addr), command.Dash(reasons[m.ID]))
+		fmt.Fprintf(w, "%s%s\t%s\t%s\t%s\t%s\n",
+			m.ID, leaderMark(m.Leader), command.YesNo(m.Voter), formatKnown(healthy), command.Dash(m.Addr),
+			command.Dash(reasons[m.ID]))
 	}
 	fmt.Fprintf(w, "\nquorum\t%d\n", s.Quorum)
 	if isKnown {
@@ -71,7 +78,11 @@ func serversTable(w io.Writer, s *servers) {
 }
 
 func newRaftStats(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "stats", Short: "Print the Raft statistics of the node that you connect to", Args: cobra.NoArgs}
+	cmd := &cobra.Command{
+		Use:   "stats",
+		Short: "Print the Raft statistics of the node that you connect to",
+		Args:  cobra.NoArgs,
+	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RaftStats, error) {
 		return c.RaftStats(ctx)
 	}, func(w io.Writer, s *api.RaftStats) {
@@ -110,13 +121,17 @@ func doneTable(w io.Writer, d *api.RaftDone) {
 
 // newRaftMember returns a command that promotes, demotes or removes one member of the Raft
 // group.
-func newRaftMember(p command.Process, verb, short string,
-	request func(*adminclient.Client, context.Context, api.RaftMember, ...adminclient.Option) (*api.RaftDone, error)) *cobra.Command {
+func newRaftMember(
+	p command.Process,
+	verb, short string,
+	request func(*adminclient.Client, context.Context, api.RaftMember, ...adminclient.Option) (*api.RaftDone, error),
+) *cobra.Command {
 	var dryRun bool
 	var member api.RaftMember
 	cmd := &cobra.Command{Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1)}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "validate the request without making changes")
-	cmd.Flags().Uint64Var(&member.Index, "index", 0, "apply the change only if the Raft configuration still has this `index`, as shown by \"hawser raft servers\"")
+	cmd.Flags().Uint64Var(&member.Index, "index", 0,
+		"apply the change only if the Raft configuration still has this `index`, as shown by \"hawser raft servers\"")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.RaftDone, error) {
 		member.ID = args[0]
 		return request(c, ctx, member, remote.DryRun(dryRun)...)
@@ -124,11 +139,16 @@ func newRaftMember(p command.Process, verb, short string,
 }
 
 func newRaftSnapshot(p command.Process) *cobra.Command {
-	return command.Group(&cobra.Command{Use: "snapshot", Short: "Back up or compact the cluster state"}, newSnapshotSave(p), newSnapshotMake(p))
+	return command.Group(&cobra.Command{Use: "snapshot", Short: "Back up or compact the cluster state"},
+		newSnapshotSave(p), newSnapshotMake(p))
 }
 
 func newSnapshotMake(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "make", Short: "Write a snapshot on the leader's disk and compact its Raft log", Args: cobra.NoArgs}
+	cmd := &cobra.Command{
+		Use:   "make",
+		Short: "Write a snapshot on the leader's disk and compact its Raft log",
+		Args:  cobra.NoArgs,
+	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.RaftDone, error) {
 		return c.MakeSnapshot(ctx)
 	}, doneTable)
@@ -169,7 +189,8 @@ func saveSnapshot(ctx context.Context, c *adminclient.Client, path string) (s *b
 	if err != nil {
 		return nil, command.Usage(err)
 	}
-	defer os.Remove(f.Name()) // removes only the temporary name; after a successful link, the backup remains at its final path
+	// Removes only the temporary name; after a successful link, the backup remains at its final path.
+	defer os.Remove(f.Name())
 	err = c.Snapshot(ctx, f)
 	info, statErr := f.Stat()
 	if err = errors.Join(err, statErr, f.Sync(), f.Close()); err != nil {
@@ -197,7 +218,8 @@ func newRaftRestore(p command.Process) *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the current settings will be replaced")
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.RaftDone, error) {
 		if !yes {
-			return nil, command.Usage(errors.New("this command replaces the settings of the whole cluster; save the current state with hawser raft snapshot save, then run the command again with --yes"))
+			return nil, command.Usage(errors.New("this command replaces the settings of the whole cluster; " +
+				"save the current state with hawser raft snapshot save, then run the command again with --yes"))
 		}
 		f, err := os.Open(args[0])
 		if err != nil {

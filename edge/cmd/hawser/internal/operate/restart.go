@@ -57,17 +57,24 @@ func newClusterRestart(p command.Process) *cobra.Command {
 			"stay open. \"hawser node upgrade --help\" lists the exceptions. A node that cannot be upgraded in\n" +
 			"place is drained and restarted, and the command says why.\n\n" +
 			"See deploy/manual/operate/upgrade.md.",
-		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart --upgrade\n  hawser cluster restart node-2 node-3",
+		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart --upgrade\n" +
+			"  hawser cluster restart node-2 node-3",
 	}
-	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "run the checks and print the restart order without restarting any nodes")
-	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot survive the loss of a node; this may disconnect clients")
-	cmd.Flags().BoolVar(&x.upgrade, "upgrade", false, "replace each node's binary in place, without draining the node or closing its connections")
-	cmd.Flags().IntVar(&x.limits.size, "batch", 0, "maximum `number` of client nodes to restart at the same time (0 means a fifth of the total weight)")
+	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false,
+		"run the checks and print the restart order without restarting any nodes")
+	cmd.Flags().BoolVar(&x.force, "force", false,
+		"continue even if another node is down or the cluster cannot survive the loss of a node; "+
+			"this may disconnect clients")
+	cmd.Flags().BoolVar(&x.upgrade, "upgrade", false,
+		"replace each node's binary in place, without draining the node or closing its connections")
+	cmd.Flags().IntVar(&x.limits.size, "batch", 0,
+		"maximum `number` of client nodes to restart at the same time (0 means a fifth of the total weight)")
 	cmd.Flags().DurationVar(&x.wait, "wait", restartWait, "time limit for each node to restart")
 	x.remote = remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if x.remote.Out.Format != command.Formats[0] {
-			return command.Usage(errors.New("-o: this command supports only text output; to list the node versions as JSON, run hawser node ls -o json"))
+			return command.Usage(errors.New("-o: this command supports only text output; " +
+				"to list the node versions as JSON, run hawser node ls -o json"))
 		}
 		if x.limits.size < 0 {
 			return command.Usagef("--batch %d: must not be negative", x.limits.size)
@@ -96,8 +103,9 @@ type restart struct {
 	streams     bool            // whether the batch may store stream replicas, which must catch up
 	restarted   bool            // whether all processes of the batch have been restarted
 	rollingBack bool            // whether the batch is rolling back from a release that causes jitter
-	apiFailed   bool            // whether API calls were failing before the first restart, for example because of a revoked key
-	lastLine    string          // last progress line printed
+	// Whether API calls were failing before the first restart, for example because of a revoked key.
+	apiFailed bool
+	lastLine  string // last progress line printed
 }
 
 func (x *restart) run(ctx context.Context, ids []string) error {
@@ -135,7 +143,8 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	}
 	if x.drained && len(state.Nodes.Nodes) > 1 {
 		if err := x.rebalance(ctx); err != nil {
-			return fmt.Errorf("all nodes were restarted, but the sessions may be unbalanced: %w\ncheck hawser rebalance status, then run hawser rebalance apply", err)
+			return fmt.Errorf("all nodes were restarted, but the sessions may be unbalanced: %w\n"+
+				"check hawser rebalance status, then run hawser rebalance apply", err)
 		}
 	}
 	x.printOutcome(ctx)
@@ -189,7 +198,9 @@ func (x *restart) withResumeAdvice(err error, left []string) error {
 	}
 	current, undrain, running := left[:1], "hawser node undrain "+left[0], "the node is running again"
 	if len(x.batch) > 1 {
-		current, undrain, running = x.batch, "hawser node undrain ID for each of "+strings.Join(x.batch, ", "), "the nodes are running again"
+		current = x.batch
+		undrain = "hawser node undrain ID for each of " + strings.Join(x.batch, ", ")
+		running = "the nodes are running again"
 	}
 	if x.restarted {
 		left = without(left, current)
@@ -198,7 +209,9 @@ func (x *restart) withResumeAdvice(err error, left []string) error {
 	mayBeDraining := !x.restarted && !x.inPlace
 	err = fmt.Errorf("stopped at %s: %w", stoppedAt, err)
 	if errors.Is(err, errJitters) {
-		err = fmt.Errorf("%w\nto roll back: install the previous binary on the nodes listed above, then run %s with their IDs", err, again)
+		err = fmt.Errorf(
+			"%w\nto roll back: install the previous binary on the nodes listed above, then run %s with their IDs",
+			err, again)
 		if len(left) > 0 {
 			err = fmt.Errorf("%w\nto continue anyway: %s --force %s", err, again, rest)
 		}
@@ -209,11 +222,13 @@ func (x *restart) withResumeAdvice(err error, left []string) error {
 	}
 	switch {
 	case mayBeDraining:
-		return fmt.Errorf("%w\nto continue: %s %s\nto abort: %s (if hawser node ls shows it as draining)", err, again, rest, undrain)
+		return fmt.Errorf("%w\nto continue: %s %s\nto abort: %s (if hawser node ls shows it as draining)",
+			err, again, rest, undrain)
 	case !x.restarted:
 		return fmt.Errorf("%w\nto continue: %s %s", err, again, rest)
 	case len(left) > 0:
-		return fmt.Errorf("%w\n%s; once hawser doctor finds no problems, continue with: %s %s", err, running, again, rest)
+		return fmt.Errorf("%w\n%s; once hawser doctor finds no problems, continue with: %s %s",
+			err, running, again, rest)
 	}
 	return fmt.Errorf("%w\n%s, and no other nodes remain to be restarted", err, running)
 }
@@ -247,7 +262,8 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 		case refused.Reason == api.ReasonConflict:
 			return nil // an earlier attempt succeeded, but its response was lost
 		case refused.Unknown == api.UnknownOperation:
-			return errors.New("either the node being restarted or the node that received the request runs an older version that does not support restarts")
+			return errors.New("either the node being restarted or the node that received the request runs an older " +
+				"version that does not support restarts")
 		}
 		return err
 	})
@@ -257,13 +273,18 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 	if !strings.Contains(err.Error(), "cannot restart") { // avoid repeating the node's own message
 		err = fmt.Errorf("%s cannot restart itself: %w", n.ID, err)
 	}
-	return fmt.Errorf("%w\nfor a manual restart, run hawser node drain %s --wait, then stop the node's process and start it again", err, n.ID)
+	return fmt.Errorf(
+		"%w\nfor a manual restart, run hawser node drain %s --wait, then stop the node's process and start it again",
+		err, n.ID)
 }
 
 // harmless lists the cluster problems that do not block a restart. Each problem is
 // identified by the anchor of its runbook section.
-var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
-	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", "tenant-storage", checkup.LinkRunbook, checkup.TenantsRunbook, checkup.SettingsRunbook, checkup.CredentialsRunbook}
+var harmless = []string{
+	"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
+	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", "tenant-storage",
+	checkup.LinkRunbook, checkup.TenantsRunbook, checkup.SettingsRunbook, checkup.CredentialsRunbook,
+}
 
 // errJitters stops a rolling restart if the new release degrades client latency, so that
 // the release is not deployed to more nodes.
@@ -285,12 +306,14 @@ func (x *restart) check(state *clusterReport, next ...string) error {
 		// Restarting a node whose release causes jitter is treated as a rollback.
 		rollingBack = state.hasReleaseJitter(next[0])
 	}
-	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rollingBack {
+	i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook })
+	if i >= 0 && !rollingBack {
 		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbookLink(all[i].Runbook))
 	}
 	for _, f := range all {
 		switch {
-		case slices.Contains(next, f.Where) || f.Runbook == checkup.ReleaseRunbook || slices.Contains(harmless, f.Runbook):
+		case slices.Contains(next, f.Where) || f.Runbook == checkup.ReleaseRunbook ||
+			slices.Contains(harmless, f.Runbook):
 		case x.apiFailed && f.Runbook == apiRunbook: // the restart is not the cause, and an outage has its own findings
 		case rollingBack && f.Runbook == "a-node-is-unwell" && state.hasReleaseJitter(f.Where):
 		default:
@@ -308,7 +331,9 @@ func (x *restart) checkSize(state *clusterReport, next string) error {
 	}
 	needsEveryNode := state.Cluster.Survives != nil && *state.Cluster.Survives == 0
 	if needsEveryNode && len(state.Nodes.Nodes) < 3 {
-		return fmt.Errorf("the cluster would be unavailable without %s, because it has only %d nodes; use --force to restart anyway", next, len(state.Nodes.Nodes))
+		return fmt.Errorf(
+			"the cluster would be unavailable without %s, because it has only %d nodes; use --force to restart anyway",
+			next, len(state.Nodes.Nodes))
 	}
 	return nil
 }

@@ -16,15 +16,19 @@ func TestRestartInBatches(t *testing.T) {
 	wantOutput(t, f, "cluster restart --batch=-1", command.ExitUsage, "must not be negative")
 
 	f.FailUpgrade("n5", "cannot listen")
-	wantOutput(t, f, "cluster restart --upgrade --batch=2", command.ExitFailed, "restart order: n2, n3, n4 + n5, n6, n1", "n3 upgraded",
-		"stopped at n4, n5: n5: the upgrade failed", "to continue: hawser cluster restart --upgrade --batch 2 n4 n5 n6 n1")
+	wantOutput(t, f, "cluster restart --upgrade --batch=2", command.ExitFailed,
+		"restart order: n2, n3, n4 + n5, n6, n1", "n3 upgraded",
+		"stopped at n4, n5: n5: the upgrade failed",
+		"to continue: hawser cluster restart --upgrade --batch 2 n4 n5 n6 n1")
 	f.RefuseUpgrade("n5", nil)
-	wantOutput(t, f, "cluster restart --upgrade --batch=2 n4 n5 n6 n1", command.ExitOK, "n4 upgraded", "n5 upgraded", "n1 upgraded", "done")
+	wantOutput(t, f, "cluster restart --upgrade --batch=2 n4 n5 n6 n1", command.ExitOK, "n4 upgraded", "n5 upgraded",
+		"n1 upgraded", "done")
 
 	// A restart that was interrupted during the drain can be resumed.
 	wantOutput(t, f, "node drain n4", command.ExitOK, "ok")
 	wantOutput(t, f, "node drain n5", command.ExitOK, "ok")
-	out := wantOutput(t, f, "cluster restart --batch=2 n4 n5", command.ExitOK, "n4 is empty", "n5 is empty", "n4 restarted", "n5 restarted", "done")
+	out := wantOutput(t, f, "cluster restart --batch=2 n4 n5", command.ExitOK, "n4 is empty", "n5 is empty",
+		"n4 restarted", "n5 restarted", "done")
 	if strings.Index(out, "n4 restarted") < strings.Index(out, "n5 is empty") {
 		t.Errorf("got %q, want both nodes to drain before either restarts", out)
 	}

@@ -53,8 +53,12 @@ func TestBatches(t *testing.T) {
 		},
 		"smaller batches":  {nodes: 10, limits: batchLimits{size: 1}, want: oneAtATime},
 		"freeze threshold": {nodes: 10, limits: batchLimits{size: 9}, want: "2, 3, 4+5+6, 7+8+9, 10, 1"},
-		"lower threshold":  {nodes: 10, limits: batchLimits{size: 9, freezePermille: 100}, want: "2, 3, 4+5, 6+7, 8+9, 10, 1"},
-		"only admin URL":   {nodes: 10, limits: batchLimits{entry: "9"}, want: "2, 3, 9, 4+5, 6+7, 8+10, 1"},
+		"lower threshold": {
+			nodes:  10,
+			limits: batchLimits{size: 9, freezePermille: 100},
+			want:   "2, 3, 4+5, 6+7, 8+9, 10, 1",
+		},
+		"only admin URL": {nodes: 10, limits: batchLimits{entry: "9"}, want: "2, 3, 9, 4+5, 6+7, 8+10, 1"},
 		"client node votes": {
 			nodes:  10,
 			change: func(s *clusterReport) { s.Voters.Servers[4].Voter = true },

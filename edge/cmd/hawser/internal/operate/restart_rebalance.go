@@ -50,7 +50,8 @@ func (x *restart) rebalance(ctx context.Context) error {
 			fmt.Fprintf(x.w, "the target shares were not reached: %s\n", last.Rebalance.Shortfall)
 			return nil
 		case pass == restartRebalances:
-			fmt.Fprintf(x.w, "the target shares were not reached; hawser rebalance apply would move %d more sessions\n", plan.Sessions)
+			fmt.Fprintf(x.w, "the target shares were not reached; hawser rebalance apply would move %d more sessions\n",
+				plan.Sessions)
 			return nil
 		}
 		rate := min(max(uint64(plan.Rate), plan.Sessions/rebalanceSeconds), ring.MaxRate)

@@ -28,7 +28,10 @@ func TestClusterRestart(t *testing.T) {
 		t.Fatalf("got %+v", r)
 	}
 	rest := r.Stdout
-	for _, want := range []string{"restart order: n2, n1\n", "n2 is empty", "n2 restarted in ", "test → newer\n", "n1 is empty", "n1 restarted in ", "rebalancing: ", "sessions are balanced", "done"} {
+	for _, want := range []string{
+		"restart order: n2, n1\n", "n2 is empty", "n2 restarted in ", "test → newer\n", "n1 is empty",
+		"n1 restarted in ", "rebalancing: ", "sessions are balanced", "done",
+	} {
 		_, after, found := strings.Cut(rest, want)
 		if !found {
 			t.Fatalf("no %q, or not restart order, in:\n%s", want, r.Stdout)
@@ -46,10 +49,13 @@ func TestClusterRestart(t *testing.T) {
 // problem or a node cannot restart itself.
 func TestClusterRestartStops(t *testing.T) {
 	f := hawser.Cluster(t, nil)
-	if r := f.Run("cluster", "restart", "n1", "n2", "--dry-run"); r.Code != command.ExitOK || !strings.Contains(r.Stdout, "nothing was restarted") {
+	r := f.Run("cluster", "restart", "n1", "n2", "--dry-run")
+	if r.Code != command.ExitOK || !strings.Contains(r.Stdout, "nothing was restarted") {
 		t.Errorf("dry run: %+v", r)
 	}
-	if r := f.Run("cluster", "restart"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "n3 cannot restart itself") || !strings.Contains(r.Stderr, "then stop the node's process and start it again") {
+	if r := f.Run("cluster", "restart"); r.Code != command.ExitFailed ||
+		!strings.Contains(r.Stderr, "n3 cannot restart itself") ||
+		!strings.Contains(r.Stderr, "then stop the node's process and start it again") {
 		t.Errorf("n3 has no endpoint: %+v", r)
 	}
 	if r := f.Run("cluster", "restart", "n4"); r.Code != command.ExitUsage {
@@ -68,7 +74,8 @@ func TestClusterRestartStops(t *testing.T) {
 		t.Errorf("API calls that already fail block the restart: %+v", r)
 	}
 	f.SetTroubles("n3", &clusterv1.Trouble{What: "its disk is full", Runbook: "a-node-is-not-ready"})
-	if r := f.Run("cluster", "restart", "n2"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "n3: its disk is full") {
+	if r := f.Run("cluster", "restart", "n2"); r.Code != command.ExitFailed ||
+		!strings.Contains(r.Stderr, "n3: its disk is full") {
 		t.Errorf("another node is unwell: %+v", r)
 	}
 	for id, n := range map[string]*clusterv1.Node{"n1": f.View().Node("n1"), "n2": f.View().Node("n2")} {

@@ -27,16 +27,21 @@ func TestRestartWaitsForReplicas(t *testing.T) {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(api.Cluster{Leader: "n1", NATS: &api.NATS{Streams: []api.NATSStream{{Name: "new", Replicas: 3, Missing: 1}}}})
+		_ = json.NewEncoder(w).Encode(api.Cluster{
+			Leader: "n1",
+			NATS:   &api.NATS{Streams: []api.NATSStream{{Name: "new", Replicas: 3, Missing: 1}}},
+		})
 	}))
 	defer proxy.Close()
 	f.URLs = []string{proxy.URL}
 	lagging.Store(1)
-	if r := f.Run("cluster", "restart", "n2", "--dry-run"); r.Code != command.ExitOK || !strings.Contains(r.Stdout, "to catch up") {
+	r := f.Run("cluster", "restart", "n2", "--dry-run")
+	if r.Code != command.ExitOK || !strings.Contains(r.Stdout, "to catch up") {
 		t.Errorf("a replica that catches up: got %+v", r)
 	}
 	lagging.Store(1000)
-	if r := f.Run("cluster", "restart", "n2", "--wait=1ms"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "2 of 3 healthy replicas") {
+	if r := f.Run("cluster", "restart", "n2", "--wait=1ms"); r.Code != command.ExitFailed ||
+		!strings.Contains(r.Stderr, "2 of 3 healthy replicas") {
 		t.Errorf("a replica that stays behind: got %+v", r)
 	}
 }
@@ -60,10 +65,12 @@ func TestRestartStopsForItsRelease(t *testing.T) {
 		}
 	}
 	err := (&restart{restarted: true}).withResumeAdvice(errJitters, []string{"n1", "n2", "n3"}).Error()
-	if !strings.Contains(err, "hawser cluster restart --force n2 n3") || !strings.Contains(err, "previous binary") || strings.Contains(err, "undrain") {
+	if !strings.Contains(err, "hawser cluster restart --force n2 n3") || !strings.Contains(err, "previous binary") ||
+		strings.Contains(err, "undrain") {
 		t.Errorf("after n1: got %q", err)
 	}
-	if err = (&restart{}).withResumeAdvice(errJitters, []string{"n2", "n3"}).Error(); !strings.Contains(err, "--force n2 n3") || !strings.Contains(err, "hawser node undrain n2") {
+	err = (&restart{}).withResumeAdvice(errJitters, []string{"n2", "n3"}).Error()
+	if !strings.Contains(err, "--force n2 n3") || !strings.Contains(err, "hawser node undrain n2") {
 		t.Errorf("before n2: got %q", err)
 	}
 }
@@ -81,7 +88,8 @@ func TestRestartGoesOn(t *testing.T) {
 		{true, []string{"n2"}, "no other nodes remain"},
 	} {
 		x := &restart{restarted: test.again}
-		if got := x.withResumeAdvice(command.ErrInterrupted, test.left).Error(); !strings.Contains(got, "stopped at "+test.left[0]+": interrupted\n") || !strings.Contains(got, test.want) {
+		got := x.withResumeAdvice(command.ErrInterrupted, test.left).Error()
+		if !strings.Contains(got, "stopped at "+test.left[0]+": interrupted\n") || !strings.Contains(got, test.want) {
 			t.Errorf("%+v: got %q", test, got)
 		}
 	}

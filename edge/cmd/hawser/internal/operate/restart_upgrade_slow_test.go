@@ -23,7 +23,12 @@ func TestClusterUpgradeFallsBack(t *testing.T) {
 	r := f.Run("cluster", "restart", "--upgrade", "n1", "n2")
 	stop()
 	ticking.Wait()
-	for _, want := range []string{"n2 will be drained and restarted, because it cannot be upgraded in place: it is not running on Linux\n", "n2 restarted in ", "n1 upgraded in ", "sessions are balanced"} {
+	for _, want := range []string{
+		"n2 will be drained and restarted, because it cannot be upgraded in place: it is not running on Linux\n",
+		"n2 restarted in ",
+		"n1 upgraded in ",
+		"sessions are balanced",
+	} {
 		if r.Code != command.ExitOK || strings.Count(r.Stdout, want) != 1 {
 			t.Errorf("got %+v, want %q once", r, want)
 		}

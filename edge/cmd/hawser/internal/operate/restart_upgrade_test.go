@@ -16,7 +16,9 @@ func TestClusterUpgrade(t *testing.T) {
 	upgrade := func(code int, want string) {
 		t.Helper()
 		r := f.Run("cluster", "restart", "--upgrade", "n1", "n2")
-		if text := r.Stdout + r.Stderr; r.Code != code || !strings.Contains(text, want) || strings.Contains(text, "drain") || strings.Contains(text, "rebalanc") {
+		text := r.Stdout + r.Stderr
+		if r.Code != code || !strings.Contains(text, want) || strings.Contains(text, "drain") ||
+			strings.Contains(text, "rebalanc") {
 			t.Errorf("got %+v, want exit code %d and %q without a drain", r, code, want)
 		}
 	}
@@ -26,7 +28,8 @@ func TestClusterUpgrade(t *testing.T) {
 		t.Errorf("n2 runs %q although n1 failed its check", got)
 	}
 	f.FailUpgrade("n1", "cannot listen")
-	upgrade(command.ExitFailed, "the old binary is still serving: cannot listen\nhawser: to continue: hawser cluster restart --upgrade n1")
+	upgrade(command.ExitFailed,
+		"the old binary is still serving: cannot listen\nhawser: to continue: hawser cluster restart --upgrade n1")
 	f.RefuseUpgrade("n1", nil)
 	f.SetTroubles("n3", &clusterv1.Trouble{What: "its disk is full", Runbook: "a-node-is-not-ready"})
 	upgrade(command.ExitFailed, "n3: its disk is full")

@@ -36,7 +36,8 @@ func newRestore(p command.Process) *cobra.Command {
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that existing data will be replaced")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the backup against the cluster without making changes")
 	settings := cmd.Flags().String("settings", "",
-		"`choice` for the shared settings: restore or keep; the default is keep, but an encrypted backup with other settings requires a choice")
+		"`choice` for the shared settings: restore or keep; the default is keep, "+
+			"but an encrypted backup with other settings requires a choice")
 	r, readKey := remote.New(p, cmd), addDecryptionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *settings != "" && *settings != api.RestoreSettings && *settings != api.KeepSettings {
@@ -59,20 +60,26 @@ func newRestore(p command.Process) *cobra.Command {
 			return fmt.Errorf("%w; nothing was changed", err)
 		}
 		return runTransfer(cmd.Context(), p, r, func(ctx context.Context, c *adminclient.Client) error {
-			done, err := c.RestoreBackup(ctx, in, yes, append(remote.DryRun(dryRun), adminclient.SettingsChoice(*settings))...)
+			done, err := c.RestoreBackup(ctx, in, yes,
+				append(remote.DryRun(dryRun), adminclient.SettingsChoice(*settings))...)
 			if damage, isDamaged := errors.AsType[*backup.InvalidError](err); isDamaged {
 				return fmt.Errorf("%w; nothing was changed", damage)
 			}
 			var refused *api.Error
 			switch isResponse := errors.As(err, &refused); {
 			case isResponse && refused.Reason == api.ReasonPreconditionFailed:
-				return command.Usagef("%s\nsave the current data with hawser backup, then run the command again with --yes", refused.Message)
+				return command.Usagef(
+					"%s\nsave the current data with hawser backup, then run the command again with --yes",
+					refused.Message)
 			case err != nil && !isResponse && !dryRun:
-				return fmt.Errorf("%w\nif the upload was complete, the restore may still be running; it is safe to repeat it", err)
+				return fmt.Errorf(
+					"%w\nif the upload was complete, the restore may still be running; it is safe to repeat it", err)
 			case err != nil:
 				return err
 			}
-			if err := r.Out.Write(cmd.OutOrStdout(), done, func(w io.Writer) { restoredTable(w, done) }); err != nil || len(done.Unreplicated) == 0 {
+			if err := r.Out.Write(cmd.OutOrStdout(), done, func(w io.Writer) {
+				restoredTable(w, done)
+			}); err != nil || len(done.Unreplicated) == 0 {
 				return err
 			}
 			return command.ExitCode(command.ExitFailed)
@@ -110,7 +117,8 @@ func restoredTable(w io.Writer, r *api.Restored) {
 		outcome, replaced = "dry run: nothing was changed", "would replace"
 	}
 	if len(r.Unreplicated) > 0 {
-		outcome = "restored, but not fully replicated; keep the backup, start any nodes that are down, and watch hawser cluster status"
+		outcome = "restored, but not fully replicated; keep the backup, start any nodes that are down, " +
+			"and watch hawser cluster status"
 	}
 	command.Row(w, "outcome", outcome)
 	if r.SettingsVersion > 0 {

@@ -30,7 +30,9 @@ const (
 
 // NewSettings returns the subcommands of "hawser config" that use the admin API.
 func NewSettings(p command.Process) []*cobra.Command {
-	return []*cobra.Command{newSettingsApply(p), newSettingsShow(p), newSettingsHistory(p), newSettingsRollback(p), newSettingsUseFiles(p)}
+	return []*cobra.Command{
+		newSettingsApply(p), newSettingsShow(p), newSettingsHistory(p), newSettingsRollback(p), newSettingsUseFiles(p),
+	}
 }
 
 func newSettingsApply(p command.Process) *cobra.Command {
@@ -54,7 +56,8 @@ func newSettingsApply(p command.Process) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	revoke := cmd.Flags().Bool("revoke", false,
-		"never accept the removed keys and secrets again, and close the connections that may depend on them, for example after a leak")
+		"never accept the removed keys and secrets again, and close the connections that may depend on them, "+
+			"for example after a leak")
 	return changeSettings(p, cmd, func(args []string, r *api.ChangeSettings) error {
 		warn := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "hawser: warning:", command.Printable(text)) }
 		sources := (&command.Sources{Base: config.Default(), Environ: p.Environ, File: args[0]}).Settings()
@@ -64,7 +67,8 @@ func newSettingsApply(p command.Process) *cobra.Command {
 		}
 		d, unstored, err := config.LoadDocument(sources)
 		if len(unstored) > 0 {
-			fmt.Fprintln(cmd.ErrOrStderr(), "Skipping the keys that each node takes from its own file:", strings.Join(unstored, ", "))
+			fmt.Fprintln(cmd.ErrOrStderr(), "Skipping the keys that each node takes from its own file:",
+				strings.Join(unstored, ", "))
 		}
 		r.Text, r.Files, r.Revoke = d.Text, d.Files, *revoke
 		return err
@@ -115,12 +119,18 @@ func newSettingsUseFiles(p command.Process) *cobra.Command {
 }
 
 // changeSettings sets up cmd to send the request that "build" completes.
-func changeSettings(p command.Process, cmd *cobra.Command, build func(args []string, r *api.ChangeSettings) error) *cobra.Command {
+func changeSettings(
+	p command.Process,
+	cmd *cobra.Command,
+	build func(args []string, r *api.ChangeSettings) error,
+) *cobra.Command {
 	var request api.ChangeSettings
 	access, flags := remote.New(p, cmd), cmd.Flags()
 	access.Timeout, flags.Lookup("timeout").DefValue = settingsTimeout, settingsTimeout.String()
-	dry := flags.Bool("dry-run", false, "validate the settings on all nodes and show the differences, but change nothing")
-	ifVersion := flags.Uint64("if-version", 0, "apply the change only if this `number` is still the current version; it is 0 before the first change")
+	dry := flags.Bool("dry-run", false,
+		"validate the settings on all nodes and show the differences, but change nothing")
+	ifVersion := flags.Uint64("if-version", 0,
+		"apply the change only if this `number` is still the current version; it is 0 before the first change")
 	yes := flags.Bool("yes", false, "do not ask for a confirmation on a terminal")
 	flags.StringVar(&request.Reason, "reason", "", "`text` to record with the version")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -154,7 +164,12 @@ func changeSettings(p command.Process, cmd *cobra.Command, build func(args []str
 }
 
 // sendSettings repeats the request across a change of leader. Its idempotency key prevents a second version.
-func sendSettings(ctx context.Context, c *adminclient.Client, r api.ChangeSettings, dry bool) (*api.SettingsOutcome, error) {
+func sendSettings(
+	ctx context.Context,
+	c *adminclient.Client,
+	r api.ChangeSettings,
+	dry bool,
+) (*api.SettingsOutcome, error) {
 	opts := append(remote.DryRun(dry), adminclient.IdempotencyKey(rand.Text()))
 	var firstFailure time.Time
 	for {
@@ -204,7 +219,8 @@ func printSettingsOutcome(w io.Writer, o *api.SettingsOutcome) {
 		fmt.Fprintf(w, "The current version is %d.\n", o.Version)
 	}
 	if len(o.Away) > 0 {
-		fmt.Fprintf(w, "Not reached: %s. A stopped node catches up before it serves clients. A node that is cut off keeps its settings until it reconnects.\n",
+		fmt.Fprintf(w, "Not reached: %s. A stopped node catches up before it serves clients. "+
+			"A node that is cut off keeps its settings until it reconnects.\n",
 			strings.Join(o.Away, ", "))
 	}
 }
@@ -212,7 +228,8 @@ func printSettingsOutcome(w io.Writer, o *api.SettingsOutcome) {
 func pendingError(o *api.SettingsOutcome) error {
 	var all []error
 	for _, n := range o.Pending {
-		all = append(all, fmt.Errorf("version %d is stored, but not yet in effect on %s: %s", o.Version, n.Node, command.Printable(n.Problem)))
+		all = append(all, fmt.Errorf("version %d is stored, but not yet in effect on %s: %s",
+			o.Version, n.Node, command.Printable(n.Problem)))
 	}
 	return errors.Join(all...)
 }

@@ -61,7 +61,8 @@ func confirmRisks(cmd *cobra.Command, access *remote.Access, request *api.Change
 		fmt.Fprintln(prompt, "hawser: warning:", command.Printable(risk))
 	}
 	if len(outcome.Revoked) > 0 {
-		fmt.Fprintf(prompt, "The removed credentials of %s can never be used again.\n", strings.Join(outcome.Revoked, ", "))
+		fmt.Fprintf(prompt, "The removed credentials of %s can never be used again.\n",
+			strings.Join(outcome.Revoked, ", "))
 	}
 	fmt.Fprint(prompt, "Apply this change? [y/N] ")
 	switch strings.ToLower(readLine(cmd.Context(), keyboard)) {

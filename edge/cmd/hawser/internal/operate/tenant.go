@@ -21,7 +21,8 @@ func newTenantCommand(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "tenant",
 		Short: "Manage tenants that have their own keys, backends and limits",
-	}, newTenantAdd(p), newTenantSet(p), newTenantShow(p), newTenantList(p), newTenantUsage(p), newTenantSuspend(p), newTenantResume(p), newTenantRemove(p), newTenantPurge(p), newTenantMatch(p), newTenantNATS(p),
+	}, newTenantAdd(p), newTenantSet(p), newTenantShow(p), newTenantList(p), newTenantUsage(p), newTenantSuspend(p),
+		newTenantResume(p), newTenantRemove(p), newTenantPurge(p), newTenantMatch(p), newTenantNATS(p),
 		newTenantRotateSecret(p), newTenantKey(p), newTenantWebhook(p))
 }
 
@@ -52,11 +53,21 @@ type tenantChange struct {
 
 // newTenantChange sets up cmd to change the tenant that its argument names. The "done" parameter
 // completes the sentence "tenant NAME ...".
-func newTenantChange(p command.Process, cmd *cobra.Command, done string,
-	request func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (tenantChange, error)) *cobra.Command {
+func newTenantChange(
+	p command.Process,
+	cmd *cobra.Command,
+	done string,
+	request func(
+		ctx context.Context,
+		c *adminclient.Client,
+		name string,
+		opts []adminclient.Option,
+	) (tenantChange, error),
+) *cobra.Command {
 	var when remote.Condition
 	when.AddFlags(cmd)
-	cmd.Flags().Lookup("if-match").Usage = "apply the change only if the tenant still has this `index` as its modify_index (version number)"
+	cmd.Flags().Lookup("if-match").Usage = "apply the change only if the tenant still has this `index` as its " +
+		"modify_index (version number)"
 	cmd.Args = tenantArgs
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -71,7 +82,9 @@ func newTenantChange(p command.Process, cmd *cobra.Command, done string,
 			if change.DryRun {
 				change = tenantChange{TenantOutcome: change.TenantOutcome} // the generated credentials were not stored
 			}
-			return r.Out.Write(cmd.OutOrStdout(), change, func(w io.Writer) { tenantChangeTable(w, "tenant "+args[0]+" "+done, change) })
+			return r.Out.Write(cmd.OutOrStdout(), change, func(w io.Writer) {
+				tenantChangeTable(w, "tenant "+args[0]+" "+done, change)
+			})
 		})
 	}
 	return cmd
@@ -110,7 +123,8 @@ func tenantChangeTable(w io.Writer, summary string, c tenantChange) {
 		fmt.Fprintf(w, "\n! %s\n", command.Printable(warning))
 	}
 	if len(c.Pending) > 0 {
-		fmt.Fprintf(w, "\n! not yet in effect on %s; a node applies the change as soon as it can reach another node\n", strings.Join(c.Pending, ", "))
+		fmt.Fprintf(w, "\n! not yet in effect on %s; a node applies the change as soon as it can reach another node\n",
+			strings.Join(c.Pending, ", "))
 	}
 }
 
@@ -119,28 +133,40 @@ func newTenantAdd(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Register a tenant and generate its signing secret and API key",
-		Long: "Register a tenant. Unless the settings contain them, the command generates a secret for signing the tokens of the tenant's clients " +
-			"and a key for the application API, and prints them once. From then on, the node-wide keys are not valid for the tenant's clients, " +
+		Long: "Register a tenant. Unless the settings contain them, the command generates a secret for signing the " +
+			"tokens of the tenant's clients " +
+			"and a key for the application API, and prints them once. " +
+			"From then on, the node-wide keys are not valid for the tenant's clients, " +
 			"and clients that are already connected under this name are disconnected.",
-		Example: "  hawser tenant add acme\n  hawser tenant add acme --max-connections 5000 --origin https://app.acme.example\n" +
-			"  hawser tenant add acme --file acme.yml\n  hawser tenant add shop --pusher --set pusher.client_events=true",
+		Example: "  hawser tenant add acme\n" +
+			"  hawser tenant add acme --max-connections 5000 --origin https://app.acme.example\n" +
+			"  hawser tenant add acme --file acme.yml\n" +
+			"  hawser tenant add shop --pusher --set pusher.client_events=true",
 	}
 	in := addSettingsFlags(p, cmd)
-	cmd.Flags().BoolVar(&noKeys, "no-keys", false, "generate no signing secret or API key; a tenant without signing keys accepts tokens that are signed with the node-wide keys")
-	return newTenantChange(p, cmd, "added", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		settings, err := in.read()
-		if err != nil {
+	cmd.Flags().BoolVar(&noKeys, "no-keys", false,
+		"generate no signing secret or API key; a tenant without signing keys accepts tokens that are signed with "+
+			"the node-wide keys")
+	return newTenantChange(p, cmd, "added",
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			name string,
+			opts []adminclient.Option,
+		) (change tenantChange, err error) {
+			settings, err := in.read()
+			if err != nil {
+				return change, err
+			}
+			if !noKeys {
+				change = generateKeys(name, settings)
+			}
+			if in.pusher {
+				completePusherApp(settings, tenants.PusherApp{}, &change)
+			}
+			change.TenantOutcome, err = c.AddTenant(ctx, name, settings, opts...)
 			return change, err
-		}
-		if !noKeys {
-			change = generateKeys(name, settings)
-		}
-		if in.pusher {
-			completePusherApp(settings, tenants.PusherApp{}, &change)
-		}
-		change.TenantOutcome, err = c.AddTenant(ctx, name, settings, opts...)
-		return change, err
-	})
+		})
 }
 
 // generateKeys adds the credentials that the settings lack, and returns them. They are generated
@@ -174,92 +200,144 @@ func newTenantSet(p command.Process) *cobra.Command {
 		Use:   "set NAME",
 		Short: "Change a tenant's settings",
 		Long: "Change the given settings of a tenant and keep the others. A list replaces the whole stored list. " +
-			"The file can be the edited output of \"hawser tenant show -o yaml\", because the placeholders in that output stand for the stored secrets.",
-		Example: "  hawser tenant set acme --max-connections 20000 --pool large\n  hawser tenant set acme --set hooks.url=https://acme.example/hawser\n  hawser tenant set acme --unset hooks",
+			"The file can be the edited output of \"hawser tenant show -o yaml\", " +
+			"because the placeholders in that output stand for the stored secrets.",
+		Example: "  hawser tenant set acme --max-connections 20000 --pool large\n" +
+			"  hawser tenant set acme --set hooks.url=https://acme.example/hawser\n" +
+			"  hawser tenant set acme --unset hooks",
 	}
 	in := addSettingsFlags(p, cmd)
 	cmd.Flags().StringArrayVar(&in.unset, "unset", nil, "remove the setting with this `key`; can be repeated")
-	cmd.Flags().BoolVar(&replace, "replace", false, "remove all settings that --file and the other flags do not give, including keys; register the tenant if it does not exist")
-	return newTenantChange(p, cmd, "changed", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		settings, err := in.read()
-		switch {
-		case err != nil:
-		case replace && in.file == "":
-			err = command.Usagef("--replace requires --file")
-		case replace && in.pusher:
-			err = command.Usagef("--pusher cannot be combined with --replace")
-		case in.pusher:
-			return editTenant(ctx, cmd, c, name, opts, func(_ string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
-				completePusherApp(settings, s.Pusher, change)
-				return settings, nil
-			})
-		case replace:
-			change.TenantOutcome, err = c.PutTenant(ctx, name, settings, opts...)
-		case len(settings) == 0:
-			err = command.Usagef("no setting is given; use a flag such as --max-connections, --set or --file")
-		default:
-			change.TenantOutcome, err = c.PatchTenant(ctx, name, settings, opts...)
-		}
-		return change, err
-	})
+	cmd.Flags().BoolVar(&replace, "replace", false,
+		"remove all settings that --file and the other flags do not give, including keys; "+
+			"register the tenant if it does not exist")
+	return newTenantChange(p, cmd, "changed",
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			name string,
+			opts []adminclient.Option,
+		) (change tenantChange, err error) {
+			settings, err := in.read()
+			switch {
+			case err != nil:
+			case replace && in.file == "":
+				err = command.Usagef("--replace requires --file")
+			case replace && in.pusher:
+				err = command.Usagef("--pusher cannot be combined with --replace")
+			case in.pusher:
+				return editTenant(ctx, cmd, c, name, opts,
+					func(_ string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
+						completePusherApp(settings, s.Pusher, change)
+						return settings, nil
+					})
+			case replace:
+				change.TenantOutcome, err = c.PutTenant(ctx, name, settings, opts...)
+			case len(settings) == 0:
+				err = command.Usagef("no setting is given; use a flag such as --max-connections, --set or --file")
+			default:
+				change.TenantOutcome, err = c.PatchTenant(ctx, name, settings, opts...)
+			}
+			return change, err
+		})
 }
 
 func newTenantSuspend(p command.Process) *cobra.Command {
 	var reason string
-	cmd := &cobra.Command{Use: "suspend NAME", Short: "Disconnect a tenant's clients and reject new ones, but keep its data",
-		Example: "  hawser tenant suspend acme --reason \"invoice overdue\""}
+	cmd := &cobra.Command{
+		Use:     "suspend NAME",
+		Short:   "Disconnect a tenant's clients and reject new ones, but keep its data",
+		Example: "  hawser tenant suspend acme --reason \"invoice overdue\"",
+	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the suspension")
-	return newTenantChange(p, cmd, "suspended", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		change.TenantOutcome, err = c.SuspendTenant(ctx, name, reason, opts...)
-		return change, err
-	})
+	return newTenantChange(p, cmd, "suspended",
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			name string,
+			opts []adminclient.Option,
+		) (change tenantChange, err error) {
+			change.TenantOutcome, err = c.SuspendTenant(ctx, name, reason, opts...)
+			return change, err
+		})
 }
 
 func newTenantResume(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{Use: "resume NAME", Short: "End the suspension of a tenant"}
-	return newTenantChange(p, cmd, "resumed", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		change.TenantOutcome, err = c.ResumeTenant(ctx, name, opts...)
-		return change, err
-	})
+	return newTenantChange(p, cmd, "resumed",
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			name string,
+			opts []adminclient.Option,
+		) (change tenantChange, err error) {
+			change.TenantOutcome, err = c.ResumeTenant(ctx, name, opts...)
+			return change, err
+		})
 }
 
 func newTenantRemove(p command.Process) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:     "remove NAME",
-		Short:   "Remove a tenant and delete its keys, history and state channels",
-		Long:    "Remove a tenant, disconnect its clients, and delete its keys, history and state channels. Clients that use the name are rejected until it is added again or purged.",
+		Use:   "remove NAME",
+		Short: "Remove a tenant and delete its keys, history and state channels",
+		Long: "Remove a tenant, disconnect its clients, and delete its keys, history and state channels. " +
+			"Clients that use the name are rejected until it is added again or purged.",
 		Example: "  hawser tenant remove acme --yes",
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the tenant's data is deleted")
-	return newTenantChange(p, cmd, "removed", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		if dry, _ := cmd.Flags().GetBool("dry-run"); !yes && !dry {
-			return change, command.Usagef("removing a tenant deletes its keys, history and state channels; confirm with --yes, or keep the data with hawser tenant suspend")
-		}
-		change.TenantOutcome, err = c.DeleteTenant(ctx, name, opts...)
-		return change, err
-	})
+	return newTenantChange(p, cmd, "removed",
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			name string,
+			opts []adminclient.Option,
+		) (change tenantChange, err error) {
+			if dry, _ := cmd.Flags().GetBool("dry-run"); !yes && !dry {
+				return change, command.Usagef("removing a tenant deletes its keys, history and state channels; " +
+					"confirm with --yes, or keep the data with hawser tenant suspend")
+			}
+			change.TenantOutcome, err = c.DeleteTenant(ctx, name, opts...)
+			return change, err
+		})
 }
 
 func newTenantPurge(p command.Process) *cobra.Command {
-	cmd := &cobra.Command{Use: "purge NAME", Short: "Forget a removed tenant, so that the node-wide settings apply to its name again"}
-	return newTenantChange(p, cmd, "purged", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		change.TenantOutcome, err = c.PurgeTenant(ctx, name, opts...)
-		return change, err
-	})
+	cmd := &cobra.Command{
+		Use:   "purge NAME",
+		Short: "Forget a removed tenant, so that the node-wide settings apply to its name again",
+	}
+	return newTenantChange(p, cmd, "purged",
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			name string,
+			opts []adminclient.Option,
+		) (change tenantChange, err error) {
+			change.TenantOutcome, err = c.PurgeTenant(ctx, name, opts...)
+			return change, err
+		})
 }
 
 func newTenantMatch(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "match NAME REGION",
 		Short: "Declare that a tenant is the same customer as in a linked region",
-		Long: "Declare that this region's tenant is the same customer as the tenant of that name in a linked region. The regions then share its data. " +
-			"You need this command only if a name was removed and added again, and hawser doctor reports that the regions differ. " +
+		Long: "Declare that this region's tenant is the same customer as the tenant of that name in a linked region. " +
+			"The regions then share its data. " +
+			"You need this command only if a name was removed and added again, " +
+			"and hawser doctor reports that the regions differ. " +
 			"Run it in the region that has the later registration.",
 		Example: "  hawser tenant match acme east",
 	}
-	return newTenantChange(p, cmd, "matched", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		change.TenantOutcome, err = c.MatchTenant(ctx, name, cmd.Flags().Arg(1), opts...)
-		return change, err
-	})
+	return newTenantChange(p, cmd, "matched",
+		func(
+			ctx context.Context,
+			c *adminclient.Client,
+			name string,
+			opts []adminclient.Option,
+		) (change tenantChange, err error) {
+			change.TenantOutcome, err = c.MatchTenant(ctx, name, cmd.Flags().Arg(1), opts...)
+			return change, err
+		})
 }

@@ -21,11 +21,23 @@ func TestChildren(t *testing.T) {
 	var said strings.Builder
 	p := &pool{spawn: spawn, environ: []string{asChild + "=1"}, jobs: 1, patience: 3 * time.Second, crashLog: &said,
 		onResult: func(one *seedResult) { answers[one.Seed] = one.Result }}
-	b := batch{Name: "x.sim", Text: s.String(), Tier: scenario.S1, Seeds: []uint64{1, 2, 3, 4, 5}, Replay: "hawser sim run x.sim"}
+	b := batch{
+		Name:   "x.sim",
+		Text:   s.String(),
+		Tier:   scenario.S1,
+		Seeds:  []uint64{1, 2, 3, 4, 5},
+		Replay: "hawser sim run x.sim",
+	}
 	if err := p.runBatch(t.Context(), s, b); err != nil {
 		t.Fatal(err)
 	}
-	for seed, want := range map[uint64]report.Exit{1: report.ExitOK, 2: report.ExitBroken, 3: report.ExitOK, 4: report.ExitUsage, 5: report.ExitOK} {
+	for seed, want := range map[uint64]report.Exit{
+		1: report.ExitOK,
+		2: report.ExitBroken,
+		3: report.ExitOK,
+		4: report.ExitUsage,
+		5: report.ExitOK,
+	} {
 		switch got := answers[seed]; {
 		case got == nil:
 			t.Errorf("seed %d: no answer", seed)
@@ -38,10 +50,12 @@ func TestChildren(t *testing.T) {
 		return
 	}
 	id, first, _ := answers[2].First()
-	if id != "I12" || !strings.Contains(first.Text, "a nil map, say") || answers[2].Replay != "hawser sim run x.sim --seed 2" {
+	if id != "I12" || !strings.Contains(first.Text, "a nil map, say") ||
+		answers[2].Replay != "hawser sim run x.sim --seed 2" {
 		t.Errorf("the panic: %s %q, replay %q", id, first.Text, answers[2].Replay)
 	}
-	if !strings.Contains(answers[4].Void, "timed out waiting for a result") || !strings.Contains(said.String(), "playBadly") {
+	if !strings.Contains(answers[4].Void, "timed out waiting for a result") ||
+		!strings.Contains(said.String(), "playBadly") {
 		t.Errorf("the hang: %q, and what was printed has no stack of it:\n%s", answers[4].Void, said.String())
 	}
 }

@@ -74,30 +74,46 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	f.upgrade, f.moves, f.detector, f.rebalance = true, true, true, true
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.Uint64Var(&f.seed, "seed", d.Seed, "first random seed; without --seeds, only this seed runs, and the result is one sample")
-	flags.IntVar(&f.seeds, "seeds", fleet.DefaultSeeds, "number of consecutive seeds to run; the report shows the mean rate and its 95% confidence interval")
+	flags.Uint64Var(&f.seed, "seed", d.Seed,
+		"first random seed; without --seeds, only this seed runs, and the result is one sample")
+	flags.IntVar(&f.seeds, "seeds", fleet.DefaultSeeds,
+		"number of consecutive seeds to run; the report shows the mean rate and its 95% confidence interval")
 	flags.Var(&f.conns, "conns", "number of connections during the peak hour, such as 50000 or 1.27M")
 	flags.IntVar(&f.nodes, "nodes", d.Nodes, "number of nodes")
 	flags.Float64Var(&f.days, "days", d.Length.Hours()/24, "number of days to simulate")
 	flags.Float64Var(&f.cores, "cores", d.Cores, "CPU cores per node")
-	flags.IntVar(&f.coreNodes, "core-nodes", d.CoreNodes, "number of nodes that run a NATS server: 3, 5, or 0 for external NATS")
+	flags.IntVar(&f.coreNodes, "core-nodes", d.CoreNodes,
+		"number of nodes that run a NATS server: 3, 5, or 0 for external NATS")
 	flags.IntVar(&f.subscriptions, "subscriptions", d.Subscriptions, "number of channels of each client")
-	flags.StringVar(&f.clients, "clients", d.Clients.Name, "mix of clients to simulate: \"lab\", \"mixed\", \"web\", \"mobile\", \"service\", or the path of a JSON file")
-	flags.Float64Var(&f.cannotMove, "cannot-move", d.Clients.Kinds[0].CannotMove, "fraction of clients that have no SDK or use the Pusher or Centrifugo protocol; if set, it overrides --clients")
-	flags.Float64Var(&f.notCarried, "not-carried", d.Clients.Kinds[0].NotCarried, "fraction of connections that an in-place upgrade cannot carry; if set, it overrides --clients and the effect of HTTP/2 and HTTP/3")
-	flags.StringVar(&f.weights, "weights", "", "file that lists one node weight per line; nodes without a line have weight 100")
+	flags.StringVar(&f.clients, "clients", d.Clients.Name,
+		"mix of clients to simulate: \"lab\", \"mixed\", \"web\", \"mobile\", \"service\", or the path of a JSON file")
+	flags.Float64Var(&f.cannotMove, "cannot-move", d.Clients.Kinds[0].CannotMove,
+		"fraction of clients that have no SDK or use the Pusher or Centrifugo protocol; if set, it overrides --clients")
+	flags.Float64Var(&f.notCarried, "not-carried", d.Clients.Kinds[0].NotCarried,
+		"fraction of connections that an in-place upgrade cannot carry; "+
+			"if set, it overrides --clients and the effect of HTTP/2 and HTTP/3")
+	flags.StringVar(&f.weights, "weights", "",
+		"file that lists one node weight per line; nodes without a line have weight 100")
 	f.sources.AddFileFlag(cmd)
-	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "maximum number of new connections per second on each node (0 means no limit)")
-	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay, "number of deploys to the whole cluster per day")
-	flags.Var(&f.upgrade, "upgrade", "whether a deploy upgrades the nodes in place (\"on\") or drains and restarts them (\"off\")")
-	flags.Float64Var(&f.upgradeCrash, "upgrade-crash-share", d.Faults.UpgradeCrashShare, "fraction of in-place deploys in which the new binary crashes on one node, from 0 to 1")
-	flags.IntVar(&f.batch, "deploy-batch", d.Operations.DeployBatch, "number of nodes to restart at a time with --upgrade off (0 means 1% of the nodes)")
+	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate,
+		"maximum number of new connections per second on each node (0 means no limit)")
+	flags.Float64Var(&f.deploys, "deploys-per-day", d.Operations.DeploysPerDay,
+		"number of deploys to the whole cluster per day")
+	flags.Var(&f.upgrade, "upgrade",
+		"whether a deploy upgrades the nodes in place (\"on\") or drains and restarts them (\"off\")")
+	flags.Float64Var(&f.upgradeCrash, "upgrade-crash-share", d.Faults.UpgradeCrashShare,
+		"fraction of in-place deploys in which the new binary crashes on one node, from 0 to 1")
+	flags.IntVar(&f.batch, "deploy-batch", d.Operations.DeployBatch,
+		"number of nodes to restart at a time with --upgrade off (0 means 1% of the nodes)")
 	flags.Var(&f.moves, "moves", "whether planned maintenance moves sessions (\"on\") or closes them (\"off\")")
 	flags.Var(&f.detector, "detector", "whether the failure detector evicts dead nodes")
 	flags.Var(&f.rebalance, "rebalance", "whether to rebalance after rolling restarts and crashes")
-	flags.Var(&f.crashMTBF, "crash-mtbf", "mean time between crashes of a node, such as 12h, 30d or 32w (0 means never)")
-	flags.Float64Var(&f.machineShare, "machine-share", d.Faults.MachineShare, "fraction of crashes that take down the whole machine, from 0 to 1")
-	flags.Float64Var(&f.storm, "storm", 0, "fraction of connections, from 0 to 1, that drop simultaneously halfway through the run")
+	flags.Var(&f.crashMTBF, "crash-mtbf",
+		"mean time between crashes of a node, such as 12h, 30d or 32w (0 means never)")
+	flags.Float64Var(&f.machineShare, "machine-share", d.Faults.MachineShare,
+		"fraction of crashes that take down the whole machine, from 0 to 1")
+	flags.Float64Var(&f.storm, "storm", 0,
+		"fraction of connections, from 0 to 1, that drop simultaneously halfway through the run")
 	flags.StringVarP(&f.format, "output", "o", "text", "output format: text, json, html")
 }
 
@@ -127,7 +143,8 @@ func (f *fleetFlags) run(cmd *cobra.Command) error {
 		return command.Usage(fmt.Errorf("--seeds %d: must be between 1 and %d", f.seeds, fleet.MaxSeeds))
 	}
 	if expect := cfg.Expect() * time.Duration(f.seeds); expect > longRunThreshold {
-		fmt.Fprintf(cmd.ErrOrStderr(), "this will take about %v of CPU time; for a faster run, use fewer --seeds, or divide --nodes and --conns by the same number\n", expect.Round(time.Minute))
+		fmt.Fprintf(cmd.ErrOrStderr(), "this will take about %v of CPU time; for a faster run, use fewer --seeds, "+
+			"or divide --nodes and --conns by the same number\n", expect.Round(time.Minute))
 	}
 	var report *fleet.Report
 	if f.seeds > 1 {
@@ -163,8 +180,14 @@ func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 	cfg.CoreNodes, cfg.Subscriptions = f.coreNodes, f.subscriptions
 	cfg.Length = time.Duration(f.days * float64(24*time.Hour))
 	o := &cfg.Operations
-	o.DeploysPerDay, o.DeployBatch, o.Moves, o.Detector, o.Rebalance = f.deploys, f.batch, bool(f.moves), bool(f.detector), bool(f.rebalance)
-	cfg.Faults.CrashMTBF, cfg.Faults.MachineShare, cfg.Faults.Storm = time.Duration(f.crashMTBF), f.machineShare, f.storm
+	o.DeploysPerDay = f.deploys
+	o.DeployBatch = f.batch
+	o.Moves = bool(f.moves)
+	o.Detector = bool(f.detector)
+	o.Rebalance = bool(f.rebalance)
+	cfg.Faults.CrashMTBF = time.Duration(f.crashMTBF)
+	cfg.Faults.MachineShare = f.machineShare
+	cfg.Faults.Storm = f.storm
 	o.Upgrade, cfg.Faults.UpgradeCrashShare = bool(f.upgrade), f.upgradeCrash
 	var err error
 	if cfg.Clients, err = clientsOf(f.clients); err != nil {
@@ -205,11 +228,13 @@ func clientsOf(name string) (fleet.Population, error) {
 		for _, p := range fleet.Populations {
 			names = append(names, p.Name)
 		}
-		return fleet.Population{}, fmt.Errorf("--clients %q is neither a file nor a built-in population%s", name, spell.OneOf(name, names))
+		return fleet.Population{},
+			fmt.Errorf("--clients %q is neither a file nor a built-in population%s", name, spell.OneOf(name, names))
 	}
 	var p fleet.Population
 	if err := json.Unmarshal([]byte(text), &p); err != nil {
-		return p, fmt.Errorf("--clients %s: %w; the file must have the form {\"name\": …, \"kinds\": […]}, as shown in the \"config\" field of the -o json output", name, err)
+		return p, fmt.Errorf("--clients %s: %w; the file must have the form {\"name\": …, \"kinds\": "+
+			"[…]}, as shown in the \"config\" field of the -o json output", name, err)
 	}
 	return p, nil
 }

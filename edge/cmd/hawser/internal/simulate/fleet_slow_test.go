@@ -30,13 +30,17 @@ func TestSimFleet(t *testing.T) {
 // TestSimFleet_Seeds verifies that the command reports an interval unless it is given a
 // seed, and that the JSON still contains the fields of a single run.
 func TestSimFleet_Seeds(t *testing.T) {
-	args := []string{"sim", "fleet", "--conns", "2k", "--nodes", "2", "--days", "0.05", "--cannot-move", "0.5", "--not-carried", "0.25", "-o", "json"}
+	args := []string{
+		"sim", "fleet", "--conns", "2k", "--nodes", "2", "--days", "0.05", "--cannot-move", "0.5",
+		"--not-carried", "0.25", "-o", "json",
+	}
 	var many, one fleet.Report
 	if err := json.Unmarshal([]byte(run(args...).Stdout), &many); err != nil {
 		t.Fatal(err)
 	}
 	if many.Study == nil || len(many.Study.Runs) != fleet.DefaultSeeds || many.Opened == 0 {
-		t.Errorf("got study %+v and %d connections, want %d runs and the first run's totals", many.Study, many.Opened, fleet.DefaultSeeds)
+		t.Errorf("got study %+v and %d connections, want %d runs and the first run's totals",
+			many.Study, many.Opened, fleet.DefaultSeeds)
 	}
 	if k := many.Config.Clients.Kinds[1]; k.CannotMove != 0.5 || k.NotCarried != 0.25 {
 		t.Errorf("got %+v, want the shares from the flags", k)
@@ -45,7 +49,8 @@ func TestSimFleet_Seeds(t *testing.T) {
 		t.Fatal(err)
 	}
 	if one.Study != nil || !strings.HasPrefix(one.Scope, "One sample") || one.Opened != many.Opened {
-		t.Errorf("with --seed: got study %+v, scope %q and %d connections; want only the first run", one.Study, one.Scope, one.Opened)
+		t.Errorf("with --seed: got study %+v, scope %q and %d connections; want only the first run",
+			one.Study, one.Scope, one.Opened)
 	}
 }
 
@@ -55,7 +60,8 @@ func TestSimFleet_Config(t *testing.T) {
 	dir := t.TempDir()
 	file, weights := filepath.Join(dir, "hawser.yml"), filepath.Join(dir, "weights")
 	for name, text := range map[string]string{
-		file:    "auth: {allow_anonymous: true, resume_window: 90s}\nedge: {accept_rate: 123, ping_interval: 40s}\nnode: {drain_rate: 77}\n",
+		file: "auth: {allow_anonymous: true, resume_window: 90s}\nedge: {accept_rate: 123, ping_interval: 40s}\n" +
+			"node: {drain_rate: 77}\n",
 		weights: "# of the old machines\n50\n\n100\n",
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {

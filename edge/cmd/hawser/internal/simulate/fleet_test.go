@@ -10,7 +10,10 @@ import (
 )
 
 // tiny holds the arguments for a fleet that is small enough to simulate quickly.
-var tiny = []string{"sim", "fleet", "--conns", "2k", "--nodes", "4", "--days", "0.1", "--clients", "lab", "--crash-mtbf", "2h", "--seed", "1"}
+var tiny = []string{
+	"sim", "fleet", "--conns", "2k", "--nodes", "4", "--days", "0.1", "--clients", "lab",
+	"--crash-mtbf", "2h", "--seed", "1",
+}
 
 // TestSimFleet_Usage verifies that invalid flags are reported before anything runs.
 func TestSimFleet_Usage(t *testing.T) {

@@ -81,7 +81,8 @@ func sims(t *testing.T, files map[string]string, words ...string) commandtest.Re
 }
 
 func simsHere(words ...string) commandtest.Result {
-	return simsOf(engine{tiers: map[scenario.Tier]sim.Runner{scenario.S1: playToy, scenario.S0: playNeverTwice}}, words...)
+	return simsOf(engine{tiers: map[scenario.Tier]sim.Runner{scenario.S1: playToy, scenario.S0: playNeverTwice}},
+		words...)
 }
 
 // simsOf runs a sim command with the tiers and signals of the given engine. Goroutines take
@@ -89,7 +90,14 @@ func simsHere(words ...string) commandtest.Result {
 func simsOf(e engine, words ...string) commandtest.Result {
 	var out, errs bytes.Buffer
 	e.Args, e.Stdin, e.Stdout, e.Stderr = append([]string{"sim"}, words...), strings.NewReader(""), &out, &errs
-	e.spawn = func(ctx context.Context, _ string, _, args []string, input []byte, done <-chan struct{}, stdout, stderr io.Writer) error {
+	e.spawn = func(
+		ctx context.Context,
+		_ string,
+		_, args []string,
+		input []byte,
+		done <-chan struct{},
+		stdout, stderr io.Writer,
+	) error {
 		in, feed := io.Pipe()
 		go func() {
 			_, _ = feed.Write(input)
@@ -113,8 +121,9 @@ func simsOf(e engine, words ...string) commandtest.Result {
 func (e engine) run() int { return command.Run(e.Process, newGroup(e)) }
 
 const (
-	calm   = "scenario calm\nat 1m crash n1 for 5s\nlength 2m\nsettle 10s\n"
-	grim   = "scenario grim\nclients 40\nat 30s pause n1 for 5s\nat 40s drop-clients 10%\nat 1m crash n2 for 5s\nat 70s pause n3 for 5s\nlength 5m\nsettle 10s\n"
+	calm = "scenario calm\nat 1m crash n1 for 5s\nlength 2m\nsettle 10s\n"
+	grim = "scenario grim\nclients 40\nat 30s pause n1 for 5s\nat 40s drop-clients 10%\nat 1m crash n2 for 5s\n" +
+		"at 70s pause n3 for 5s\nlength 5m\nsettle 10s\n"
 	stuck  = "scenario stuck\nat 1m twin n1\nlength 2m\n"
 	dear   = "scenario dear\nlength 2m\nbudget recovered >= 2\n"
 	fickle = "scenario fickle\ntier S0\n"
@@ -171,7 +180,13 @@ func TestSimInterrupted(t *testing.T) {
 			}
 			signals := make(chan chan<- os.Signal, 1) // receives the command's signal channel
 			var played atomic.Int64
-			play := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
+			play := func(
+				ctx context.Context,
+				s *scenario.Scenario,
+				seed uint64,
+				cfg config.Config,
+				log *event.Log,
+			) error {
 				if played.Add(1) > test.after {
 					select {
 					case c := <-signals:
@@ -183,8 +198,10 @@ func TestSimInterrupted(t *testing.T) {
 				return playToy(ctx, s, seed, cfg, log)
 			}
 			got := simsOf(engine{tiers: map[scenario.Tier]sim.Runner{scenario.S1: play},
-				Process: command.Process{Notify: func(c chan<- os.Signal, _ ...os.Signal) { signals <- c }}}, strings.Fields(test.words)...)
-			if got.Code != 2 || !strings.Contains(got.Stdout+got.Stderr, test.want) || !strings.Contains(got.Stderr, "interrupted") {
+				Process: command.Process{Notify: func(c chan<- os.Signal, _ ...os.Signal) { signals <- c }}},
+				strings.Fields(test.words)...)
+			if got.Code != 2 || !strings.Contains(got.Stdout+got.Stderr, test.want) ||
+				!strings.Contains(got.Stderr, "interrupted") {
 				t.Errorf("exit %d, want 2 and %q:\n%s%s", got.Code, test.want, got.Stdout, got.Stderr)
 			}
 		})
@@ -197,9 +214,15 @@ func TestSimReplay(t *testing.T) {
 	files := map[string]string{"it's calm.sim": calm, "my hawser.yml": "edge: {ping_interval: 20s}\n"}
 	_ = sims(t, files, "ls")
 	const line = `HAWSER_EDGE_ORIGINS='https://*.example' hawser sim run 'it'\''s calm.sim' --tier S1 --config 'my hawser.yml' --seed 3`
-	got := simsOf(engine{tiers: map[scenario.Tier]sim.Runner{scenario.S1: playToy}, Process: command.Process{Environ: []string{
-		"HOME=/", "HAWSER_CONFIG=my hawser.yml", "HAWSER_NATS_TOKEN=0123456789abcdef0123456789abcdef", "HAWSER_EDGE_ORIGINS=https://*.example",
-	}}}, "run", "it's calm.sim", "--tier", "S1", "--seed", "3")
+	got := simsOf(engine{
+		tiers: map[scenario.Tier]sim.Runner{scenario.S1: playToy},
+		Process: command.Process{Environ: []string{
+			"HOME=/",
+			"HAWSER_CONFIG=my hawser.yml",
+			"HAWSER_NATS_TOKEN=0123456789abcdef0123456789abcdef",
+			"HAWSER_EDGE_ORIGINS=https://*.example",
+		}},
+	}, "run", "it's calm.sim", "--tier", "S1", "--seed", "3")
 	if !strings.Contains(got.Stdout, "replay: "+line+"\n") {
 		t.Errorf("exit %d, want %s:\n%s%s", got.Code, line, got.Stdout, got.Stderr)
 	}
@@ -211,13 +234,16 @@ func TestSimSettings(t *testing.T) {
 	const quick = "scenario quick\nset edge.ping_interval 5s\nset edge.pong_timeout 3s\n"
 	for text, want := range map[string]string{
 		quick: "ok: quick",
-		"scenario slow\nset edge.pong_timeout 50s\nset edge.ping_interval 1m\n":     "ok: slow",
-		"scenario slow\nset edge.pong_timeout 50s\nset edge.ping_interval 40s\n":    "x.sim:2:5: edge.pong_timeout 50s: must be less than edge.ping_interval (40s)",
-		"scenario quick\nset edge.ping_interval 5s\n":                               "edge.pong_timeout 10s: must be less than edge.ping_interval (5s)",
+		"scenario slow\nset edge.pong_timeout 50s\nset edge.ping_interval 1m\n": "ok: slow",
+		"scenario slow\nset edge.pong_timeout 50s\nset edge.ping_interval 40s\n": "x.sim:2:5: " +
+			"edge.pong_timeout 50s: must be less than edge.ping_interval (40s)",
+		"scenario quick\nset edge.ping_interval 5s\n": "edge.pong_timeout 10s: " +
+			"must be less than edge.ping_interval (5s)",
 		"scenario odd\nset edge.ping_interval soon\nset edge.pingpong_timeout 3s\n": "x.sim:2:5: edge.ping_interval: ",
 	} {
 		got := sims(t, map[string]string{"x.sim": text}, "run", "x.sim")
-		if ok := strings.HasPrefix(want, "ok"); !strings.Contains(got.Stdout+got.Stderr, want) || ok != (got.Code == 0) {
+		ok := strings.HasPrefix(want, "ok")
+		if !strings.Contains(got.Stdout+got.Stderr, want) || ok != (got.Code == 0) {
 			t.Errorf("exit %d, want %q:\n%s%s", got.Code, want, got.Stdout, got.Stderr)
 		}
 	}
@@ -247,7 +273,8 @@ func TestSimShrink(t *testing.T) {
 }
 
 func TestSimFilesOfARun(t *testing.T) {
-	got := sims(t, map[string]string{"grim.sim": grim}, "run", "grim.sim", "--trace", "trace.txt", "--freeze", "frozen.sim")
+	got := sims(t, map[string]string{"grim.sim": grim}, "run", "grim.sim", "--trace", "trace.txt",
+		"--freeze", "frozen.sim")
 	trace, _ := os.ReadFile("trace.txt")
 	frozen, _ := os.ReadFile("frozen.sim")
 	if !strings.Contains(string(trace), "nil map") || !strings.Contains(string(frozen), "drop-clients c") {
@@ -256,7 +283,8 @@ func TestSimFilesOfARun(t *testing.T) {
 }
 
 func TestSimDiff(t *testing.T) {
-	got := sims(t, map[string]string{"calm.sim": calm, "grim.sim": grim}, "run", "calm.sim", "--seeds", "5", "-o", "json")
+	got := sims(t, map[string]string{"calm.sim": calm, "grim.sim": grim}, "run", "calm.sim",
+		"--seeds", "5", "-o", "json")
 	if got.Code != 0 {
 		t.Fatalf("exit %d: %s", got.Code, got.Stderr)
 	}
@@ -269,7 +297,8 @@ func TestSimDiff(t *testing.T) {
 	if err := os.WriteFile("none.json", nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if none := simsHere("diff", "a.json", "none.json"); none.Code != 2 || !strings.Contains(none.Stderr, "nothing to compare") {
+	none := simsHere("diff", "a.json", "none.json")
+	if none.Code != 2 || !strings.Contains(none.Stderr, "nothing to compare") {
 		t.Errorf("no runs: exit %d, want 2:\n%s", none.Code, none.Stderr)
 	}
 	if missing := simsHere("diff", "a.json", filepath.Join("no", "b.json")); missing.Code != 2 {
@@ -282,7 +311,8 @@ func TestSimLs(t *testing.T) {
 	if got.Code != 0 || !strings.Contains(got.Stdout, "rolling-deploy") {
 		t.Errorf("exit %d:\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
-	if one := simsHere("ls", "roling-deploy"); one.Code != 2 || !strings.Contains(one.Stderr, `did you mean "rolling-deploy"?`) {
+	one := simsHere("ls", "roling-deploy")
+	if one.Code != 2 || !strings.Contains(one.Stderr, `did you mean "rolling-deploy"?`) {
 		t.Errorf("exit %d:\n%s", one.Code, one.Stderr)
 	}
 }
