@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"hawser/edge/node/config"
 	"hawser/proto/support/ticks"
@@ -160,15 +159,17 @@ func (a *appRun) startRedis(ctx context.Context, address string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, server.StartTimeout)
 	defer cancel()
-	for {
+	err := a.redis.Process().Await(ctx, func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err == nil {
-			return conn.Close()
+		if err != nil {
+			return err
 		}
-		if !a.redis.Process().Running() || !ticks.Sleep(ctx, 20*time.Millisecond) {
-			return fmt.Errorf("start Redis: %w\n%s", err, a.redis.Log)
-		}
+		return conn.Close()
+	})
+	if err != nil {
+		return fmt.Errorf("start Redis: %w\n%s", err, a.redis.Log)
 	}
+	return nil
 }
 
 // meters returns a meter for every server process. They read /proc, so measuring costs the servers nothing.

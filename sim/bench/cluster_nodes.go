@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 
-	"hawser/proto/support/freeport"
 	"hawser/sim/bench/server"
 	"hawser/sim/testbed"
 )
@@ -74,16 +73,5 @@ func (c *cluster) meters() (all server.Meters) {
 
 func meterOf(n *testbed.Node) server.Meter { return server.NewMeter("http://"+n.Admin, 0) }
 
-// freeAddresses returns n unused loopback addresses that a node can bind again after a
-// restart.
-func freeAddresses(n int) (all []string, err error) {
-	for range n {
-		l, err := freeport.Hold("127.0.0.1")
-		if err != nil {
-			return nil, fmt.Errorf("bench: %w", err)
-		}
-		defer l.Close() // keep this port reserved until all n ports have been chosen
-		all = append(all, l.Addr().String())
-	}
-	return all, nil
-}
+// freeAddresses returns n unused addresses on the host for which a testbed.Certificate is valid.
+func freeAddresses(n int) ([]string, error) { return testbed.FreeAddressesOn("127.0.0.1", n) }

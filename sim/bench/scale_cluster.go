@@ -188,10 +188,8 @@ type nodeUsage struct {
 // measureNodes returns the memory of each node, in the order of Cluster.Nodes.
 func (s *scaleRun) measureNodes(ctx context.Context) (all []nodeUsage, err error) {
 	for _, n := range s.cluster.Nodes() {
-		for range 2 { // the second collection frees the objects in pools
-			if err := n.CollectGarbage(ctx); err != nil {
-				return nil, fmt.Errorf("measure %s: %w", n.ID, err)
-			}
+		if err := n.CollectGarbage(ctx); err != nil {
+			return nil, fmt.Errorf("measure %s: %w", n.ID, err)
 		}
 		m, err := n.Metrics(ctx)
 		if err != nil {

@@ -4,7 +4,8 @@
 // # Terms
 //
 //   - A [Process] is a child process. On Linux, it never outlives its parent.
-//   - A [Node] runs successive processes on the same addresses and the same data.
+//   - A [Node] runs successive processes on the same addresses and the same data. A node that runs
+//     only once can instead choose its own ports; see [AnyPorts].
 //   - A [Cluster] is a group of nodes that form one hawser cluster. Its nodes are configured either
 //     with files or, by [Cluster.SetUp], with "hawser cluster init" and "hawser cluster join".
 //   - A [NATSServer] is an external NATS server, which can be killed without killing a node.

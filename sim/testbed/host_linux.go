@@ -27,6 +27,14 @@ func Loopback() string {
 	return fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()%250, n/250%250, 1+n%250)
 }
 
+// CPUTime returns the user and system time that a process has used.
+func CPUTime(pid int) (time.Duration, error) {
+	const processClock = 2 // combined with the PID to form a clock ID, as in clock_getcpuclockid(3)
+	var used unix.Timespec
+	err := unix.ClockGettime(^int32(pid)<<3|processClock, &used)
+	return time.Duration(used.Nano()), os.NewSyscallError("clock_gettime", err)
+}
+
 // StartAsBatch calls start. The processes that it starts do not preempt others when they wake up, and their
 // timers may fire up to 2ms late. Dozens of servers on a few CPUs otherwise spend most of their time on wakeups.
 func StartAsBatch(start func() error) error {

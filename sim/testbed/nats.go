@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 
 	"hawser/proto/support/freeport"
 	"hawser/sim/testbed/proxy"
@@ -92,6 +94,21 @@ func (s *NATSServer) Start() error {
 	return err
 }
 
+// AwaitReady waits until the server accepts clients. It fails if the server exits.
+func (s *NATSServer) AwaitReady(ctx context.Context) error {
+	err := s.Await(ctx, func(context.Context) error {
+		nc, err := nats.Connect(s.URL(), nats.NoReconnect())
+		if err == nil {
+			nc.Close()
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("the NATS server at %s did not become ready: %w", s.URL(), err)
+	}
+	return nil
+}
+
 // Kill kills the server if it is running, and waits for it to exit.
 func (s *NATSServer) Kill() {
 	if s.Process != nil {
@@ -125,6 +142,24 @@ func ServeNATS(spec string, stdin io.Reader) error {
 	_, _ = io.Copy(io.Discard, stdin) // wait for EOF
 	running.Shutdown()
 	running.WaitForShutdown()
+	return nil
+}
+
+// ServeNATSFile runs a NATS server as "nats-server -c file" does, with its log and its signal handlers.
+func ServeNATSFile(file string) error {
+	options, err := server.ProcessConfigFile(file)
+	if err != nil {
+		return err
+	}
+	s, err := server.NewServer(options)
+	if err != nil {
+		return err
+	}
+	s.ConfigureLogger()
+	if err := server.Run(s); err != nil {
+		return err
+	}
+	s.WaitForShutdown()
 	return nil
 }
 

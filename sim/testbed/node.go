@@ -18,7 +18,6 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/edge/node/config"
-	"hawser/proto/support/ticks"
 )
 
 const (
@@ -26,6 +25,8 @@ const (
 	StepTimeout    = 3 * time.Minute
 	requestTimeout = 5 * time.Second
 	pollInterval   = 100 * time.Millisecond
+	// minPollInterval is the first pause of Process.Await. Later pauses grow to pollInterval.
+	minPollInterval = 5 * time.Millisecond
 )
 
 // web keeps no idle connections, which would count as resources of the server under test.
@@ -47,16 +48,18 @@ func Program(path string) Launcher {
 type Settings map[string]any
 
 // Node is one server of a cluster. Its addresses and its data survive a restart. A caller can also fill in a
-// Node to run another product's server. Only one goroutine at a time may start, stop or configure a Node.
+// Node to run a server with its own arguments. Only one goroutine at a time may start, stop or configure a Node.
 type Node struct {
-	// Immutable after the first start.
+	// Immutable after the first start, except that AwaitAddresses sets Edge, Admin and NATS.
 	ID               string
 	Args             []string
-	Host             string // the node's own loopback address
-	Edge, Admin, API string // host:port
-	NATS             string // the URL of the node's NATS server
-	Health           string // the path under Admin that reports readiness; the default is /readyz
+	Host             string        // the node's own loopback address
+	Edge, Admin, API string        // host:port
+	NATS             string        // the URL of the node's NATS server
+	Health           string        // the path under Admin that reports readiness; the default is /readyz
+	RequestTimeout   time.Duration // limits a health check or a request for metrics; the default is 5s
 	Log              *Tail
+	Output           io.Writer    // if set, receives a copy of everything that is written to Log
 	Disk             *Disk        // nil unless Config.SmallDisks is set
 	Dir              string       // the configuration directory; empty unless Cluster.SetUp has configured the node
 	credentials      *credentials // nil unless Cluster.SetUp has configured the node
@@ -66,6 +69,7 @@ type Node struct {
 	Settings Settings
 	file     string
 	process  atomic.Pointer[Process]
+	printed  atomic.Pointer[Addresses] // the latest addresses in the output of the process
 }
 
 // serveArgs returns the arguments that run a node with the given configuration file. If routeListen is not
@@ -121,7 +125,12 @@ func (n *Node) Start() error {
 	if err := errors.Join(err, n.Configure()); err != nil {
 		return fmt.Errorf("start %s: %w", n.ID, err)
 	}
-	p, err := Start(command, n.Log)
+	n.printed.Store(nil)
+	out := io.MultiWriter(n.Log, NewTail(n.recordAddresses))
+	if n.Output != nil {
+		out = io.MultiWriter(n.Output, out)
+	}
+	p, err := Start(command, out)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.ID, err)
 	}
@@ -141,7 +150,7 @@ func (n *Node) Kill() {
 
 // Drain sends SIGTERM and waits for the node to exit.
 func (n *Node) Drain(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, StepTimeout, fmt.Errorf("timed out after %v", StepTimeout))
+	ctx, cancel := withStepTimeout(ctx)
 	defer cancel()
 	if err := n.Process().Stop(ctx, syscall.SIGTERM); err != nil {
 		return fmt.Errorf("stop %s: %w\n%s", n.ID, err, n.Log)
@@ -205,12 +214,16 @@ func (n *Node) Metrics(ctx context.Context) (Metrics, error) {
 	return ParseMetrics(text), err
 }
 
-// CollectGarbage makes the node run a garbage collection, which requires admin.pprof.
+// CollectGarbage makes the node free all unused objects, which requires admin.pprof.
 func (n *Node) CollectGarbage(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
+	ctx, cancel := withStepTimeout(ctx)
 	defer cancel()
-	_, err := n.request(ctx, "/debug/pprof/heap?gc=1")
-	return err
+	for range 2 { // the first collection only moves pooled objects to the victim cache of sync.Pool
+		if _, err := n.request(ctx, "/debug/pprof/heap?gc=1"); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // CPUProfile profiles the node for d, rounded up to whole seconds. It requires admin.pprof.
@@ -219,36 +232,28 @@ func (n *Node) CPUProfile(ctx context.Context, d time.Duration) ([]byte, error) 
 	return []byte(profile), err
 }
 
-// Await waits until the node is ready and the check accepts its metrics. It fails if the node exits.
+// Await waits until the node is ready and the check, unless it is nil, accepts the node's metrics. It fails if
+// the node exits.
 func (n *Node) Await(ctx context.Context, check func(Metrics) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, StepTimeout, fmt.Errorf("timed out after %v", StepTimeout))
-	defer cancel()
-	var last error
-	for {
-		var metrics Metrics
-		err := n.CheckReady(ctx)
-		if err == nil && check != nil {
-			if metrics, err = n.Metrics(ctx); err == nil {
-				err = check(metrics)
-			}
+	err := n.Process().Await(ctx, func(ctx context.Context) error {
+		if err := n.CheckReady(ctx); err != nil || check == nil {
+			return err
 		}
-		switch {
-		case err == nil:
-			return nil
-		case !n.Process().Running():
-			return fmt.Errorf("%s exited with code %d:\n%s", n.ID, n.Process().Code(), n.Log)
-		case ctx.Err() == nil:
-			last = err
+		metrics, err := n.Metrics(ctx)
+		if err != nil {
+			return err
 		}
-		if !ticks.Sleep(ctx, pollInterval) {
-			return fmt.Errorf("%s did not become healthy: %w\n%s", n.ID, errors.Join(context.Cause(ctx), last), n.Log)
-		}
+		return check(metrics)
+	})
+	if err != nil {
+		return fmt.Errorf("%s did not become healthy: %w\n%s", n.ID, err, n.Log)
 	}
+	return nil
 }
 
-// get is like request, but waits for at most requestTimeout.
+// get is like request, but waits for at most n.RequestTimeout.
 func (n *Node) get(ctx context.Context, path string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(n.RequestTimeout, requestTimeout))
 	defer cancel()
 	return n.request(ctx, path)
 }

@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -103,6 +104,30 @@ func (p *Process) Running() bool {
 	}
 }
 
+// Await calls check until it succeeds. It fails if the process exits, if ctx ends, or after StepTimeout.
+func (p *Process) Await(ctx context.Context, check func(context.Context) error) error {
+	ctx, cancel := withStepTimeout(ctx)
+	defer cancel()
+	began := time.Now()
+	var last error
+	for {
+		wasRunning := p.Running() // read first, so that the final check sees all output of the process
+		err := check(ctx)
+		switch {
+		case err == nil:
+			return nil
+		case !wasRunning:
+			return fmt.Errorf("the process exited with code %d", p.Code())
+		case ctx.Err() == nil:
+			last = err
+		}
+		pause := min(minPollInterval+time.Since(began)/10, pollInterval)
+		if !ticks.Sleep(ctx, pause) {
+			return errors.Join(context.Cause(ctx), last)
+		}
+	}
+}
+
 // Wait waits for the process to exit. It returns an error unless the exit code is 0.
 func (p *Process) Wait() error {
 	<-p.exited
@@ -134,4 +159,8 @@ func (p *Process) Stop(ctx context.Context, s os.Signal) error {
 func (p *Process) Kill() {
 	_ = p.command.Process.Kill() // the process may have already exited
 	<-p.exited
+}
+
+func withStepTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, StepTimeout, fmt.Errorf("timed out after %v", StepTimeout))
 }

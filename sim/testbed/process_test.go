@@ -4,6 +4,7 @@ package testbed
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -59,6 +60,32 @@ func TestExit(t *testing.T) {
 	p.Kill()
 	if _, err := Start(exec.Command(filepath.Join(t.TempDir(), "none")), log); err == nil {
 		t.Error("a missing program was started")
+	}
+}
+
+func TestAwaitAddresses(t *testing.T) {
+	start := func(script string) *Node {
+		n := &Node{ID: "script", Launch: Program("sh"), Args: []string{"-c", script}}
+		if err := n.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(n.Kill)
+		return n
+	}
+	n := start(`echo '{"edge":"e","admin":"a","nats":"n"}'; echo '{"component":"edge"}'`)
+	<-n.Process().Exited()
+	err := n.AwaitAddresses(t.Context())
+	if got, want := (Addresses{n.Edge, n.Admin, n.NATS}), (Addresses{"e", "a", "n"}); err != nil || got != want {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+	err = start("echo broken >&2; exit 3").AwaitAddresses(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "code 3\nbroken") {
+		t.Errorf("after an exit: got %v, want the exit code and the log", err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := start("read line").AwaitAddresses(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("without output: got %v, want %v", err, context.Canceled)
 	}
 }
 

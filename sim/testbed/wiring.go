@@ -126,26 +126,3 @@ func (c *Cluster) embedNATS(n *Node, free *freeport.Reservation) (err error) {
 	c.routes = append(c.routes, "nats://"+route)
 	return err
 }
-
-// pickAddresses sets each address to a free port on host.
-func pickAddresses(free *freeport.Reservation, host string, addresses ...*string) (err error) {
-	for _, address := range addresses {
-		if *address, err = free.Pick(host); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// FreeAddresses returns n unused addresses, each on a new loopback address.
-func FreeAddresses(n int) ([]string, error) {
-	var free freeport.Reservation
-	defer free.Release()
-	all := make([]string, n)
-	for i := range all {
-		if err := pickAddresses(&free, Loopback(), &all[i]); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
-}
