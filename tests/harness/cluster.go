@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"syscall"
 	"testing"
 	"time"
 
@@ -41,7 +40,7 @@ var EvictionErrors = []string{
 const FrontAddress = testbed.BalancerAddress
 
 // DrainTime is how long tests wait for a node to drain its connections.
-const DrainTime = 3 * time.Minute
+const DrainTime = testbed.StepTimeout
 
 // Cluster is a group of nodes behind a load balancer. The nodes are killed when the test
 // ends, and their logs are checked like those of any Process.
@@ -61,7 +60,6 @@ type ClusterSetup struct {
 	Voters int      // number of Raft voters; the default is 3
 	Args   []string // extra arguments for every node
 	Errors []string // ERROR log messages that the test expects
-	plain  bool     // if true, run the hawser binary built without the race detector
 	Config string   // contents of hawser.yml for every node; the default is ClusterConfig
 	URL    string   // NATS URL; if empty, a new NATS server is started
 	// Own returns extra arguments for node n. If Own is set, the harness does not start a
@@ -150,8 +148,14 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 	if c.config.Binary != nil {
 		binary = c.config.Binary(n)
 	}
-	n.Process = Launch(c.T, Setup{Binary: binary, Config: c.config.Config, DataDir: n.Dir, Plain: c.config.plain, Errors: c.config.Errors,
-		Args: append(args, c.config.Args...)})
+	n.Process = Launch(c.T, Setup{
+		Binary:  binary,
+		Config:  c.config.Config,
+		DataDir: n.Dir,
+		Errors:  c.config.Errors,
+		Args:    append(args, c.config.Args...),
+		name:    n.ID,
+	})
 	process := n.Process
 	c.T.Cleanup(func() { // runs before the cleanup registered by the Process, which would drain the node
 		if !process.Gone() {
@@ -165,7 +169,7 @@ func (c *Cluster) Serve(n *Node) {
 	c.T.Helper()
 	n.AwaitServing()
 	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil { // a single embedded NATS server cannot serve JetStream until the other servers join
-		testkit.Eventually(c.T, n.ID+": /readyz returns 200", n.Ready)
+		n.awaitReady()
 	}
 	n.Up = true
 	if n.Peer == "" {
@@ -205,8 +209,7 @@ func (c *Cluster) Crash(nodes ...*Node) {
 // Restart drains a node with SIGTERM and starts it again.
 func (c *Cluster) Restart(n *Node) {
 	c.T.Helper()
-	n.Signal(syscall.SIGTERM)
-	testkit.Within(c.T, DrainTime, n.ID+" drains and exits", n.Gone)
+	failOnError(c.T, n.node.Drain(context.Background()))
 	n.Up = false
 	c.Front.Route(n.ID, "")
 	if code := n.Exit(); code != 0 {

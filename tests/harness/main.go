@@ -14,15 +14,20 @@ import (
 // instead. The "endless" arguments are passed to testkit.Run.
 func RunTests(m *testing.M, endless ...string) int {
 	if len(os.Args) == 3 && os.Args[1] == natsArgument {
-		if err := testbed.ServeNATS(os.Args[2], os.Stdin); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		return 0
+		return reportError(testbed.ServeNATS(os.Args[2], os.Stdin))
 	}
-	if os.Getenv(natsFileEnv) != "" {
-		return natsFileMain()
+	if file := os.Getenv(natsFileEnv); file != "" {
+		return reportError(testbed.ServeNATSFile(file))
 	}
 	defer removeBuilds()
 	return testkit.Run(m, endless...)
+}
+
+// reportError prints err unless it is nil, and returns the exit code for it.
+func reportError(err error) int {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
 }

@@ -3,37 +3,16 @@ package harness
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/nats-io/nats-server/v2/server"
+	"hawser/sim/testbed"
 )
 
 // natsFileEnv is the environment variable that makes the test binary run as a NATS server.
 // Its value is the path of a configuration file.
 const natsFileEnv = "HAWSER_TEST_NATS_FILE"
-
-func natsFileMain() int {
-	options, err := server.ProcessConfigFile(os.Getenv(natsFileEnv))
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	s, err := server.NewServer(options)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	s.ConfigureLogger()
-	if err := server.Run(s); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	s.WaitForShutdown()
-	return 0
-}
 
 // ConfiguredNATS is a three-server NATS cluster that uses deploy/nats/nats.conf. Its
 // certificates and passwords are generated as described in deploy/manual/operate/nats.md.
@@ -47,9 +26,9 @@ type ConfiguredNATS struct {
 func StartConfiguredNATS(t *testing.T) *ConfiguredNATS {
 	t.Helper()
 	f := &ConfiguredNATS{t: t, Dir: filepath.Join(t.TempDir(), "nats-pki")}
-	f.hawser("cert", "ca", f.Dir)
+	MustRun(t, "cert", "ca", f.Dir)
 	secret := filepath.Join(f.Dir, "secret")
-	f.hawser("token", "keygen", "--out", secret)
+	MustRun(t, "token", "keygen", "--out", secret)
 	password := MustRead(t, secret)
 	f.listen = FreeAddresses(t, 3)
 	routes := FreeAddresses(t, 3)
@@ -65,7 +44,7 @@ func StartConfiguredNATS(t *testing.T) *ConfiguredNATS {
 		name := fmt.Sprintf("nats-%d", n+1)
 		host, _, _ := strings.Cut(listen, ":")
 		toRoutes, _, _ := strings.Cut(routes[n], ":") // in production, toRoutes and host are the same address
-		f.hawser("cert", "node", f.Dir, name, "--host", host, "--host", toRoutes)
+		MustRun(t, "cert", "node", f.Dir, name, "--host", host, "--host", toRoutes)
 		file := filepath.Join(f.Dir, name+".conf")
 		config := strings.NewReplacer("0.0.0.0:4222", listen, "0.0.0.0:6222", routes[n], "127.0.0.1:8222", "127.0.0.1:-1",
 			"/etc/nats/tls/nats.", filepath.Join(f.Dir, name+"."), "/etc/nats/tls/ca.crt", filepath.Join(f.Dir, "ca.crt"),
@@ -81,23 +60,14 @@ func StartConfiguredNATS(t *testing.T) *ConfiguredNATS {
 // start runs a server until the test ends, and prints its log if the test fails.
 func (f *ConfiguredNATS) start(file string, environ ...string) {
 	f.t.Helper()
-	log := new(Log)
-	command := exec.Command(os.Args[0])
-	command.Env = append(append(cleanEnviron(), natsFileEnv+"="+file), environ...)
-	p := startProcess(f.t, command, log)
+	n := &testbed.Node{ID: filepath.Base(file), Launch: launcher(os.Args[0], append(environ, natsFileEnv+"="+file))}
+	failOnError(f.t, n.Start())
 	f.t.Cleanup(func() {
-		p.Kill()
+		n.Kill()
 		if f.t.Failed() {
-			f.t.Logf("%s:\n%s", filepath.Base(file), log)
+			f.t.Logf("%s:\n%s", n.ID, n.Log)
 		}
 	})
-}
-
-func (f *ConfiguredNATS) hawser(args ...string) {
-	f.t.Helper()
-	if _, stderr, code := Run(f.t, nil, args...); code != 0 {
-		f.t.Fatalf("hawser %s: exit code %d: %s", strings.Join(args, " "), code, stderr)
-	}
 }
 
 // URL returns a comma-separated list of all server URLs.

@@ -51,16 +51,8 @@ func (n *NATSServer) Signal(s os.Signal) {
 // Restart starts the server again on the same address.
 func (n *NATSServer) Restart() {
 	n.t.Helper()
-	if err := n.server.Start(); err != nil {
-		n.t.Fatal(err)
-	}
-	testkit.Eventually(n.t, "nats-server accepts clients", func() bool {
-		nc, err := nats.Connect(n.URL(), nats.NoReconnect())
-		if err == nil {
-			nc.Close()
-		}
-		return err == nil
-	})
+	failOnError(n.t, n.server.Start())
+	mustFinish(n.t, n.server.AwaitReady)
 }
 
 // URL returns the server's client URL, which does not change on restart.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -40,12 +39,14 @@ type Setup struct {
 	Kernel  bool     // if this or Plain is true, edge.ebpf keeps its default; otherwise eBPF is off for a faster startup
 	Binary  string   // path of the hawser binary to run; the default is the binary under test
 	Errors  []string // ERROR log messages that the test expects
+	name    string   // identifies the node in failure messages
 }
 
-// Process is a running hawser command.
+// Process is a running hawser command. It adapts one run of a testbed.Node to a test.
 type Process struct {
 	// Immutable once the process has started.
 	T       *testing.T
+	node    *testbed.Node
 	process *testbed.Process
 	Log     *Log
 	file    string // path of hawser.yml
@@ -64,7 +65,7 @@ func Start(t *testing.T, s Setup) *Process {
 	t.Helper()
 	h := Launch(t, s)
 	h.AwaitServing()
-	testkit.Eventually(t, "/readyz returns 200", h.Ready)
+	h.awaitReady()
 	return h
 }
 
@@ -88,19 +89,25 @@ func Launch(t *testing.T, s Setup) *Process {
 	}
 	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors}
 	h.Configure(s.Config)
-	at := Loopback() + ":0" // a dedicated address prevents other tests from reaching these ports
-	args := []string{cmp.Or(s.Command, "serve"), "--config=" + h.file, "--node.data_dir=" + s.DataDir,
-		"--edge.listen=" + at, "--admin.listen=" + at, "--nats.listen=" + at, "--cluster.listen=" + at}
-	if s.Command == "dev" {
-		args = append(args, "--applications.listen="+at) // "hawser dev" enables this listener by default, but "hawser serve" does not
+	host := Loopback() // a dedicated address prevents other tests from reaching these ports
+	args := []string{cmp.Or(s.Command, "serve"), "--config=" + h.file, "--node.data_dir=" + s.DataDir}
+	args = append(args, testbed.AnyPorts(host)...)
+	if s.Command == "dev" { // "hawser dev" enables this listener by default, but "hawser serve" does not
+		args = append(args, "--applications.listen="+host+":0")
 	}
 	if present && !s.Plain && !s.Kernel {
 		args = append(args, "--edge.ebpf=off")
 	}
-	command := exec.Command(s.Binary, append(args, s.Args...)...)
-	command.Env, command.Stdout = append(cleanEnviron(), s.Environ...), io.Discard
+	h.node = &testbed.Node{
+		ID:             cmp.Or(s.name, "hawser"),
+		Launch:         launcher(s.Binary, s.Environ),
+		Args:           append(args, s.Args...),
+		RequestTimeout: testkit.Patience,
+		Output:         h.Log,
+	}
 	uncount := testkit.CountNodes(t, 1)
-	h.process = startProcess(t, command, h.Log)
+	failOnError(t, h.node.Start())
+	h.process = h.node.Process()
 	var counting sync.WaitGroup
 	counting.Go(func() {
 		<-h.process.Exited()
@@ -111,15 +118,31 @@ func Launch(t *testing.T, s Setup) *Process {
 	return h
 }
 
-// startProcess starts a child process. The child stays in the test's process group, so that Ctrl-C ends it.
-func startProcess(t testing.TB, command *exec.Cmd, log io.Writer) *testbed.Process {
+// launcher returns a Launcher for a server that logs to its standard error. The server stays in the test's
+// process group, so that Ctrl-C ends it.
+func launcher(binary string, environ []string) testbed.Launcher {
+	return func(args ...string) (*exec.Cmd, error) {
+		command := exec.Command(binary, args...)
+		command.Env, command.Stdout = append(cleanEnviron(), environ...), io.Discard
+		Tie(command)
+		return command, nil
+	}
+}
+
+// mustFinish fails the test unless a step succeeds within testkit.Patience. It also works during cleanup, when
+// the test's context has ended.
+func mustFinish(t testing.TB, step func(context.Context) error) {
 	t.Helper()
-	Tie(command)
-	p, err := testbed.Start(command, log)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+	defer cancel()
+	failOnError(t, step(ctx))
+}
+
+func failOnError(t testing.TB, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return p
 }
 
 // Tie arranges for a child process to be killed when the test process exits, so that a test that times
@@ -171,15 +194,13 @@ func (h *Process) Gone() bool { return !h.process.Running() }
 // AwaitServing waits until the node logs the addresses that it listens on.
 func (h *Process) AwaitServing() {
 	h.T.Helper()
-	var line map[string]any
-	testkit.Eventually(h.T, "hawser is serving", func() bool {
-		line = h.Log.Find("serving")
-		return line != nil || h.Gone()
-	})
-	if line == nil {
-		h.T.Fatalf("hawser exited with code %d:\n%s", h.process.Code(), h.Log)
-	}
-	h.Edge, h.Admin, h.NATS = line["edge"].(string), line["admin"].(string), line["nats"].(string)
+	mustFinish(h.T, h.node.AwaitAddresses)
+	h.Edge, h.Admin, h.NATS = h.node.Edge, h.node.Admin, h.node.NATS
+}
+
+func (h *Process) awaitReady() {
+	h.T.Helper()
+	mustFinish(h.T, func(ctx context.Context) error { return h.node.Await(ctx, nil) })
 }
 
 // Signal sends a signal to the process. For SIGSTOP, it waits until the process has
@@ -226,7 +247,7 @@ func (h *Process) finish() {
 	if !h.Gone() {
 		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
-		if err := h.process.Stop(ctx, syscall.SIGTERM); errors.Is(err, context.DeadlineExceeded) {
+		if err := h.node.Drain(ctx); errors.Is(err, context.DeadlineExceeded) {
 			h.T.Errorf("process is still running %v after SIGTERM", testkit.Patience)
 		}
 	}
@@ -242,27 +263,7 @@ func (h *Process) finish() {
 }
 
 // Ready reports whether /readyz returns 200.
-func (h *Process) Ready() bool {
-	status, _, err := Get("http://" + h.Admin + "/readyz")
-	return err == nil && status == http.StatusOK
-}
-
-// fds returns a sorted list of the files and sockets that the process has open.
-func (h *Process) fds() (all []string) {
-	h.T.Helper()
-	dir := fmt.Sprintf("/proc/%d/fd", h.process.Pid())
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		h.T.Skipf("cannot count file descriptors on this system: %v", err)
-	}
-	for _, e := range entries {
-		if at, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil { // skip descriptors that were just closed
-			all = append(all, at)
-		}
-	}
-	slices.Sort(all)
-	return all
-}
+func (h *Process) Ready() bool { return h.node.CheckReady(context.Background()) == nil }
 
 // Metric returns the value of the series with the given name and labels. It returns 0 for a
 // missing series, because a counter with labels appears only after its first increment.
@@ -274,13 +275,13 @@ func (h *Process) Metric(name string) float64 {
 // Metrics returns all series from /metrics, keyed by name and labels.
 func (h *Process) Metrics() map[string]float64 {
 	h.T.Helper()
-	var text string
+	var all testbed.Metrics
 	testkit.Eventually(h.T, "/metrics responds", func() bool { // a request may time out on a busy machine
-		status, body, err := Get("http://" + h.Admin + "/metrics")
-		text = body
-		return err == nil && status == http.StatusOK
+		var err error
+		all, err = h.node.Metrics(context.Background())
+		return err == nil
 	})
-	return testbed.ParseMetrics(text)
+	return all
 }
 
 // ClosedBy returns the name of the metric series that counts connections closed with the

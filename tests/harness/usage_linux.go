@@ -8,8 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"hawser/sim/testbed"
 	"hawser/tests/testkit"
 )
 
@@ -23,7 +22,12 @@ type Footprint struct {
 // Footprint returns a snapshot of the node's goroutine count and file descriptors.
 func (h *Process) Footprint() Footprint {
 	h.T.Helper()
-	return Footprint{int(h.Metric("go_goroutines")), h.fds()}
+	goroutines := int(h.Metric("go_goroutines"))
+	fds, err := testbed.OpenFiles(h.process.Pid())
+	if err != nil {
+		h.T.Skipf("cannot count file descriptors on this system: %v", err)
+	}
+	return Footprint{goroutines, fds}
 }
 
 // AwaitFootprint waits until the node has no more goroutines and file descriptors than in
@@ -69,27 +73,17 @@ func hexPort(address string) (port uint64) {
 // RSS returns the resident set size of the process in bytes.
 func (h *Process) RSS() int {
 	h.T.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.process.Pid()))
-	if err != nil {
-		h.T.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(status), "VmRSS:")
-	kilobytes, err := strconv.Atoi(strings.Fields(rest)[0])
-	if err != nil {
-		h.T.Fatal(err)
-	}
-	return kilobytes << 10
+	size, err := testbed.ResidentBytes(h.process.Pid())
+	failOnError(h.T, err)
+	return int(size)
 }
 
 // CPU returns the CPU time that the process has used.
 func (h *Process) CPU() time.Duration {
 	h.T.Helper()
-	const processClock = 2 // combined with the PID to form a clock ID, as in clock_getcpuclockid(3)
-	var used unix.Timespec
-	if err := unix.ClockGettime(^int32(h.process.Pid())<<3|processClock, &used); err != nil {
-		h.T.Fatal(err)
-	}
-	return time.Duration(used.Nano())
+	used, err := testbed.CPUTime(h.process.Pid())
+	failOnError(h.T, err)
+	return used
 }
 
 // SettledHeap waits for the node's live heap to stop shrinking and returns its size. A node
@@ -117,15 +111,9 @@ func (h *Process) SettledHeap() float64 {
 	return least
 }
 
-// heap returns the node's live heap size in bytes. It requires admin.pprof. It runs two
-// garbage collections, because the first collection only moves pooled objects to the
-// sync.Pool victim cache.
+// heap returns the node's live heap size in bytes. It requires admin.pprof.
 func (h *Process) heap() float64 {
 	h.T.Helper()
-	for range 2 {
-		if status, _, err := Get("http://" + h.Admin + "/debug/pprof/heap?gc=1"); err != nil || status != 200 {
-			h.T.Fatalf("collect: status %d, %v", status, err)
-		}
-	}
+	mustFinish(h.T, h.node.CollectGarbage)
 	return h.Metric("go_memstats_heap_alloc_bytes")
 }
