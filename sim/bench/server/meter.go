@@ -1,17 +1,18 @@
 package server
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"hawser/sim/testbed"
 )
 
 // Usage is a snapshot of a server process's CPU and memory usage.
@@ -138,82 +139,44 @@ func get(ctx context.Context, url string) (*http.Response, error) {
 
 // parseMetrics extracts a Usage from metrics in the Prometheus text format.
 func parseMetrics(r io.Reader) (Usage, error) {
-	var u Usage
-	seconds := -1.0
-	fields := map[string]func(float64){
-		"process_cpu_seconds_total":     func(v float64) { seconds = v },
-		"process_resident_memory_bytes": func(v float64) { u.RSS = int64(v) },
-		"go_memstats_heap_alloc_bytes":  func(v float64) { u.Heap, u.Go = int64(v), true },
-		"go_memstats_stack_inuse_bytes": func(v float64) { u.Stack = int64(v) },
-	}
-	for _, name := range []string{"mspan_inuse", "mcache_inuse", "buck_hash_sys", "gc_sys", "other_sys"} {
-		fields["go_memstats_"+name+"_bytes"] = func(v float64) { u.Runtime += int64(v) }
-	}
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		name, value, _ := strings.Cut(lines.Text(), " ")
-		set := fields[name]
-		if set == nil {
-			continue
-		}
-		v, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-		if err != nil {
-			return Usage{}, fmt.Errorf("bench: metric %s: %w", name, err)
-		}
-		set(v)
-	}
-	if err := lines.Err(); err != nil {
+	text, err := io.ReadAll(r)
+	if err != nil {
 		return Usage{}, fmt.Errorf("bench: metrics: %w", err)
 	}
-	if seconds < 0 {
+	m := testbed.ParseMetrics(string(text))
+	seconds, hasCPU := m["process_cpu_seconds_total"]
+	if !hasCPU {
 		return Usage{}, errors.New("bench: the server does not export process_cpu_seconds_total; pass --pid instead")
 	}
-	u.CPU = time.Duration(seconds * float64(time.Second))
+	heap, isGo := m["go_memstats_heap_alloc_bytes"]
+	u := Usage{
+		CPU:   time.Duration(seconds * float64(time.Second)),
+		RSS:   int64(m["process_resident_memory_bytes"]),
+		Heap:  int64(heap),
+		Stack: int64(m["go_memstats_stack_inuse_bytes"]),
+		Go:    isGo,
+	}
+	for _, name := range []string{"mspan_inuse", "mcache_inuse", "buck_hash_sys", "gc_sys", "other_sys"} {
+		u.Runtime += int64(m["go_memstats_"+name+"_bytes"])
+	}
 	return u, nil
 }
 
-// procMeter reads the resource usage of a local process from /proc. See proc(5).
+// procMeter reads the resource usage of a local process from the kernel.
 type procMeter struct{ pid int }
 
 // Read implements Meter.
 func (m procMeter) Read(context.Context) (Usage, error) {
-	dir := filepath.Join("/proc", strconv.Itoa(m.pid))
-	stat, err := os.ReadFile(filepath.Join(dir, "stat"))
-	if err != nil {
+	rss, rssErr := testbed.ResidentBytes(m.pid)
+	cpu, cpuErr := testbed.CPUTime(m.pid)
+	if err := cmp.Or(rssErr, cpuErr); err != nil {
 		return Usage{}, fmt.Errorf("bench: server process: %w", err)
 	}
-	return parseStat(string(stat))
+	return Usage{CPU: cpu, RSS: rss}, nil
 }
 
 // Collect implements Meter.
 func (procMeter) Collect(context.Context) {}
-
-// parseStat extracts utime, stime and rss from the contents of /proc/PID/stat. It skips the
-// parenthesized process name, which may contain any character.
-func parseStat(stat string) (Usage, error) {
-	const (
-		hertz  = 100 // USER_HZ on every Linux platform that Go supports
-		utime  = 14 - 3
-		stime  = 15 - 3
-		rss    = 24 - 3
-		fields = rss + 1
-	)
-	f := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	if len(f) < fields {
-		return Usage{}, fmt.Errorf("bench: /proc stat has %d fields", len(f))
-	}
-	var n [fields]int64
-	for _, i := range []int{utime, stime, rss} {
-		var err error
-		if n[i], err = strconv.ParseInt(f[i], 10, 64); err != nil {
-			return Usage{}, fmt.Errorf("bench: /proc stat: %w", err)
-		}
-	}
-	return Usage{
-		CPU: time.Duration(n[utime]+n[stime]) * time.Second / hertz,
-		RSS: n[rss] * int64(os.Getpagesize()),
-	}, nil
-}
 
 // Memory holds values from /proc/meminfo, in bytes. See proc_meminfo(5).
 type Memory struct {

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -31,16 +33,17 @@ hawser_conns{shard="0"} 7
 	}
 }
 
-func TestParseStat(t *testing.T) {
-	const stat = "12 (a) b) c) S 1 2 3 4 5 6 7 8 9 10 150 50 0 0 20 0 9 0 100 1000000 3 18446744073709551615 1 1"
-	got, err := parseStat(stat)
-	if err != nil || got.CPU != 2*time.Second || got.RSS == 0 {
-		t.Errorf("got %+v, %v", got, err)
+func TestProcMeter(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has /proc")
 	}
-	for _, bad := range []string{"", "12 (x) S", strings.Replace(stat, "150", "x", 1)} {
-		if _, err := parseStat(bad); err == nil {
-			t.Errorf("%q: no error", bad)
-		}
+	got, err := NewMeter("", os.Getpid()).Read(t.Context())
+	if err != nil || got.CPU <= 0 || got.RSS < 1<<20 {
+		t.Errorf("got %+v, %v, want some CPU time and at least 1 MiB", got, err)
+	}
+	const unusedPid = 1 << 23 // above PID_MAX_LIMIT
+	if _, err := NewMeter("", unusedPid).Read(t.Context()); err == nil {
+		t.Error("a missing process was measured")
 	}
 }
 

@@ -2,8 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,17 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 )
 
 // StartTimeout is the time allowed for a process to become ready.
 const StartTimeout = 30 * time.Second
 
-const (
-	stopTimeout  = 15 * time.Second      // time allowed to exit after a signal
-	pollInterval = 50 * time.Millisecond // interval between readiness checks
-)
+// stopTimeout is the time allowed to exit after a signal.
+const stopTimeout = 15 * time.Second
 
 // Process is a child process of a benchmark. If the child is a server, its listen addresses are parsed
 // from its output.
@@ -32,19 +27,12 @@ type Process struct {
 	Name    string
 	command *exec.Cmd
 	log     *testbed.Tail
-	cleanup func()        // called after the process exits
-	found   chan struct{} // closed once Addrs is set
-
-	Addrs Addresses // immutable once the "found" channel is closed
+	cleanup func()    // called after the process exits
+	Addrs   Addresses // empty unless the child is a server
 }
 
-// Addresses holds the addresses that a server listens on. They are parsed from hawser's
-// "serving" log line or from the line that a comparison server prints at startup.
-type Addresses struct {
-	Edge  string `json:"edge"`
-	Admin string `json:"admin"`
-	NATS  string `json:"nats"`
-}
+// Addresses holds the addresses that a server listens on.
+type Addresses = testbed.Addresses
 
 // Launcher builds the command for a child process with the given arguments. Tests provide
 // their own Launcher to run a different binary.
@@ -73,10 +61,10 @@ func StartHawser(ctx context.Context, launch Launcher, more ...string) (*Process
 		return nil, fmt.Errorf("bench: %w", err)
 	}
 	cleanup := func() { _ = os.RemoveAll(dir) }
-	p, err := start(ctx, "hawser", launch, cleanup, append([]string{"serve",
-		"--node.data_dir=" + filepath.Join(dir, "data"), "--node.log_format=json", "--node.drain_timeout=1s",
-		"--edge.listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0", "--nats.listen=127.0.0.1:0", "--cluster.listen=127.0.0.1:0"},
-		slices.Concat(OpenToAll, more)...)...)
+	data := filepath.Join(dir, "data")
+	args := []string{"serve", "--node.data_dir=" + data, "--node.log_format=json", "--node.drain_timeout=1s"}
+	args = slices.Concat(args, testbed.AnyPorts("127.0.0.1"), OpenToAll, more)
+	p, err := start(ctx, "hawser", launch, cleanup, args...)
 	if err != nil {
 		cleanup()
 	}
@@ -103,34 +91,50 @@ func start(ctx context.Context, name string, launch Launcher, cleanup func(), ar
 
 // StartServer starts a server that prints its addresses, and waits until its /readyz succeeds.
 // If there is an error, the process has been stopped and cleaned up.
-func (p *Process) StartServer(ctx context.Context) error { return p.startServer(ctx, "/readyz") }
+func (p *Process) StartServer(ctx context.Context) error {
+	return p.StartServerAt(ctx, Addresses{}, "/readyz")
+}
 
 // StartServerAt is like StartServer for a server with known addresses. "health" is the path of
 // its health check.
 func (p *Process) StartServerAt(ctx context.Context, at Addresses, health string) error {
-	p.Addrs = at
-	close(p.found)
-	return p.startServer(ctx, health)
+	n := &testbed.Node{
+		ID:     p.Name,
+		Launch: func(...string) (*exec.Cmd, error) { return p.command, nil },
+		Edge:   at.Edge,
+		Admin:  at.Admin,
+		NATS:   at.NATS,
+		Health: health,
+	}
+	if err := n.Start(); err != nil {
+		p.cleanup()
+		return fmt.Errorf("bench: %w", err)
+	}
+	p.Process, p.log = n.Process(), n.Log
+	if err := awaitServer(ctx, n); err != nil {
+		p.Stop()
+		return fmt.Errorf("bench: %w", err)
+	}
+	p.Addrs = Addresses{Edge: n.Edge, Admin: n.Admin, NATS: n.NATS}
+	return nil
 }
 
-func (p *Process) startServer(ctx context.Context, health string) error {
-	if err := p.Start(p.findAddrs); err != nil {
-		p.cleanup()
-		return err
-	}
+// awaitServer waits until the addresses of a server are known and its health check succeeds.
+func awaitServer(ctx context.Context, n *testbed.Node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, StartTimeout, fmt.Errorf("not ready within %v", StartTimeout))
 	defer cancel()
-	if err := p.waitUntilReady(ctx, health); err != nil {
-		p.Stop()
-		return fmt.Errorf("bench: start %s: %w\n%s", p.Name, err, p.Output())
+	if n.Admin == "" {
+		if err := n.AwaitAddresses(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	return n.Await(ctx, nil)
 }
 
 // NewProcess returns a process that has not been started. Stop calls cleanup after the
 // process exits.
 func NewProcess(name string, command *exec.Cmd, cleanup func()) *Process {
-	return &Process{Name: name, command: command, cleanup: cleanup, found: make(chan struct{})}
+	return &Process{Name: name, command: command, cleanup: cleanup}
 }
 
 // Start starts the process. It calls onLine for each line of output, never concurrently.
@@ -140,38 +144,6 @@ func (p *Process) Start(onLine func(line string)) (err error) {
 		return fmt.Errorf("bench: start %s: %w", p.Name, err)
 	}
 	return nil
-}
-
-// findAddrs parses the server's listen addresses from a line of output, if the line
-// contains them.
-func (p *Process) findAddrs(text string) {
-	var addrs Addresses
-	if p.Addrs.Edge == "" && json.Unmarshal([]byte(text), &addrs) == nil && addrs.Edge != "" {
-		p.Addrs = addrs
-		close(p.found)
-	}
-}
-
-// waitUntilReady waits until the process has printed its addresses and its health check
-// succeeds.
-func (p *Process) waitUntilReady(ctx context.Context, health string) error {
-	select {
-	case <-p.found:
-	case <-p.Exited():
-		return fmt.Errorf("process exited: %w", errors.Join(p.Wait(), errors.New("it never started listening")))
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-	for {
-		response, err := get(ctx, "http://"+p.Addrs.Admin+health)
-		if err == nil {
-			_ = response.Body.Close()
-			return nil
-		}
-		if !ticks.Sleep(ctx, pollInterval) {
-			return errors.Join(context.Cause(ctx), err)
-		}
-	}
 }
 
 // Stop interrupts the process and waits for it to exit. It kills the process if stopTimeout
