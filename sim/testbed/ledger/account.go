@@ -54,6 +54,17 @@ func (d *Deliveries) Add(other Deliveries) {
 	d.Excused += other.Excused
 }
 
+// Since returns by how much the counters have grown since an earlier reading.
+func (d Deliveries) Since(earlier Deliveries) Deliveries {
+	return Deliveries{
+		Received: d.Received - earlier.Received,
+		Missed:   d.Missed - earlier.Missed,
+		Lost:     d.Lost - earlier.Lost,
+		Repeated: d.Repeated - earlier.Repeated,
+		Excused:  d.Excused - earlier.Excused,
+	}
+}
+
 // Account records what one client receives from one feed. Call its methods in the order of the client's events.
 type Account struct {
 	feed *Feed                 // immutable
@@ -108,6 +119,14 @@ func (a *Account) Feed() *Feed { return a.feed }
 func (a *Account) Deliveries() Deliveries {
 	defer a.lock()()
 	return a.counts
+}
+
+// Undelivered returns how many confirmed publications have not arrived in order, with or without a notice.
+// The feed's class must be History, and its publisher must have finished.
+func (a *Account) Undelivered() uint64 {
+	defer a.lock()()
+	inOrder := a.counts.Received - min(a.counts.Received, a.counts.Repeated)
+	return a.feed.confirmed - min(a.feed.confirmed, inOrder)
 }
 
 // Subscribed records that the server has confirmed the subscription, for the first time or again.

@@ -62,6 +62,16 @@ func (l *Ledger) Violations() (first []Violation, total int) {
 	return slices.Clone(l.violations), l.total
 }
 
+// Deliveries returns the sum of the counters of all accounts.
+func (l *Ledger) Deliveries() (sum Deliveries) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, a := range l.accounts {
+		sum.Add(a.counts)
+	}
+	return sum
+}
+
 // Exception describes a case that a guarantee does not cover. Its functions must not call the ledger.
 type Exception struct {
 	// Loss, if set, reports whether a client may silently miss a publication without history that the

@@ -37,6 +37,27 @@ func TestSequence(t *testing.T) {
 	}
 }
 
+func TestTotals(t *testing.T) {
+	var l Ledger
+	f := l.AddFeed(Feed{Name: "acme/news", Class: History})
+	a, b := f.Open(Client{Recovers: true}), f.Open(Client{Recovers: true})
+	a.Subscribed()
+	b.Subscribed()
+	f.BeginMany(3)
+	f.Confirm("")
+	a.Received(f.Payload(1))
+	before := l.Deliveries()
+	a.Received(f.Payload(1))
+	b.Received(f.Payload(1))
+	b.Received(f.Payload(3))
+	if got, want := l.Deliveries().Since(before), (Deliveries{Received: 3, Lost: 1, Repeated: 1}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if a.Undelivered() != 2 || b.Undelivered() != 1 {
+		t.Errorf("got %d and %d undelivered publications, want 2 and 1", a.Undelivered(), b.Undelivered())
+	}
+}
+
 // play records the events of a script for one client, closes a checkpoint, and returns the violated guarantees.
 // "p" is a confirmed publication, "try" is an unconfirmed one, and a number is a delivery.
 func play(properties Feed, c Client, script string) (violated string, counts Deliveries) {
