@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/centrifugal/protocol"
+
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -38,8 +40,8 @@ const (
 func (a *audit) requestMembers(p *peer) {
 	room := a.room.Feed().Name
 	if a.isCentrifugo {
-		request := appendBytesField(nil, centrifugoChannel, []byte(room))
-		p.loop.send(p, p.loop.opcode, appendCentrifugoCommand(nil, memberListID, centrifugoPresence, request))
+		command := &protocol.Command{Id: memberListID, Presence: &protocol.PresenceRequest{Channel: room}}
+		p.loop.send(p, p.loop.opcode, appendCentrifugoCommand(nil, command))
 		return
 	}
 	request := &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: room}}
@@ -79,10 +81,8 @@ func (p *population) hasMemberLists() bool {
 // notice, and how many have arrived twice or out of order. The traffic must have finished.
 func (p *population) countPersonalFaults() (lost, repeated uint64) {
 	for _, client := range p.clients.all {
-		_, confirmed := client.audit.personal.Feed().Progress()
-		d := client.audit.personal.Deliveries()
-		lost += confirmed - min(confirmed, d.Received-min(d.Received, d.Repeated))
-		repeated += d.Repeated
+		lost += client.audit.personal.Undelivered()
+		repeated += client.audit.personal.Deliveries().Repeated
 	}
 	return lost, repeated
 }

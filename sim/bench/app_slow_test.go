@@ -43,12 +43,12 @@ func TestPersonalFaults(t *testing.T) {
 	for _, n := range []uint64{1, 2, 2} {
 		result.Publications = append(result.Publications, &protocol.Publication{Offset: n, Data: feed.Payload(n)})
 	}
-	reply, err := protocol.NewProtobufReplyEncoder().Encode(&protocol.Reply{Id: personalID, Subscribe: result})
+	reply, err := protocol.NewProtobufReplyEncoder().Encode(&protocol.Reply{Id: firstSubscribeID, Subscribe: result})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.loop.mu.Lock()
-	err = a.handleCentrifugoReply(p, reply)
+	err = centrifugal{}.handleReply(p, reply)
 	r.loop.mu.Unlock()
 	if lost, repeated := a.population.countPersonalFaults(); err != nil || lost != 1 || repeated != 1 {
 		t.Errorf("got %d lost, %d repeated and the error %v, want 1 lost and 1 repeated", lost, repeated, err)

@@ -5,9 +5,6 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-
-	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/codec"
 )
 
 // maxPrivateChannels is the upper limit for --channels. It is below hawser's default limit on
@@ -66,10 +63,5 @@ func (p *peer) handleSubscribed() {
 	}
 	p.private++
 	channel, id := fmt.Sprintf("bench.private.%d-%d", p.index, p.private), uint32(100+p.private)
-	if d := l.swarm.dialect; d != nil {
-		l.send(p, l.opcode, d.encodeSubscribe(id, channel))
-		return
-	}
-	l.send(p, l.opcode, codec.AppendClient(nil, l.codec, &clientv1.ClientMessage{Id: id,
-		Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: channel}}}))
+	l.send(p, l.opcode, p.dialect().encodeSubscribe(id, channel))
 }

@@ -26,7 +26,7 @@ type roaming struct {
 func newRoaming(t *testing.T) *roaming {
 	t.Helper()
 	r := &roaming{t: t, engine: new(scripted)}
-	s := &swarm{epoch: time.Now(), slots: make(chan struct{}, 4), engine: r.engine}
+	s := &swarm{epoch: time.Now(), slots: make(chan struct{}, 4), engine: r.engine, dialect: native{codec.Proto}}
 	r.loop = &loop{swarm: s, codec: codec.Proto, opcode: frame.Binary, masks: rand.New(rand.NewPCG(1, 1))}
 	s.loops = []*loop{r.loop}
 	var nodes []netip.AddrPort

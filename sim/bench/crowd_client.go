@@ -111,12 +111,8 @@ func (s *swarm) pingAll(ctx context.Context, most time.Duration) error {
 			}
 		}
 	})
-	for begin := s.now(); s.pingResponseCount() < asked && s.now()-begin < most; {
-		if err := pause(ctx, time.Millisecond); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := s.await(ctx, asked, most, s.pingResponseCount)
+	return err
 }
 
 // pingResponseCount returns the number of ping responses since the last call to takeCounts.

@@ -23,12 +23,22 @@
 //   - The app benchmark measures a typical application on three nodes of hawser and of
 //     Centrifugo (app.go). It has one population, in the command's own process, whose rooms
 //     also have presence (app_clients.go).
-//   - A dialect is the client protocol of another product: Centrifugo (dialect.go and
-//     dialect_json.go), Pusher (dialect_json.go) or the Bun server (product_bun.go). With
-//     --dialects, the same clients also measure hawser (target_dialects.go).
+//   - A dialect is a client protocol: that of hawser (dialect_native.go), Centrifugo (dialect_centrifugo.go
+//     and dialect_json.go), Pusher (dialect_json.go) or the Bun server (product_bun.go). With
+//     --dialects, the clients for Centrifugo and Pusher also measure hawser (target_dialects.go).
 //   - A meter reads a server's CPU and memory usage from /metrics or /proc (package
 //     server).
 //   - A stamp is the sequence number and send time at the start of each payload (stamp.go).
+//
+// # The client
+//
+// All benchmarks generate their load with the peer. Unlike the clients of package subscriber, it needs
+// no goroutine or read buffer of its own, so one machine can hold hundreds of thousands. A roamer adds
+// reconnects to it, and an audit adds recovery. Package ledger classifies all deliveries: a peer has a
+// ledger.Sequence, and an audit has a ledger.Account for each channel with traffic.
+//
+// Only the cluster benchmark's drop phase uses the Go SDK, because it measures the SDK's reconnects.
+// It must cut both connections of a client that is moving, whereas a subscriber cuts only the newest.
 //
 // # Interpreting the results
 //

@@ -62,7 +62,6 @@ type tally struct {
 	failed     int // number of connections that closed early or never subscribed
 	ready      int // number of connections currently subscribed; not reset by takeCounts
 	received   int
-	unstamped  int // number of publications that lacked a valid sequence number and send time
 	duplicated int
 	reordered  int
 	refused    int // number of error responses
@@ -115,46 +114,15 @@ func (l *loop) handleData(p *peer, b []byte) {
 
 // join sends the connect and subscribe commands in one frame. The caller must hold mu.
 func (l *loop) join(p *peer) {
-	if d := l.swarm.dialect; d != nil {
-		if hello := d.encodeHello(p); hello != nil {
-			l.send(p, l.opcode, hello)
-		}
-		return
+	if message := p.dialect().encodeHello(p); message != nil {
+		l.send(p, l.opcode, message)
 	}
-	connect := &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{
-		Token: l.swarm.token, ResumeToken: p.visit.resumeToken(), ClientName: "hawser-bench"}}}
-	subscribe := &clientv1.ClientMessage{Id: 2, Body: &clientv1.ClientMessage_Subscribe{
-		Subscribe: &clientv1.Subscribe{Channel: p.channel}}}
-	b := l.body[:0]
-	if l.codec == codec.JSON {
-		b = append(b, '[')
-	}
-	b = codec.AppendClient(b, l.codec, connect)
-	if l.codec == codec.JSON {
-		b = append(b, ',')
-	}
-	b = codec.AppendClient(b, l.codec, subscribe)
-	if l.codec == codec.JSON {
-		b = append(b, ']')
-	}
-	l.body = b
-	l.send(p, l.opcode, b)
 }
 
 // publish sends data to the peer's own channel. The caller must hold mu.
 func (l *loop) publish(p *peer, data []byte) {
-	l.body = l.appendPublish(l.body[:0], p.channel, data)
+	l.body = p.dialect().appendPublish(l.body[:0], p.channel, data)
 	l.send(p, l.opcode, l.body)
-}
-
-// appendPublish appends a publish command to b. A command for hawser has ID 0, so the server
-// responds only if it rejects the command.
-func (l *loop) appendPublish(b []byte, channel string, data []byte) []byte {
-	if d := l.swarm.dialect; d != nil {
-		return d.appendPublish(b, channel, data)
-	}
-	return codec.AppendClient(b, l.codec, &clientv1.ClientMessage{
-		Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: channel, Data: data}}})
 }
 
 // sendPing sends a ping command to verify that the session is alive. The caller must hold
@@ -232,7 +200,6 @@ func (l *loop) handleError(p *peer, e *clientv1.Error) {
 func (l *loop) recordStamp(p *peer, data []byte) (sent time.Duration, ok bool) {
 	number, sent, ok := readStamp(data)
 	if !ok {
-		l.tally.unstamped++
 		return 0, false
 	}
 	switch p.order.Record(uint64(number) + 1) {
@@ -311,7 +278,6 @@ func (t *tally) add(other *tally) {
 	t.failed += other.failed
 	t.ready += other.ready
 	t.received += other.received
-	t.unstamped += other.unstamped
 	t.duplicated += other.duplicated
 	t.reordered += other.reordered
 	t.refused += other.refused

@@ -9,13 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
-	clientv1 "hawser/proto/client/v1"
-
 	"hawser/edge/frame"
 	"hawser/proto/cause"
-	"hawser/proto/codec"
 	"hawser/sim/bench/bare"
 	"hawser/sim/testbed/ledger"
 )
@@ -46,7 +41,6 @@ type phase uint8
 const (
 	upgrading  phase = iota // waiting for the TCP connection or the upgrade response
 	connecting              // the connect and subscribe commands were sent
-	joining                 // connected but not yet subscribed
 	ready                   // subscribed
 	stalled                 // subscribed, but the client has deliberately stopped reading
 	gone                    // closed by the client or the server
@@ -145,7 +139,7 @@ func (p *peer) handleFrame(h frame.Header, payload []byte) error {
 	case h.Op.Control():
 		return nil
 	case h.FIN && h.Op != frame.Continuation:
-		return p.handleMessage(payload)
+		return p.dialect().handleMessage(p, payload)
 	}
 	if p.text = append(p.text, payload...); len(p.text) > maxMessage {
 		return fmt.Errorf("message exceeds %d bytes", maxMessage)
@@ -155,7 +149,7 @@ func (p *peer) handleFrame(h frame.Header, payload []byte) error {
 	}
 	whole := p.text
 	p.text = nil
-	return p.handleMessage(whole)
+	return p.dialect().handleMessage(p, whole)
 }
 
 func closeError(payload []byte) error {
@@ -166,100 +160,18 @@ func closeError(payload []byte) error {
 	return fmt.Errorf("closed by the server: %d %s", code, payload[2:])
 }
 
-// handleMessage processes the payload of one message. Almost all messages are protobuf
-// publications, so these are handled by a fast path that avoids full decoding.
-func (p *peer) handleMessage(payload []byte) error {
-	if d := p.loop.swarm.dialect; d != nil {
-		return d.handleMessage(p, payload)
+// audit returns the audit of the peer's client, or nil if the client has none.
+func (p *peer) audit() *audit {
+	if p.visit == nil {
+		return nil
 	}
-	if p.loop.codec == codec.Proto {
-		for len(payload) > 0 {
-			data, size := publicationData(payload)
-			if size == 0 {
-				break
-			}
-			p.loop.handlePublication(p, data)
-			payload = payload[size:]
-		}
-		if len(payload) == 0 {
-			return nil
-		}
-	}
-	messages, err := codec.DecodeServer(p.loop.codec, payload)
-	if err != nil {
-		return err
-	}
-	for _, m := range messages {
-		if err := p.handleServerMessage(m); err != nil {
-			return err
-		}
-	}
-	return nil
+	return p.visit.client.audit
 }
 
-func (p *peer) handleServerMessage(m *clientv1.ServerMessage) error {
-	p.visit.handleMessage(m)
-	switch body := m.Body.(type) {
-	case *clientv1.ServerMessage_Connected:
-		p.phase = joining
-	case *clientv1.ServerMessage_Subscribed:
-		p.handleSubscribed()
-	case *clientv1.ServerMessage_Publication:
-		p.loop.handlePublication(p, body.Publication.Data)
-	case *clientv1.ServerMessage_Pong:
-		p.loop.recordPingResponse(p)
-	case *clientv1.ServerMessage_Error:
-		if p.phase != ready {
-			return fmt.Errorf("rejected by the server: %d %s", body.Error.Code, body.Error.Message)
-		}
-		p.loop.handleError(p, body.Error)
-	case *clientv1.ServerMessage_Unsubscribed:
-		return fmt.Errorf("unsubscribed by the server: %s", body.Unsubscribed.GetError().GetMessage())
+// dialect returns the peer's protocol. Only audited clients can differ from their swarm.
+func (p *peer) dialect() dialect {
+	if a := p.audit(); a != nil && a.isCentrifugo {
+		return centrifugal{}
 	}
-	return nil
-}
-
-// Field numbers from client.proto that publicationData uses.
-const (
-	fieldPublication = 10 // field of the ServerMessage message
-	fieldData        = 3  // field of the Publication message
-)
-
-// publicationData parses the encoded publication at the start of b and returns its data and
-// its total encoded size. The size is 0 if b does not start with a complete publication.
-func publicationData(b []byte) (data []byte, size int) {
-	if b[0] != codec.TypePublication {
-		return nil, 0
-	}
-	length, n := binary.Uvarint(b[1:])
-	if n <= 0 || length > uint64(len(b)-1-n) {
-		return nil, 0
-	}
-	record := b[1+n:][:length]
-	publication, ok := findField(record, fieldPublication)
-	if !ok {
-		return nil, 0
-	}
-	data, _ = findField(publication, fieldData)
-	return data, 1 + n + int(length)
-}
-
-// findField returns the contents of a length-delimited protobuf field.
-func findField(b []byte, number protowire.Number) ([]byte, bool) {
-	for len(b) > 0 {
-		num, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return nil, false
-		}
-		b = b[n:]
-		if num == number && kind == protowire.BytesType {
-			v, n := protowire.ConsumeBytes(b)
-			return v, n >= 0
-		}
-		if n = protowire.ConsumeFieldValue(num, kind, b); n < 0 {
-			return nil, false
-		}
-		b = b[n:]
-	}
-	return nil, false
+	return p.loop.swarm.dialect
 }

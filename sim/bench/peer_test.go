@@ -47,6 +47,7 @@ func newScripted(t *testing.T, p codec.Protocol) (*swarm, *loop, *peer, *scripte
 	}
 	e := new(scripted)
 	s := &swarm{request: upgradeRequest(u, p.Subprotocol()), epoch: time.Now(), slots: make(chan struct{}, 1), engine: e}
+	s.dialect = native{p}
 	op := frame.Binary
 	if p.Text() {
 		op = frame.Text

@@ -63,7 +63,7 @@ func dialSocket(ctx context.Context, c swarmConfig, channel string) (publisher, 
 // publish queues one frame. It uses an all-zero masking key, which is valid and cheap to apply.
 func (p *socketPublisher) publish(data []byte) error {
 	l := p.swarm.loops[0]
-	p.out = frame.AppendMasked(p.out, l.opcode, l.appendPublish(nil, p.channel, data), [4]byte{})
+	p.out = frame.AppendMasked(p.out, l.opcode, p.swarm.dialect.appendPublish(nil, p.channel, data), [4]byte{})
 	return nil
 }
 

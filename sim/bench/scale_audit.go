@@ -11,7 +11,6 @@ import (
 
 	"hawser/edge/auth"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/codec"
 	"hawser/sim/testbed/ledger"
 )
 
@@ -46,93 +45,56 @@ type subscriptions struct {
 	hasMembers   bool
 }
 
-// audited implements hawser's protobuf protocol for clients that have an audit. Like an SDK, they recover
-// their personal channel from its position. For Centrifugo clients, it delegates to scale_centrifugo.go.
-type audited struct{}
-
-var _ dialect = audited{}
-
-func (audited) subprotocol() string { return codec.Proto.Subprotocol() }
-
-func (audited) encodeSubscribe(_ uint32, channel string) []byte {
-	return appendSubscribe(nil, &clientv1.Subscribe{Channel: channel})
-}
-
-func (audited) appendPublish(b []byte, channel string, data []byte) []byte {
-	publish := &clientv1.Publish{Channel: channel, Data: data}
-	return codec.AppendClient(b, codec.Proto, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Publish{Publish: publish}})
-}
-
-func (audited) encodeHello(p *peer) []byte {
-	a := p.visit.client.audit
-	isApp, grants := a.population.plan.App != nil, []string{">"}
-	if isApp {
-		grants = []string{p.channel, a.room.Feed().Name}
+// signToken returns a token for the client's next connection.
+func (a *audit) signToken() (string, error) {
+	personal, grants := a.personal.Feed().Name, []string{">"}
+	if a.population.plan.App != nil {
+		grants = []string{personal, a.room.Feed().Name}
 	}
-	token, err := auth.Mint(auth.MintOptions{
+	return auth.Mint(auth.MintOptions{
 		Tenant:    scaleTenant,
-		User:      strings.TrimPrefix(p.channel, appPersonalPrefix),
+		User:      strings.TrimPrefix(personal, appPersonalPrefix),
 		Subscribe: grants,
 		Secret:    a.population.secret,
 		TTL:       24 * time.Hour,
 	})
-	if err != nil {
-		p.loop.fail(p, fmt.Errorf("sign a token: %w", err))
-		return nil
-	}
-	p.visit.subscriptions.seq = a.position.GetSeq()
-	if a.isCentrifugo {
-		return a.encodeCentrifugoHello(p, token)
-	}
-	connect := &clientv1.Connect{Token: token, ResumeToken: p.visit.resumeToken(), ClientName: "hawser-bench"}
-	b := codec.AppendClient(nil, codec.Proto, &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: connect}})
-	b = appendSubscribe(b, &clientv1.Subscribe{Channel: p.channel, Since: a.position})
-	b = appendSubscribe(b, &clientv1.Subscribe{Channel: a.room.Feed().Name, Presence: isApp})
-	for i := range a.population.plan.Channels {
-		b = appendSubscribe(b, &clientv1.Subscribe{Channel: p.channel + "." + strconv.Itoa(i)})
-	}
-	return b
 }
 
-func (audited) handleMessage(p *peer, payload []byte) error {
-	a := p.visit.client.audit
-	if a.isCentrifugo {
-		return forEachCentrifugoReply(p, payload, a.handleCentrifugoReply)
+// beginSubscriptions returns the subscriptions of a new connection. Like an SDK, the connection
+// recovers the personal channel from the client's position.
+func (a *audit) beginSubscriptions(p *peer) []*clientv1.Subscribe {
+	p.visit.subscriptions.seq = a.position.GetSeq()
+	all := []*clientv1.Subscribe{
+		{Channel: p.channel, Since: a.position},
+		{Channel: a.room.Feed().Name, Presence: a.population.plan.App != nil},
 	}
-	messages, err := codec.DecodeServer(codec.Proto, payload)
-	if err != nil {
-		return err
+	for i := range a.population.plan.Channels {
+		all = append(all, &clientv1.Subscribe{Channel: p.channel + "." + strconv.Itoa(i)})
 	}
-	for _, m := range messages {
-		p.visit.handleMessage(m)
-		switch body := m.Body.(type) {
-		case *clientv1.ServerMessage_Connected:
-			p.phase, a.session = joining, body.Connected.Session
-		case *clientv1.ServerMessage_Subscribed:
-			a.handleSubscribed(p, body.Subscribed, m.Id != 0)
-		case *clientv1.ServerMessage_Publication:
-			a.handlePublication(p, body.Publication)
-		case *clientv1.ServerMessage_Direct:
-			p.loop.tally.received++
-		case *clientv1.ServerMessage_Degraded:
-			if p.visit.subscriptions.degraded = body.Degraded.On; p.phase == ready {
-				a.setDegraded(body.Degraded.On)
-			}
-		case *clientv1.ServerMessage_Presence:
-			a.handleMembers(p)
-		case *clientv1.ServerMessage_Join, *clientv1.ServerMessage_Leave:
-			a.countPresenceEvent()
-		case *clientv1.ServerMessage_Error:
-			if m.Id == memberListID {
-				a.retryMembers(p)
-				continue
-			}
-			return fmt.Errorf("rejected by the server: %d %s", body.Error.Code, body.Error.Message)
-		case *clientv1.ServerMessage_Unsubscribed:
-			return fmt.Errorf("unsubscribed by the server: %s", body.Unsubscribed.GetError().GetMessage())
+	return all
+}
+
+// handleMessage records a message in hawser's protocol.
+func (a *audit) handleMessage(p *peer, m *clientv1.ServerMessage) {
+	switch body := m.Body.(type) {
+	case *clientv1.ServerMessage_Connected:
+		a.session = body.Connected.Session
+	case *clientv1.ServerMessage_Subscribed:
+		a.handleSubscribed(p, body.Subscribed, m.Id != 0)
+	case *clientv1.ServerMessage_Publication:
+		a.handlePublication(p, body.Publication)
+	case *clientv1.ServerMessage_Direct:
+		p.loop.tally.received++
+	case *clientv1.ServerMessage_Degraded:
+		p.visit.subscriptions.degraded = body.Degraded.On
+		if p.phase == ready {
+			a.setDegraded(body.Degraded.On)
 		}
+	case *clientv1.ServerMessage_Presence:
+		a.handleMembers(p)
+	case *clientv1.ServerMessage_Join, *clientv1.ServerMessage_Leave:
+		a.countPresenceEvent()
 	}
-	return nil
 }
 
 // handleSubscribed processes the response to a subscription, or a pushed position.

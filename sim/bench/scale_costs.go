@@ -144,7 +144,8 @@ func (p *population) subscriber(prefix string) func(context.Context, int) error 
 		for _, client := range p.clients.all {
 			var b []byte
 			for i := range each {
-				b = appendSubscribe(b, &clientv1.Subscribe{Channel: costChannel(prefix, client, i)})
+				s := &clientv1.Subscribe{Channel: costChannel(prefix, client, i)}
+				b = native{codec.Proto}.appendSubscribe(b, firstSubscribeID, s) // the responses are only counted
 			}
 			client.loop.mu.Lock()
 			if client.active != nil {
@@ -154,11 +155,6 @@ func (p *population) subscriber(prefix string) func(context.Context, int) error 
 		}
 		return p.awaitTally(ctx, each, func(t *tally) int { return t.answered })
 	}
-}
-
-func appendSubscribe(b []byte, s *clientv1.Subscribe) []byte {
-	const id = 2 // the clients match the responses by their channel
-	return codec.AppendClient(b, codec.Proto, &clientv1.ClientMessage{Id: id, Body: &clientv1.ClientMessage_Subscribe{Subscribe: s}})
 }
 
 // sender returns an operation that sends messages to every client, in batches through one node after another.

@@ -99,13 +99,12 @@ func newPopulation(plan populationPlan) (*population, error) {
 		return nil, err
 	}
 	p.swarm, err = newSwarm(swarmConfig{
-		url:     u,
-		codec:   codec.Proto,
-		dialect: audited{},
-		engine:  plan.Engine,
-		window:  plan.Window,
-		source:  1 + plan.First/sourcePorts, // the nodes use the first address
-		tls:     secure,
+		url:    u,
+		codec:  codec.Proto,
+		engine: plan.Engine,
+		window: plan.Window,
+		source: 1 + plan.First/sourcePorts, // the nodes use the first address
+		tls:    secure,
 	})
 	if err != nil {
 		return nil, err
@@ -207,18 +206,8 @@ func (p *population) check(ctx context.Context) scaleCounts {
 
 // addLedgerCounts adds what the ledger has recorded since the previous call.
 func (p *population) addLedgerCounts(c *scaleCounts) {
-	var sum ledger.Deliveries
-	for _, client := range p.clients.all {
-		sum.Add(client.audit.personal.Deliveries())
-		sum.Add(client.audit.room.Deliveries())
-	}
-	c.Deliveries = ledger.Deliveries{
-		Received: sum.Received - p.deliveries.Received,
-		Missed:   sum.Missed - p.deliveries.Missed,
-		Lost:     sum.Lost - p.deliveries.Lost,
-		Repeated: sum.Repeated - p.deliveries.Repeated,
-		Excused:  sum.Excused - p.deliveries.Excused,
-	}
+	sum := p.ledger.Deliveries()
+	c.Deliveries = sum.Since(p.deliveries)
 	first, total := p.ledger.Violations()
 	for _, v := range first[min(p.violations, len(first)):] {
 		c.Examples = append(c.Examples, v.String())

@@ -65,15 +65,16 @@ func TestCentrifugoAudit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := a.handleCentrifugoReply(p, b); err != nil {
+			if err := (centrifugal{}).handleReply(p, b); err != nil {
 				r.loop.fail(p, err)
 			}
 		}
 	}
 	personal := func(offset uint64) *protocol.Reply {
-		return &protocol.Reply{Id: personalID, Subscribe: &protocol.SubscribeResult{Epoch: "e", Offset: offset, Recovered: offset > 0}}
+		result := &protocol.SubscribeResult{Epoch: "e", Offset: offset, Recovered: offset > 0}
+		return &protocol.Reply{Id: firstSubscribeID, Subscribe: result}
 	}
-	room := &protocol.Reply{Id: roomID, Subscribe: new(protocol.SubscribeResult)}
+	room := &protocol.Reply{Id: firstSubscribeID + 1, Subscribe: new(protocol.SubscribeResult)}
 	publication := func(n uint64) *protocol.Reply {
 		return &protocol.Reply{Push: &protocol.Push{Channel: "c", Pub: &protocol.Publication{Offset: 10 * n, Data: feed.Payload(n)}}}
 	}
@@ -85,9 +86,9 @@ func TestCentrifugoAudit(t *testing.T) {
 	says(first, &protocol.Reply{Push: &protocol.Push{Channel: "c", Unsubscribe: &protocol.Unsubscribe{Code: 2500}}})
 
 	second := r.dialed(2, "127.0.0.1:2")
-	hello := protocol.NewProtobufCommandDecoder(a.encodeCentrifugoHello(second, "token"))
-	connect, _ := hello.Decode()
-	subscribe, _ := hello.Decode()
+	commands := protocol.NewProtobufCommandDecoder(encodeCentrifugoHello(hello{"token", a.beginSubscriptions(second)}))
+	connect, _ := commands.Decode()
+	subscribe, _ := commands.Decode()
 	if s := subscribe.GetSubscribe(); connect.GetConnect().GetToken() != "token" || !s.GetRecover() || s.GetEpoch() != "e" || s.GetOffset() != 10 {
 		t.Errorf("got the commands %v and %v, want a token and recovery from offset 10 of epoch e", connect, subscribe)
 	}

@@ -71,7 +71,6 @@ func newAudited(t *testing.T) (*roaming, *audit) {
 		clients: r.all,
 		traffic: new(scaleTraffic),
 	}
-	r.loop.swarm.dialect = audited{}
 	p.openAccounts()
 	return r, r.all.all[0].audit
 }

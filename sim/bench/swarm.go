@@ -33,7 +33,7 @@ type swarm struct {
 	addr    netip.AddrPort // address of the server under test
 	token   string
 	request []byte
-	dialect dialect     // client protocol of another product; nil for hawser
+	dialect dialect     // see peer.dialect
 	epoch   time.Time   // reference time from which all timestamps and durations are measured
 	source  int         // index of the first 127.0.0.x source address
 	tls     *tls.Config // nil without TLS
@@ -78,9 +78,8 @@ const sourcePorts = 10_000
 func sourceAddrCount(n int) int { return 1 + n/sourcePorts }
 
 func newSwarm(c swarmConfig) (*swarm, error) {
-	subprotocol := c.codec.Subprotocol()
-	if c.dialect != nil {
-		subprotocol = c.dialect.subprotocol()
+	if c.dialect == nil {
+		c.dialect = native{c.codec}
 	}
 	s := &swarm{
 		addr:    c.addr,
@@ -88,7 +87,7 @@ func newSwarm(c swarmConfig) (*swarm, error) {
 		dialect: c.dialect,
 		tls:     c.tls,
 		ciphers: tlsrecord.NewCache(c.ciphers),
-		request: upgradeRequest(c.url, subprotocol),
+		request: upgradeRequest(c.url, c.dialect.subprotocol()),
 		epoch:   time.Now(),
 		source:  c.source,
 
