@@ -47,6 +47,11 @@
 // connection, the deadline is extended until the L2 deadline after that fault. During a split
 // of external NATS servers, it is extended until 15 s after the split ends.
 //
+// These checks cannot use package testbed/ledger, which requires one publisher per channel that numbers
+// its publications consecutively. A scenario's channel has concurrent publishers, so only the server's
+// positions define its order. That package also reads the clock, whereas a checker takes all times from
+// the events, so that a replay has the same result.
+//
 // # State checks
 //
 // A view is the map of a state channel at one position, as a client or the stream has it.

@@ -3,6 +3,11 @@
 // share this package, so their events have the same meaning. Tier S0 uses its tenants,
 // channels and channel rules.
 //
+// The clients of package testbed/subscriber have a different job: each follows one channel and reports
+// to a ledger. The clients here also publish, follow several channels, take their random choices from
+// the run's seed, and record the sockets, sessions and positions that package check needs. Both packages
+// use the Go SDK. Hostile clients write their own frames, because no library sends invalid ones.
+//
 // # Terms
 //
 //   - A crowd is the group of clients defined by one `clients` line in a scenario.
