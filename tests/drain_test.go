@@ -12,6 +12,7 @@ import (
 
 	"hawser/edge/client"
 	"hawser/proto/cause"
+	"hawser/sim/testbed"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -29,7 +30,7 @@ type fleet struct {
 
 // newFleet connects n clients and subscribes them to the channel "news". Half of the
 // clients use each protocol.
-func newFleet(t *testing.T, b *harness.Balancer, n int) *fleet {
+func newFleet(t *testing.T, b *testbed.Balancer, n int) *fleet {
 	t.Helper()
 	f := &fleet{t: t}
 	for i := range n {
@@ -56,22 +57,7 @@ func newFleet(t *testing.T, b *harness.Balancer, n int) *fleet {
 // each calls the do function for every client, with limited concurrency.
 func (f *fleet) each(do func(i int, c *client.Client) error) {
 	f.t.Helper()
-	const workers = 16
-	errs := make([]error, workers)
-	var group sync.WaitGroup
-	for w := range workers {
-		group.Go(func() {
-			for i := w; i < len(f.clients) && errs[w] == nil; i += workers {
-				errs[w] = do(i, f.clients[i])
-			}
-		})
-	}
-	group.Wait()
-	for _, err := range errs {
-		if err != nil {
-			f.t.Fatal(err)
-		}
-	}
+	harness.InParallel(f.t, len(f.clients), 16, func(i int) error { return do(i, f.clients[i]) })
 }
 
 func (f *fleet) lost(why *client.DisconnectError) {
@@ -121,8 +107,8 @@ func TestTerm(t *testing.T) {
 	const clients, rate = 500, 250
 	s := harness.Setup{Config: resumable, Args: []string{fmt.Sprintf("--node.drain_rate=%d", rate)}}
 	h := harness.Start(t, s)
-	b := new(harness.Balancer)
-	b.Route(h.Edge)
+	b := new(testbed.Balancer)
+	b.Route("node", h.Edge)
 	f := newFleet(t, b, clients)
 	sessions := make(map[string]bool, clients)
 	for _, c := range f.clients {
@@ -130,7 +116,7 @@ func TestTerm(t *testing.T) {
 	}
 	raw, _ := harness.ConnectRaw(t, h, "")
 
-	b.Route("")
+	b.Route("node", "")
 	h.Signal(syscall.SIGTERM)
 	if code, last := raw.Closed(); code != cause.Shutdown || last.Disconnect == nil ||
 		last.Disconnect.Code != int(cause.Shutdown) || !last.Disconnect.Reconnect || last.Disconnect.RetryAfterMs <= 0 {
@@ -149,7 +135,7 @@ func TestTerm(t *testing.T) {
 	checkPace(t, h, clients, rate)
 
 	next := harness.Start(t, s)
-	b.Route(next.Edge)
+	b.Route("node", next.Edge)
 	f.awaitBack()
 	for _, c := range f.clients {
 		if s := c.Session(); !s.Resumed || !sessions[s.ID] {
@@ -221,10 +207,10 @@ func TestKill(t *testing.T) {
 	const clients = 50
 	s := harness.Setup{Config: resumable}
 	h := harness.Start(t, s)
-	b := new(harness.Balancer)
-	b.Route(h.Edge)
+	b := new(testbed.Balancer)
+	b.Route("node", h.Edge)
 	f := newFleet(t, b, clients)
-	b.Route("")
+	b.Route("node", "")
 	h.Kill()
 	for _, why := range f.awaitLosses() {
 		if why.Code != cause.PeerLost {
@@ -232,7 +218,7 @@ func TestKill(t *testing.T) {
 		}
 	}
 	next := harness.Start(t, s)
-	b.Route(next.Edge)
+	b.Route("node", next.Edge)
 	f.awaitBack()
 	harness.PublishFire(t, harness.ConnectApp(t, next.NATS), "news", []byte(`"back"`))
 	for _, s := range f.sinks {

@@ -19,8 +19,7 @@ import (
 )
 
 // handshake is a client's WebSocket upgrade request.
-const handshake = "GET /ws/demo HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n" +
-	"Sec-WebSocket-Key: AQIDBAUGBwgJCgsMDQ4PEA==\r\nSec-WebSocket-Protocol: hawser.v1.json\r\n\r\n"
+var handshake = harness.Handshake("x", "")
 
 // tlsClient is an openssl process. The tests use openssl because Go cannot send early data
 // over TCP.

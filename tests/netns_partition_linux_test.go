@@ -166,13 +166,12 @@ func isError(ack []byte) bool { return len(ack) > 9 && string(ack[:9]) == `{"err
 
 // reader is a subscriber behind a load balancer that tries the nodes in turn.
 type reader struct {
-	t       *testing.T
-	client  *client.Client
-	session string // session ID of the first connection
+	t        *testing.T
+	client   *client.Client
+	session  string // session ID of the first connection
+	received harness.Tally
 
 	mu      sync.Mutex
-	first   int64 // guarded by mu
-	last    int64 // guarded by mu
 	wrong   error // guarded by mu; the first error
 	next    int   // guarded by mu; node that the balancer tries next
 	machine int   // immutable; the machine that the client runs on, or 0 for the local one
@@ -181,32 +180,18 @@ type reader struct {
 // startReader connects a client to a node and subscribes to the channel.
 func startReader(v *harness.Machines, machine, node int) *reader {
 	v.T.Helper()
-	r := &reader{t: v.T, next: node, machine: machine}
+	r := &reader{t: v.T, next: node, machine: machine, received: harness.Tally{JoinsLate: true}}
 	token := harness.MintTokenWith(v.T, v.Secret("hmac"), "--user=reader", "--sub=room")
-	c, err := client.New(client.Config{URL: "ws://balancer/ws/demo", Token: harness.TokenFunc(token),
+	r.client = harness.DialSDK(v.T, nil, client.Config{URL: "ws://balancer/ws/demo", Token: harness.TokenFunc(token),
 		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return r.dial(ctx, v, address) },
 		OnGap: func(_ context.Context, gap client.Gap) error {
 			r.fail(fmt.Errorf("a gap: since %+v, from %+v, live %v", *gap.Since, *gap.From, gap.Live))
 			return nil
 		}})
-	if err != nil {
+	if _, err := r.client.Subscribe(testkit.Context(v.T), "room", r.take); err != nil {
 		v.T.Fatal(err)
 	}
-	r.client = c
-	v.T.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
-		defer cancel()
-		if err := c.Close(ctx); err != nil {
-			v.T.Errorf("close: %v", err)
-		}
-	})
-	if err := c.Connect(testkit.Context(v.T)); err != nil {
-		v.T.Fatal(err)
-	}
-	if _, err := c.Subscribe(testkit.Context(v.T), "room", r.take); err != nil {
-		v.T.Fatal(err)
-	}
-	r.session = c.Session().ID
+	r.session = r.client.Session().ID
 	return r
 }
 
@@ -230,21 +215,7 @@ func (r *reader) dial(ctx context.Context, v *harness.Machines, address string) 
 	return nil, err
 }
 
-// take verifies that p contains the next number.
-func (r *reader) take(_ context.Context, p client.Publication) {
-	n, err := strconv.ParseInt(string(p.Data), 10, 64)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case err != nil:
-		r.wrong = errors.Join(r.wrong, err)
-	case r.first == 0:
-		r.first = n
-	case n != r.last+1 && r.wrong == nil:
-		r.wrong = fmt.Errorf("%d came after %d", n, r.last)
-	}
-	r.last = n
-}
+func (r *reader) take(_ context.Context, p client.Publication) { r.received.Record(p.Data) }
 
 func (r *reader) fail(err error) {
 	r.mu.Lock()
@@ -254,27 +225,23 @@ func (r *reader) fail(err error) {
 	}
 }
 
-func (r *reader) has(n int64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.last >= n
-}
+func (r *reader) has(n int64) bool { return int64(r.received.Last()) >= n }
 
 // String describes the reader for failure messages.
 func (r *reader) String() string {
 	state, err := r.client.State()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return fmt.Sprintf("a client of machine %d, session %s, %v after %v, balanced to node-%d, has %d to %d, %+v",
-		r.machine, r.session, state, err, r.next, r.first, r.last, r.client.Stats())
+	return fmt.Sprintf("a client of machine %d, session %s, %v after %v, balanced to node-%d, has up to %d, %+v",
+		r.machine, r.session, state, err, r.next, r.received.Last(), r.client.Stats())
 }
 
 func (r *reader) check() {
 	r.t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wrong != nil {
-		r.t.Errorf("a client of machine %d: %v", r.machine, r.wrong)
+	if err := errors.Join(r.wrong, r.received.Err()); err != nil {
+		r.t.Errorf("a client of machine %d: %v", r.machine, err)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/edge/frame"
 	"hawser/proto/cause"
 	"hawser/tests/harness"
 )
@@ -73,7 +72,7 @@ func liveAndEnd(t *testing.T, h *harness.Process, nc *nats.Conn, clients, public
 	atOnce(t, all, 8, func(r *returner) error { return r.until(`"publication":{`, publications) })
 	for i, r := range all {
 		if i%10 > 0 {
-			if err := r.peer.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")); err != nil {
+			if err := r.peer.WriteClose(cause.ClientClosed); err != nil {
 				t.Fatal(err)
 			}
 			for r.peer.Fill() == nil { // until the node has closed it

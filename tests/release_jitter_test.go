@@ -100,26 +100,20 @@ func answer(t *testing.T, n *harness.Node, delay func() time.Duration) {
 		p.Conn.Close()
 		<-done
 	})
-	if err := p.Write(frame.Text, []byte(`{"id":1,"connect":{}}`)); err != nil {
+	if err := p.WriteFrame(frame.Text, []byte(`{"id":1,"connect":{}}`)); err != nil {
 		t.Fatal(err)
 	}
 	_ = p.Conn.SetDeadline(time.Time{}) // cannot fail on an open connection
 	go func() {                         // the cleanup function waits for this goroutine
 		defer close(done)
-		for p.Fill() == nil {
-			for {
-				h, size := frame.Next(p.In)
-				if size == 0 || size > len(p.In) {
-					break
-				}
-				payload := slices.Clone(p.In[h.Offset:size])
-				if p.In = p.In[size:]; h.Op != frame.Ping {
-					continue
-				}
+		for {
+			op, payload, err := p.ReadFrame()
+			if op == frame.Ping {
 				<-time.After(delay())
-				if p.Write(frame.Pong, payload) != nil {
-					return
-				}
+				err = p.WriteFrame(frame.Pong, payload)
+			}
+			if err != nil {
+				return
 			}
 		}
 	}()

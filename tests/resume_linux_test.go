@@ -4,11 +4,9 @@ package tests
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -53,19 +51,7 @@ func crowdOf(t *testing.T, h *harness.Process, n, each int, shared bool) (all []
 // atOnce calls the do function for every client, using the given number of workers.
 func atOnce(t *testing.T, all []*returner, workers int, do func(r *returner) error) {
 	t.Helper()
-	errs := make([]error, workers)
-	var group sync.WaitGroup
-	for k := range workers {
-		group.Go(func() {
-			for i := k; i < len(all) && errs[k] == nil; i += workers {
-				errs[k] = do(all[i])
-			}
-		})
-	}
-	group.Wait()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
+	harness.InParallel(t, len(all), workers, func(i int) error { return do(all[i]) })
 }
 
 // until reads until text has been received the given number of times.
@@ -85,34 +71,16 @@ func (r *returner) arrive(h *harness.Process) error {
 	if err := r.peer.Dial(h); err != nil {
 		return err
 	}
-	commands := []byte(`[{"id":1,"connect":{}}`)
-	for i, channel := range r.peer.Channels {
-		commands = fmt.Appendf(commands, `,{"id":%d,"subscribe":{"channel":%q}}`, i+2, channel)
-	}
-	if err := r.peer.Write(frame.Text, append(commands, ']')); err != nil {
-		return err
-	}
-	for len(r.stands) < len(r.peer.Channels) {
-		if err := r.peer.Fill(); err != nil {
-			return err
-		}
-		if err := r.peer.Take(r.note); err != nil {
-			return err
+	replies, err := r.peer.Join(r.peer.Channels)
+	for _, m := range replies {
+		switch {
+		case m.Connected != nil:
+			r.token = m.Connected.ResumeToken
+		case m.Subscribed != nil:
+			r.stands[m.Subscribed.Channel] = string(m.Subscribed.Position)
 		}
 	}
-	return nil
-}
-
-func (r *returner) note(m harness.Reply) error {
-	switch {
-	case m.Error != nil || m.Disconnect != nil:
-		return fmt.Errorf("refused: %s", m.Text)
-	case m.Connected != nil:
-		r.token = m.Connected.ResumeToken
-	case m.Subscribed != nil:
-		r.stands[m.Subscribed.Channel] = string(m.Subscribed.Position)
-	}
-	return nil
+	return err
 }
 
 // leave drops the connection.
@@ -131,7 +99,7 @@ func (r *returner) comeBack(h *harness.Process, missed int) error {
 	for i, channel := range r.peer.Channels {
 		commands = fmt.Appendf(commands, `,{"id":%d,"subscribe":{"channel":%q,"since":%s}}`, i+2, channel, r.stands[channel])
 	}
-	if err := r.peer.Write(frame.Text, append(commands, ']')); err != nil {
+	if err := r.peer.WriteFrame(frame.Text, append(commands, ']')); err != nil {
 		return err
 	}
 	if err := r.until(`"publication":{`, missed*len(r.peer.Channels)); err != nil {

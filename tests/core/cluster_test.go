@@ -4,7 +4,6 @@ package core
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -103,19 +102,17 @@ type conversation struct {
 	t    *testing.T
 	stop func()
 
-	sent, received atomic.Int64
-	mu             sync.Mutex
-	faults         []error // guarded by mu
+	sent     atomic.Uint64
+	received harness.Tally
+	mu       sync.Mutex
+	faults   []error // guarded by mu
 }
 
 func converse(t *testing.T, from, to *harness.Node) *conversation {
 	v, channel := &conversation{t: t}, "fire."+from.ID+"."+to.ID
 	subscriber, publisher := harness.DialSDK(t, to.Process, client.Config{}), harness.DialSDK(t, from.Process, client.Config{})
 	if _, err := subscriber.Subscribe(testkit.Context(t), channel, func(_ context.Context, p client.Publication) {
-		n, err := strconv.ParseInt(string(p.Data), 10, 64)
-		if last := v.received.Swap(n); err != nil || n != last+1 {
-			v.record(errors.New("message " + string(p.Data) + " followed " + strconv.FormatInt(last, 10)))
-		}
+		v.received.Record(p.Data)
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +120,7 @@ func converse(t *testing.T, from, to *harness.Node) *conversation {
 	var publishing sync.WaitGroup
 	publishing.Go(func() {
 		for range ticks.Each(ctx, 5*time.Millisecond) {
-			if err := publisher.Publish(t.Context(), channel, strconv.AppendInt(nil, v.sent.Load()+1, 10)); err != nil {
+			if err := publisher.Publish(t.Context(), channel, strconv.AppendUint(nil, v.sent.Load()+1, 10)); err != nil {
 				v.record(err)
 			} else {
 				v.sent.Add(1)
@@ -145,7 +142,7 @@ func (v *conversation) record(err error) {
 func (v *conversation) awaitNews() {
 	v.t.Helper()
 	floor := v.sent.Load() + 1
-	testkit.Eventually(v.t, "a new message without history arrives", func() bool { return v.received.Load() > floor })
+	testkit.Eventually(v.t, "a new message without history arrives", func() bool { return v.received.Last() > floor })
 }
 
 // checkLossless fails the test if a message was refused, lost, repeated or reordered.
@@ -153,7 +150,10 @@ func (v *conversation) checkLossless() {
 	v.t.Helper()
 	v.awaitNews()
 	v.stop()
-	testkit.Eventually(v.t, "the last message arrives", func() bool { return v.received.Load() >= v.sent.Load() })
+	testkit.Eventually(v.t, "the last message arrives", func() bool { return v.received.Last() >= v.sent.Load() })
+	if err := v.received.Err(); err != nil {
+		v.record(err)
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.faults) > 0 {

@@ -285,10 +285,10 @@ func (p *pusherClient) publish(channel, text string) (result outcome) {
 		}
 		return p.cell.history(channel)
 	}
-	before, start := stored(), len(p.since(0))
+	before, start := stored(), len(p.Since(0))
 	p.write(fmt.Sprintf(`{"event":"client-said","channel":%q,"data":%q}`, channel, text))
 	testkit.Eventually(p.cell.t, "the event is stored or refused", func() bool {
-		if received := strings.Join(p.since(start), "\n"); strings.Contains(received, "pusher:error") {
+		if received := strings.Join(p.Since(start), "\n"); strings.Contains(received, "pusher:error") {
 			result = outcome(received)
 		}
 		return result != "" || strings.Count(stored(), `"time_ms"`) > strings.Count(before, `"time_ms"`)

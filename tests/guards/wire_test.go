@@ -4,16 +4,15 @@ package guards
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 
-	"github.com/gorilla/websocket"
-
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/testkit"
 )
 
@@ -22,65 +21,36 @@ const ended = "ended: "
 
 // wire records the lines that a WebSocket or an event stream receives.
 type wire struct {
+	wsclient.Transcript
 	cell  *cell
 	write func(text string) // nil if the client cannot send
 	close func()            // waits for the reader
-
-	mu    sync.Mutex
-	lines []string
 }
 
-func (w *wire) record(text string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.lines = append(w.lines, strings.Split(strings.TrimSpace(text), "\n")...)
-}
+func (w *wire) text() string { return strings.Join(w.Since(0), "\n") }
 
-func (w *wire) since(start int) []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.lines[start:])
-}
-
-func (w *wire) text() string { return strings.Join(w.since(0), "\n") }
-
-// start runs read until it returns the reason why the connection has ended.
-func (w *wire) start(conn io.Closer, read func() error) {
-	var reader sync.WaitGroup
-	reader.Go(func() { w.record(fmt.Sprint(ended, read())) })
-	w.close = func() {
-		conn.Close()
-		reader.Wait()
-	}
-	w.cell.closers = append(w.cell.closers, w.close)
-}
+// recordEnd records why the connection has ended.
+func (w *wire) recordEnd(err error) { w.Record(fmt.Sprint(ended, err)) }
 
 // refusedWire returns a wire that has ended with an HTTP response.
-func refusedWire(c *cell, response *http.Response) *wire {
-	defer response.Body.Close()
-	body, _ := io.ReadAll(response.Body) // the status is enough
-	return &wire{cell: c, write: func(string) {}, close: func() {}, lines: []string{fmt.Sprintf("%sstatus %d %s", ended, response.StatusCode, body)}}
+func refusedWire(c *cell, status int, body string) *wire {
+	w := &wire{cell: c, write: func(string) {}, close: func() {}}
+	w.Record(fmt.Sprintf("%sstatus %d %s", ended, status, strings.ReplaceAll(body, "\n", " ")))
+	return w
 }
 
 func openSocket(c *cell, l login, path string, protocols ...string) *wire {
 	c.t.Helper()
-	dialer := websocket.Dialer{Subprotocols: protocols, HandshakeTimeout: testkit.Patience}
-	conn, response, err := dialer.Dial("ws://"+l.region.Edge+path, headerOf(l.headers()))
-	if response != nil && err != nil {
-		return refusedWire(c, response)
+	cfg := wsclient.Config{Subprotocols: protocols, Header: headerOf(l.headers()), Timeout: testkit.Patience}
+	conn, err := wsclient.Dial("ws://"+l.region.Edge+path, cfg)
+	if refused, ok := errors.AsType[*wsclient.RefusedError](err); ok {
+		return refusedWire(c, refused.Status, refused.Body)
 	}
 	must(c.t, err)
 	w := &wire{cell: c}
-	w.write = func(text string) { _ = conn.WriteMessage(websocket.TextMessage, []byte(text)) } // the last line reports a failure
-	w.start(conn, func() error {
-		for {
-			_, data, err := conn.ReadMessage()
-			if err != nil {
-				return err
-			}
-			w.record(string(data))
-		}
-	})
+	w.write = func(text string) { _ = conn.Send("%s", text) } // the last line reports a failure
+	w.close = conn.Listen(w.Record, w.recordEnd)
+	c.closers = append(c.closers, w.close)
 	return w
 }
 
@@ -88,16 +58,24 @@ func openStream(c *cell, method, url string, headers ...string) *wire {
 	c.t.Helper()
 	response := send(c.t, method, url, nil, headers...)
 	if response.StatusCode != http.StatusOK {
-		return refusedWire(c, response)
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body) // the status is enough
+		return refusedWire(c, response.StatusCode, string(body))
 	}
 	w := &wire{cell: c}
-	w.start(response.Body, func() error {
+	var reader sync.WaitGroup
+	reader.Go(func() {
 		lines := bufio.NewScanner(response.Body)
 		for lines.Scan() {
-			w.record(lines.Text())
+			w.Record(lines.Text())
 		}
-		return lines.Err()
+		w.recordEnd(lines.Err())
 	})
+	w.close = func() {
+		response.Body.Close()
+		reader.Wait()
+	}
+	c.closers = append(c.closers, w.close)
 	return w
 }
 
@@ -107,7 +85,7 @@ func (w *wire) await(start int, success, failure string) (line string, result ou
 	w.cell.t.Helper()
 	succeeded, failed := regexp.MustCompile(success), regexp.MustCompile(failure)
 	found := testkit.Poll(func() bool {
-		for _, line = range w.since(start) {
+		for _, line = range w.Since(start) {
 			if failure != "" && failed.MatchString(line) {
 				result = outcome(line)
 				return true
@@ -130,7 +108,7 @@ func (w *wire) await(start int, success, failure string) (line string, result ou
 // ask sends a message and waits for its outcome.
 func (w *wire) ask(success, failure, format string, args ...any) outcome {
 	w.cell.t.Helper()
-	start := len(w.since(0))
+	start := len(w.Since(0))
 	w.write(fmt.Sprintf(format, args...))
 	_, result := w.await(start, success, failure)
 	return result

@@ -9,10 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/gorilla/websocket"
-
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -29,23 +27,19 @@ pusher:
 
 // scripted is a WebSocket client of any text protocol, for which a test lists every message.
 type scripted struct {
-	conn  *websocket.Conn
-	t     *testing.T
-	lines []string // the rest of the last frame
+	conn *wsclient.Socket
+	t    *testing.T
 }
 
 func (n *node) dialScripted(path string, subprotocols ...string) *scripted {
 	n.t.Helper()
-	conn, response, err := (&websocket.Dialer{Subprotocols: subprotocols}).DialContext(testkit.Context(n.t), "ws://"+n.Edge+path, nil)
-	must(n.t, err)
-	response.Body.Close()
-	n.t.Cleanup(func() { conn.Close() })
-	return &scripted{conn: conn, t: n.t}
+	cfg := wsclient.Config{Subprotocols: subprotocols, Split: wsclient.SplitLines}
+	return &scripted{conn: harness.DialSocket(n.t, "ws://"+n.Edge+path, cfg), t: n.t}
 }
 
 func (s *scripted) send(format string, args ...any) *scripted {
 	s.t.Helper()
-	must(s.t, s.conn.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, format, args...)))
+	must(s.t, s.conn.Send(format, args...))
 	return s
 }
 
@@ -53,20 +47,10 @@ func (s *scripted) send(format string, args ...any) *scripted {
 // the message. The pings of the Centrifugo and Pusher protocols are skipped.
 func (s *scripted) want(pattern string) (got string) {
 	s.t.Helper()
-	must(s.t, s.conn.SetReadDeadline(time.Now().Add(testkit.Patience)))
-	for got == "" || got == "{}" || strings.Contains(got, `"pusher:ping"`) {
-		if len(s.lines) == 0 {
-			_, message, err := s.conn.ReadMessage()
-			if err != nil {
-				s.t.Fatalf("%v; want %s", err, pattern)
-			}
-			s.lines = strings.Split(string(message), "\n")
-		}
-		got, s.lines = s.lines[0], s.lines[1:]
-	}
-	if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), "…", ".*") + "$").MatchString(got) {
-		s.t.Fatalf("got  %s\nwant %s", got, pattern)
-	}
+	got, err := s.conn.Expect(pattern, func(message string) bool {
+		return message == "" || message == "{}" || strings.Contains(message, `"pusher:ping"`)
+	})
+	must(s.t, err)
 	return got
 }
 

@@ -17,9 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gorilla/websocket"
-
 	"hawser/edge/client/httpstream"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -85,14 +84,11 @@ func (n *node) dialFallback(commands *node) *scripted {
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}}
-	dialer := websocket.Dialer{Subprotocols: []string{"hawser.v1.json"}, NetDial: func(_, _ string) (net.Conn, error) {
+	dial := func(_, _ string) (net.Conn, error) {
 		return httpstream.Dial(httpstream.Config{Transport: transport, TLS: n.tls != nil, MaxMessageBytes: 1 << 20}), nil
-	}}
-	conn, response, err := dialer.DialContext(testkit.Context(n.t), "ws://"+n.Edge+"/ws/demo", nil)
-	must(n.t, err)
-	response.Body.Close()
-	n.t.Cleanup(func() { conn.Close() })
-	s := &scripted{conn: conn, t: n.t}
+	}
+	cfg := wsclient.Config{Subprotocols: []string{"hawser.v1.json"}, Dial: dial, Split: wsclient.SplitLines}
+	s := &scripted{conn: harness.DialSocket(n.t, "ws://"+n.Edge+"/ws/demo", cfg), t: n.t}
 	s.send(`{"id":1,"connect":{}}`).want(`{"id":1,"connected"…`)
 	return s
 }
@@ -105,10 +101,9 @@ func (s *scripted) keepPinging() (stop func()) {
 		for id, last := 1, false; !last; id++ {
 			last = stopping.Load()
 			<-time.After(10 * time.Millisecond)
-			_ = s.conn.SetReadDeadline(time.Now().Add(testkit.Patience)) // the read reports any error
-			_ = s.conn.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, `{"id":%d,"ping":{}}`, id))
-			if _, got, err := s.conn.ReadMessage(); !strings.HasPrefix(string(got), fmt.Sprintf(`{"id":%d,"pong"`, id)) {
-				s.t.Errorf("got %s, %v; want the response to ping %d", got, err, id)
+			got := s.conn.Ask(`{"id":%d,"ping":{}}`, id)
+			if !strings.HasPrefix(got, fmt.Sprintf(`{"id":%d,"pong"`, id)) {
+				s.t.Errorf("got %s; want the response to ping %d", got, id)
 				return
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 
@@ -29,12 +28,12 @@ type Listener struct {
 	Number  int    // index of this client in the Crowd
 	channel string // name of the channel with history; the channel without history is fire.<channel>
 	session string // session ID from the first connection
+	history Tally
+	fire    Tally
 
-	mu      sync.Mutex // guards the fields below
-	via     string     // host:port that the client dialed most recently
-	conn    net.Conn   // most recently dialed connection
-	history ledger.Sequence
-	fire    ledger.Sequence
+	mu      sync.Mutex           // guards the fields below
+	via     string               // host:port that the client dialed most recently
+	conn    net.Conn             // most recently dialed connection
 	joined  bool                 // true once the SDK has reported the first connection
 	Changes []client.StateChange // connection state changes since the first connection
 	gaps    []client.Gap         // gaps (missed messages) that the SDK reported on the channel with history
@@ -62,7 +61,7 @@ func (c *Cluster) Gather(n int, channels []string) *Crowd {
 			}})
 		w.Listeners = append(w.Listeners, l)
 	}
-	w.each(func(l *Listener) error { return l.begin(testkit.Context(c.T)) })
+	InParallel(c.T, n, 16, func(i int) error { return w.Listeners[i].begin(testkit.Context(c.T)) })
 	return w
 }
 
@@ -71,8 +70,8 @@ func (l *Listener) begin(ctx context.Context) error {
 	if err := l.Client.Connect(ctx); err != nil {
 		return fmt.Errorf("client %d: %w", l.Number, err)
 	}
-	for channel, account := range map[string]*ledger.Sequence{l.channel: &l.history, "fire." + l.channel: &l.fire} {
-		_, err := l.Client.Subscribe(ctx, channel, func(_ context.Context, p client.Publication) { l.recordPublication(account, p) })
+	for channel, tally := range map[string]*Tally{l.channel: &l.history, "fire." + l.channel: &l.fire} {
+		_, err := l.Client.Subscribe(ctx, channel, func(_ context.Context, p client.Publication) { tally.Record(p.Data) })
 		if err != nil {
 			return fmt.Errorf("client %d: subscribe %s: %w", l.Number, channel, err)
 		}
@@ -81,17 +80,6 @@ func (l *Listener) begin(ctx context.Context) error {
 	defer l.mu.Unlock()
 	l.session = l.Client.Session().ID
 	return nil
-}
-
-func (l *Listener) recordPublication(a *ledger.Sequence, p client.Publication) {
-	n, err := strconv.ParseUint(string(p.Data), 10, 64)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err != nil {
-		a.Twice++ // count an invalid payload as a failure
-		return
-	}
-	a.Record(n)
 }
 
 func (l *Listener) dialed(conn net.Conn) {
@@ -155,38 +143,10 @@ func (l *Listener) resetEvents() {
 	l.Changes, l.resumed = nil, nil
 }
 
-// lastReceived returns the highest message number received on the channel with history.
-func (l *Listener) lastReceived() uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.history.Last
-}
-
 // Connected reports whether the client is connected.
 func (l *Listener) Connected() bool {
 	state, _ := l.Client.State()
 	return state == client.Connected
-}
-
-// each calls the "do" function for every client in the crowd, with limited concurrency.
-func (w *Crowd) each(do func(l *Listener) error) {
-	w.T.Helper()
-	const workers = 16
-	errs := make([]error, workers)
-	var group sync.WaitGroup
-	for k := range workers {
-		group.Go(func() {
-			for i := k; i < len(w.Listeners) && errs[k] == nil; i += workers {
-				errs[k] = do(w.Listeners[i])
-			}
-		})
-	}
-	group.Wait()
-	for _, err := range errs {
-		if err != nil {
-			w.T.Fatal(err)
-		}
-	}
 }
 
 // SessionsByNode returns the number of sessions on each node.
@@ -238,7 +198,7 @@ func (w *Crowd) AwaitNewsOf(p *Publisher, some []*Listener) {
 		floor[i] = p.numbers[i].Load() + 1 // the message with the next number may already be in flight
 	}
 	testkit.Within(w.T, DrainTime, "every client receives a new publication", func() bool {
-		return !slices.ContainsFunc(some, func(l *Listener) bool { return l.lastReceived() <= floor[l.Number%len(floor)] })
+		return !slices.ContainsFunc(some, func(l *Listener) bool { return l.history.Last() <= floor[l.Number%len(floor)] })
 	})
 }
 
@@ -247,12 +207,12 @@ func (w *Crowd) AwaitNewsOf(p *Publisher, some []*Listener) {
 func (w *Crowd) AwaitLast(p *Publisher) {
 	w.T.Helper()
 	if !testkit.PollFor(DrainTime, func() bool {
-		return w.Count(func(l *Listener) bool { return l.lastReceived() >= p.LastFor(l) }) == len(w.Listeners)
+		return w.Count(func(l *Listener) bool { return l.history.Last() >= p.LastFor(l) }) == len(w.Listeners)
 	}) {
 		few := FirstErrors{T: w.T}
 		for _, l := range w.Listeners {
-			if state, err := l.Client.State(); l.lastReceived() < p.LastFor(l) {
-				few.Errorf("client %d is %v (%v) and has received %d of %d publications on %s", l.Number, state, err, l.lastReceived(), p.LastFor(l), l.channel)
+			if state, err := l.Client.State(); l.history.Last() < p.LastFor(l) {
+				few.Errorf("client %d is %v (%v) and has received %d of %d publications on %s", l.Number, state, err, l.history.Last(), p.LastFor(l), l.channel)
 			}
 		}
 		few.Done()
@@ -274,14 +234,19 @@ func (w *Crowd) CheckHistory(p *Publisher) {
 	few := FirstErrors{T: w.T}
 	defer few.Done()
 	for _, l := range w.Listeners {
-		l.mu.Lock()
-		if h := l.history; h.Skipped() > 0 || h.Twice > 0 || h.Late > 0 || len(l.gaps) > 0 {
-			few.Errorf("client %d on %s: %d lost, %d duplicated, %d out of order, gaps %v; want none", l.Number, l.channel, h.Skipped(), h.Twice, h.Late, l.gaps)
+		if err := l.history.Err(); err != nil {
+			few.Errorf("client %d on %s: %v", l.Number, l.channel, err)
 		}
-		lost += l.fire.Skipped()
-		fire.Twice += l.fire.Twice
-		fire.Late += l.fire.Late
+		l.mu.Lock()
+		if len(l.gaps) > 0 {
+			few.Errorf("client %d on %s: gaps %v; want none", l.Number, l.channel, l.gaps)
+		}
 		l.mu.Unlock()
+		l.fire.mu.Lock()
+		lost += l.fire.sequence.Skipped()
+		fire.Twice += l.fire.sequence.Twice
+		fire.Late += l.fire.sequence.Late
+		l.fire.mu.Unlock()
 	}
 	w.T.Logf("checked %d clients and %d publications with history; on channels without history: %d lost, %d duplicated, %d out of order; %d publish retries",
 		len(w.Listeners), p.Published(), lost, fire.Twice, fire.Late, p.retries.Load())

@@ -12,9 +12,10 @@
 //   - Machines is a three-node cluster in separate network namespaces, which can be
 //     partitioned.
 //   - Crowd is a group of SDK clients. Each is a Listener that tracks the
-//     numbered messages from a Publisher.
-//   - RawClient implements the JSON protocol without the SDK, so that it can detect bugs in
-//     hawser's codec. Swarm opens thousands of such connections.
+//     numbered messages from a Publisher in a Tally.
+//   - RawClient, PlainClient and Swarm adapt wsclient.Raw, which speaks the JSON protocol without
+//     the SDK. A RawClient fails the test on an error, a PlainClient returns the error, and a Swarm
+//     has thousands of connections. DialSocket opens a wsclient.Socket for any other protocol.
 //   - Release is an earlier version built from the Git history. SDKApp is a program that
 //     uses a released or the current SDK.
 //

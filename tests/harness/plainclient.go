@@ -1,30 +1,22 @@
 package harness
 
 import (
-	"bufio"
-	"bytes"
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
-	"sync"
+	"strings"
 	"testing"
 
 	"hawser/edge/frame"
+	"hawser/sim/testbed/wsclient"
 )
 
-// PlainClient is a WebSocket client without an SDK. It never reconnects.
+// PlainClient is a wsclient.Raw that can use TLS and split its writes. It returns errors to the test.
 type PlainClient struct {
-	Wire   *HeldConn
-	Conn   net.Conn // Wire, or a TLS connection on Wire
-	reader *bufio.Reader
+	wsclient.Raw // on Wire, or on a TLS connection on Wire
+	Wire         *HeldConn
 	// IgnoresMoves makes Next skip the requests to move to another node.
 	IgnoresMoves bool
-
-	writing sync.Mutex
-	queue   []Reply // the rest of the last frame
 }
 
 // HeldConn can hold back the second half of a write, which splits a TLS record.
@@ -60,39 +52,17 @@ func DialPlain(address string, config *tls.Config) (*PlainClient, error) {
 	if c.Conn = c.Wire; config != nil {
 		c.Conn = tls.Client(c.Wire, config)
 	}
-	c.reader = bufio.NewReaderSize(c.Conn, 512)
 	return c, nil
 }
 
 // Handshake returns a WebSocket request for the JSON protocol with additional header lines.
 func Handshake(address, headers string) string {
-	return "GET /ws/demo HTTP/1.1\r\nHost: " + address + "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n" +
-		"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: hawser.v1.json\r\n" + headers + "\r\n"
-}
-
-// FinishHandshake sends the rest of the request and reads the response.
-func (c *PlainClient) FinishHandshake(rest string) error {
-	if _, err := io.WriteString(c.Conn, rest); err != nil {
-		return err
-	}
-	response, err := http.ReadResponse(c.reader, nil)
-	if err == nil && response.StatusCode != http.StatusSwitchingProtocols {
-		err = fmt.Errorf("handshake: %s", response.Status)
-	}
-	return err
+	return wsclient.Handshake(address, headers)
 }
 
 // Masked returns a frame as a client sends it.
 func Masked(op frame.Opcode, payload string) []byte {
-	return frame.AppendMasked(nil, op, []byte(payload), [4]byte{7, 1, 9, 3})
-}
-
-// Write sends frames. It is safe for concurrent use.
-func (c *PlainClient) Write(b []byte) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	_, err := c.Conn.Write(b)
-	return err
+	return wsclient.Masked(op, payload)
 }
 
 // Call sends a command and returns the next message, which must not be an error.
@@ -108,40 +78,12 @@ func (c *PlainClient) Call(format string, args ...any) (Reply, error) {
 }
 
 // Next returns the next message. It responds to pings, and returns an error for a close frame.
-func (c *PlainClient) Next() (r Reply, err error) {
-	for len(c.queue) == 0 {
-		op, payload, err := c.readFrame()
-		switch {
-		case err != nil:
-		case op == frame.Ping:
-			err = c.Write(Masked(frame.Pong, string(payload)))
-		case op != frame.Text:
-			err = fmt.Errorf("received frame %d with payload %q", op, payload)
-		case c.IgnoresMoves && bytes.HasPrefix(payload, []byte(`{"move":`)):
-		case payload[0] == '[':
-			err = json.Unmarshal(payload, &c.queue)
-		default:
-			c.queue = []Reply{{Text: string(payload)}}
-			err = json.Unmarshal(payload, &c.queue[0])
-		}
-		if err != nil {
+func (c *PlainClient) Next() (Reply, error) {
+	for {
+		r, err := c.Raw.Next()
+		isIgnored := c.IgnoresMoves && strings.HasPrefix(r.Text, `{"move":`)
+		if !isIgnored {
 			return r, err
-		}
-	}
-	r, c.queue = c.queue[0], c.queue[1:]
-	return r, nil
-}
-
-func (c *PlainClient) readFrame() (frame.Opcode, []byte, error) {
-	for n := 2; ; n++ {
-		start, err := c.reader.Peek(n)
-		if err != nil {
-			return 0, nil, err
-		}
-		if head, size := frame.Next(start); size > 0 {
-			raw := make([]byte, size)
-			_, err := io.ReadFull(c.reader, raw)
-			return head.Op, raw[head.Offset:], err
 		}
 	}
 }

@@ -1,136 +1,86 @@
 package harness
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
 	"hawser/edge/frame"
 	"hawser/proto/cause"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/testkit"
 )
 
-// Reply is a server message in the JSON protocol. It is defined independently of hawser's
-// codec so that tests can detect bugs in the codec.
-type Reply struct {
-	ID        uint32 `json:"id"`
-	Connected *struct {
-		Session     string `json:"session"`
-		ResumeToken string `json:"resume_token"`
-		Node        string `json:"node"`
-		User        string `json:"user"`
-		Resumed     bool   `json:"resumed"`
-		PingMs      int    `json:"ping_ms"`
-		ExpiresMs   int    `json:"expires_ms"`
-	} `json:"connected"`
-	Subscribed *struct {
-		Channel   string          `json:"channel"`
-		Position  json.RawMessage `json:"position"`
-		Recovered bool            `json:"recovered"`
-	} `json:"subscribed"`
-	Unsubscribed *struct {
-		Channel string `json:"channel"`
-	} `json:"unsubscribed"`
-	Published *struct{} `json:"published"`
-	RPC       *struct {
-		Data json.RawMessage `json:"data"`
-	} `json:"rpc"`
-	Refreshed *struct {
-		ExpiresMs int `json:"expires_ms"`
-	} `json:"refreshed"`
-	Pong        *struct{}     `json:"pong"`
-	Error       *commandError `json:"error"`
-	Publication *struct {
-		Channel     string          `json:"channel"`
-		Seq         uint64          `json:"seq"`
-		Data        json.RawMessage `json:"data"`
-		DataBase64  []byte          `json:"data_base64"`
-		Traceparent string          `json:"traceparent"`
-	} `json:"publication"`
-	Direct *struct {
-		Data json.RawMessage `json:"data"`
-	} `json:"direct"`
-	Disconnect *struct {
-		Code         int    `json:"code"`
-		Reason       string `json:"reason"`
-		Reconnect    bool   `json:"reconnect"`
-		RetryAfterMs int    `json:"retry_after_ms"`
-	} `json:"disconnect"`
+// Reply is a server message in the JSON protocol.
+type Reply = wsclient.Reply
 
-	Degraded *struct {
-		On     bool   `json:"on"`
-		Reason string `json:"reason"`
-	} `json:"degraded"`
-
-	Text string // the message exactly as it was received
-}
-
-// commandError is the error object in the server's response to a command.
-type commandError struct {
-	Code      int    `json:"code"`
-	Message   string `json:"message"`
-	Temporary bool   `json:"temporary"`
-}
-
-// RawClient implements hawser.v1.json without an SDK. It does not start a goroutine, so it
-// reads only when the test calls a method.
+// RawClient is a wsclient.Raw that fails the test on an error. It reads only when the test calls a method.
 type RawClient struct {
-	t        *testing.T
-	Conn     net.Conn
-	in       []byte   // unparsed input
-	degraded []string // "degraded" notifications that the Next method skipped
-	waiting  []Reply  // messages from the last frame that have not been returned yet
+	wsclient.Raw
+	t *testing.T
+}
+
+// DialSocket opens a WebSocket of any protocol, and closes it when the test ends. Its timeout is testkit.Patience.
+func DialSocket(t testing.TB, url string, cfg wsclient.Config) *wsclient.Socket {
+	t.Helper()
+	cfg.Timeout = testkit.Patience
+	s, err := wsclient.Dial(url, cfg)
+	if err != nil {
+		t.Fatalf("%s: %v", url, err)
+	}
+	t.Cleanup(func() { s.Close() })
+	return s
+}
+
+// dialEdge opens a TCP connection whose deadline is testkit.Patience from now.
+func dialEdge(h *Process) (net.Conn, error) {
+	conn, err := net.Dial("tcp", h.Edge)
+	if err == nil {
+		_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the next write also fails
+	}
+	return conn, err
 }
 
 // dialWebSocket performs the RFC 6455 handshake, adding the given headers. It returns the
-// connection and the server's response. The connection is closed when the test ends.
-func dialWebSocket(t *testing.T, h *Process, path string, headers ...string) (net.Conn, *http.Response, *bufio.Reader) {
+// client and the server's response. The connection is closed when the test ends.
+func dialWebSocket(t *testing.T, h *Process, headers []string) (*RawClient, *http.Response) {
 	t.Helper()
-	conn, err := net.Dial("tcp", h.Edge)
+	conn, err := dialEdge(h)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the next write also fails
-	lines := append([]string{"GET " + path + " HTTP/1.1", "Host: " + h.Edge, "Connection: Upgrade", "Upgrade: websocket",
-		"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==", "Sec-WebSocket-Protocol: hawser.v1.json"}, headers...)
-	if _, err := io.WriteString(conn, strings.Join(lines, "\r\n")+"\r\n\r\n"); err != nil {
+	lines := ""
+	for _, header := range headers {
+		lines += header + "\r\n"
+	}
+	c := &RawClient{Raw: wsclient.Raw{Conn: conn, ReadTimeout: testkit.Patience}, t: t}
+	response, err := c.Request(Handshake(h.Edge, lines))
+	if err != nil {
 		t.Fatal(err)
 	}
-	reader := bufio.NewReader(conn)
-	response, err := http.ReadResponse(reader, nil)
-	if err != nil {
-		t.Fatalf("handshake: %v", err)
-	}
-	return conn, response, reader
+	return c, response
 }
 
 // DialRaw opens a WebSocket without sending any commands.
 func DialRaw(t *testing.T, h *Process, headers ...string) *RawClient {
 	t.Helper()
-	conn, response, reader := dialWebSocket(t, h, "/ws/demo", headers...)
+	c, response := dialWebSocket(t, h, headers)
 	if response.StatusCode != http.StatusSwitchingProtocols {
 		t.Fatalf("handshake: status %d, want 101", response.StatusCode)
 	}
-	early, _ := reader.Peek(reader.Buffered()) // peeking at buffered data cannot fail
-	return &RawClient{t: t, Conn: conn, in: bytes.Clone(early)}
+	return c
 }
 
 // DialRefused performs a handshake that is expected to be rejected and returns the
 // response.
 func DialRefused(t *testing.T, h *Process, headers ...string) *http.Response {
 	t.Helper()
-	conn, response, _ := dialWebSocket(t, h, "/ws/demo", headers...)
-	conn.Close()
+	c, response := dialWebSocket(t, h, headers)
+	c.Conn.Close()
 	return response
 }
 
@@ -156,8 +106,7 @@ func (c *RawClient) Send(format string, args ...any) {
 // Write writes one unfragmented frame.
 func (c *RawClient) Write(op frame.Opcode, payload []byte) {
 	c.t.Helper()
-	// A fixed masking key is sufficient in tests.
-	if _, err := c.Conn.Write(frame.AppendMasked(nil, op, payload, [4]byte{7, 1, 9, 3})); err != nil {
+	if err := c.WriteFrame(op, payload); err != nil {
 		c.t.Fatalf("write: %v", err)
 	}
 }
@@ -176,7 +125,6 @@ func (c *RawClient) Next() Reply {
 		if r.Degraded == nil {
 			return r
 		}
-		c.degraded = append(c.degraded, r.Text)
 	}
 }
 
@@ -224,77 +172,23 @@ func (c *RawClient) Goodbye() {
 // Read returns the next message or the code of a close frame. It responds to pings.
 func (c *RawClient) Read() (Reply, cause.Code, error) {
 	c.t.Helper()
-	return c.readWith(func(payload []byte) { c.Write(frame.Pong, payload) })
+	return c.readWith(func(payload []byte) error {
+		c.Write(frame.Pong, payload)
+		return nil
+	})
 }
 
 // ReadSilently is like Read, but does not respond to pings.
 func (c *RawClient) ReadSilently() (Reply, cause.Code, error) {
-	return c.readWith(func([]byte) {})
+	return c.readWith(func([]byte) error { return nil })
 }
 
-func (c *RawClient) readWith(ping func(payload []byte)) (Reply, cause.Code, error) {
-	for len(c.waiting) == 0 {
-		op, payload, err := c.readFrame()
-		if err != nil {
-			return Reply{}, 0, err
-		}
-		switch op {
-		case frame.Ping:
-			ping(payload)
-		case frame.Close:
-			if len(payload) < 2 {
-				return Reply{}, cause.NoStatus, nil
-			}
-			return Reply{}, cause.Code(binary.BigEndian.Uint16(payload)), nil
-		case frame.Text:
-			if c.waiting, err = parseReplies(payload); err != nil {
-				return Reply{}, 0, err
-			}
-		default:
-			return Reply{}, 0, fmt.Errorf("unexpected frame with opcode %d", op)
-		}
+func (c *RawClient) readWith(onPing func(payload []byte) error) (Reply, cause.Code, error) {
+	r, err := c.NextWith(onPing)
+	if code := wsclient.CloseCode(err); code != 0 {
+		return Reply{}, code, nil
 	}
-	r := c.waiting[0]
-	c.waiting = c.waiting[1:]
-	return r, 0, nil
-}
-
-// parseReplies decodes a JSON object or an array of objects.
-func parseReplies(payload []byte) ([]Reply, error) {
-	texts := []json.RawMessage{payload}
-	if payload[0] == '[' {
-		if err := json.Unmarshal(payload, &texts); err != nil {
-			return nil, fmt.Errorf("%s: %w", payload, err)
-		}
-	}
-	replies := make([]Reply, len(texts))
-	for i, text := range texts {
-		if err := json.Unmarshal(text, &replies[i]); err != nil {
-			return nil, fmt.Errorf("%s: %w", text, err)
-		}
-		replies[i].Text = string(text)
-	}
-	return replies, nil
-}
-
-func (c *RawClient) readFrame() (frame.Opcode, []byte, error) {
-	for {
-		if h, size := frame.Next(c.in); size > 0 && size <= len(c.in) {
-			payload := c.in[h.Offset:size]
-			c.in = c.in[size:]
-			if h.Masked || !h.FIN {
-				return 0, nil, errors.New("the server sent a masked or fragmented frame")
-			}
-			return h.Op, payload, nil
-		}
-		_ = c.Conn.SetReadDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the next read also fails
-		b := make([]byte, 16<<10)
-		n, err := c.Conn.Read(b)
-		if err != nil {
-			return 0, nil, err
-		}
-		c.in = append(c.in, b[:n]...)
-	}
+	return r, 0, err
 }
 
 // Subscribe subscribes to a channel and fails the test if the request is denied.
@@ -307,13 +201,13 @@ func (c *RawClient) Subscribe(channel string) {
 }
 
 // Refused sends a command and checks that it fails with the given error code.
-func (c *RawClient) Refused(code int, command string) commandError {
+func (c *RawClient) Refused(code int, command string) wsclient.CommandError {
 	c.t.Helper()
 	c.Send(`{"id":9,%s}`, command)
 	r := c.Next()
 	if r.Error == nil || r.Error.Code != code || r.ID != 9 {
 		c.t.Errorf("%s: got %s, want error %d", command, r.Text, code)
-		return commandError{}
+		return wsclient.CommandError{}
 	}
 	return *r.Error
 }

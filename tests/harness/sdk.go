@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -103,30 +102,4 @@ func WantSDKError(t *testing.T, err error, code uint32) {
 	if !errors.As(err, &refused) || refused.Code != code {
 		t.Errorf("got error %v, want code %d", err, code)
 	}
-}
-
-// Balancer directs clients to a single node. Tests update it when a node restarts on a new
-// port.
-type Balancer struct {
-	mu   sync.Mutex
-	edge string // host:port of the node, or "" if no node is in service
-}
-
-// Route directs new connections to the given host:port. If the address is "", dials fail.
-func (b *Balancer) Route(edge string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.edge = edge
-}
-
-// Dial connects to the node that was last passed to Route. It can be used as
-// client.Config.Dial.
-func (b *Balancer) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
-	b.mu.Lock()
-	edge := b.edge
-	b.mu.Unlock()
-	if edge == "" {
-		return nil, errors.New("no node is in service behind the load balancer")
-	}
-	return new(net.Dialer).DialContext(ctx, network, edge)
 }

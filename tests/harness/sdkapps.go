@@ -184,8 +184,8 @@ func (a *SDKApp) Check() {
 	}
 	for i, heard := range a.received {
 		for channel, h := range heard {
-			if h.Skipped() > 0 || h.Twice > 0 || h.Late > 0 {
-				few.Errorf("client %d of %s on %s: %d lost, %d duplicated, %d out of order; want none", i, a.Name, channel, h.Skipped(), h.Twice, h.Late)
+			if err := checkSequence(h); err != nil {
+				few.Errorf("client %d of %s on %s: %v", i, a.Name, channel, err)
 			}
 		}
 	}

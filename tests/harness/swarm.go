@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -12,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"hawser/edge/frame"
 	"hawser/proto/cause"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/testkit"
 )
 
@@ -30,12 +29,10 @@ type Swarm struct {
 	got int   // guarded by mu; total publications received
 }
 
-// SwarmPeer is one connection in a Swarm. Once it has connected, its fields are guarded by
-// Swarm.mu.
+// SwarmPeer is one connection in a Swarm. Its unexported fields are guarded by Swarm.mu.
 type SwarmPeer struct {
-	Conn     *net.TCPConn
+	wsclient.Raw
 	Channels []string
-	In       []byte              // received bytes that have not been parsed yet, such as an incomplete frame
 	up       bool                // true while the reader goroutine is running
 	got      map[string][]string // payloads received, by channel
 }
@@ -50,14 +47,22 @@ func NewSwarm(t *testing.T, h *Process, n int, channels func(i int) []string) *S
 		s.CloseAll(func(int, *SwarmPeer) {})
 		s.reading.Wait()
 	})
-	const workers = 8
+	InParallel(t, n, 8, func(i int) error {
+		s.peers[i] = &SwarmPeer{Channels: channels(i), got: map[string][]string{}}
+		return s.connect(h, s.peers[i])
+	})
+	return s
+}
+
+// InParallel calls do for each index below n, on the given number of goroutines. It fails the test if a call fails.
+func InParallel(t testing.TB, n, workers int, do func(i int) error) {
+	t.Helper()
 	errs := make([]error, workers)
 	var group sync.WaitGroup
 	for w := range workers {
 		group.Go(func() {
 			for i := w; i < n && errs[w] == nil; i += workers {
-				s.peers[i] = &SwarmPeer{Channels: channels(i), got: map[string][]string{}}
-				errs[w] = s.connect(h, s.peers[i])
+				errs[w] = do(i)
 			}
 		})
 	}
@@ -65,7 +70,6 @@ func NewSwarm(t *testing.T, h *Process, n int, channels func(i int) []string) *S
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
-	return s
 }
 
 // connect subscribes a peer to its channels and starts its reader.
@@ -73,15 +77,7 @@ func (s *Swarm) connect(h *Process, p *SwarmPeer) error {
 	if err := p.Dial(h); err != nil {
 		return err
 	}
-	commands := []byte(`[{"id":1,"connect":{}}`)
-	for i, channel := range p.Channels {
-		commands = fmt.Appendf(commands, `,{"id":%d,"subscribe":{"channel":%q}}`, i+2, channel)
-	}
-	err := p.Write(frame.Text, append(commands, ']'))
-	if err == nil {
-		err = p.awaitGranted()
-	}
-	if err != nil {
+	if _, err := p.Join(p.Channels); err != nil {
 		p.Conn.Close()
 		return err
 	}
@@ -95,122 +91,29 @@ func (s *Swarm) connect(h *Process, p *SwarmPeer) error {
 
 // Dial opens the connection and performs the WebSocket handshake.
 func (p *SwarmPeer) Dial(h *Process) error {
-	conn, err := net.Dial("tcp", h.Edge)
+	conn, err := dialEdge(h)
 	if err != nil {
 		return err
 	}
-	_ = conn.SetDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the next write also fails
-	p.Conn, p.In = conn.(*net.TCPConn), nil
-	if _, err := fmt.Fprintf(conn, "GET /ws/demo HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
-		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: hawser.v1.json\r\n\r\n", h.Edge); err != nil {
-		return err
-	}
-	for {
-		answer, rest, whole := bytes.Cut(p.In, []byte("\r\n\r\n"))
-		switch {
-		case whole && bytes.HasPrefix(answer, []byte("HTTP/1.1 101 ")):
-			p.In = rest
-			return nil
-		case whole:
-			return fmt.Errorf("handshake: %s", answer)
-		}
-		if err := p.Fill(); err != nil {
-			return err
-		}
-	}
-}
-
-func (p *SwarmPeer) awaitGranted() error {
-	for granted := 0; granted < len(p.Channels); {
-		if err := p.Fill(); err != nil {
-			return err
-		}
-		if err := p.Take(func(r Reply) error {
-			switch {
-			case r.Error != nil || r.Disconnect != nil:
-				return fmt.Errorf("refused: %s", r.Text)
-			case r.Subscribed != nil:
-				granted++
-			}
-			return nil
-		}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Fill performs one read and appends the data to p.In.
-func (p *SwarmPeer) Fill() error {
-	var b [8 << 10]byte
-	n, err := p.Conn.Read(b[:])
-	p.In = append(p.In, b[:n]...)
-	return err
-}
-
-// Write writes one unfragmented frame.
-func (p *SwarmPeer) Write(op frame.Opcode, payload []byte) error {
-	_, err := p.Conn.Write(frame.AppendMasked(nil, op, payload, [4]byte{7, 1, 9, 3}))
-	return err
-}
-
-// Take consumes each complete message in p.In and passes it to visit.
-func (p *SwarmPeer) Take(visit func(Reply) error) error {
-	for {
-		h, size := frame.Next(p.In)
-		if size == 0 || size > len(p.In) {
-			if p.In = slices.Clone(p.In); len(p.In) == 0 {
-				p.In = nil
-			}
-			return nil
-		}
-		payload := p.In[h.Offset:size]
-		p.In = p.In[size:]
-		switch h.Op {
-		case frame.Ping:
-			if err := p.Write(frame.Pong, payload); err != nil {
-				return err
-			}
-		case frame.Close:
-			return fmt.Errorf("closed: %q", payload)
-		case frame.Text:
-			replies, err := parseReplies(payload)
-			if err != nil {
-				return err
-			}
-			for _, r := range replies {
-				if err := visit(r); err != nil {
-					return err
-				}
-			}
-		}
-	}
+	p.Raw = wsclient.Raw{Conn: conn}
+	return p.FinishHandshake(Handshake(h.Edge, ""))
 }
 
 // read records the publications that a peer receives, until the peer's connection closes.
 func (s *Swarm) read(p *SwarmPeer) {
-	b := make([]byte, 2<<10)
-	for {
-		n, err := p.Conn.Read(b)
+	for up := true; up; {
+		r, err := p.Next()
 		s.mu.Lock()
-		if !p.up {
-			s.mu.Unlock()
-			return
-		}
-		p.In = append(p.In, b[:n]...)
-		if e := p.Take(func(r Reply) error {
-			if r.Publication != nil {
-				p.got[r.Publication.Channel] = append(p.got[r.Publication.Channel], string(r.Publication.Data))
-				s.got++
-			}
-			return nil
-		}); e != nil {
-			err = e
-		}
-		if err != nil {
+		switch {
+		case !p.up:
+		case err != nil:
 			s.err = cmp.Or(s.err, err)
 			p.close()
+		case r.Publication != nil:
+			p.got[r.Publication.Channel] = append(p.got[r.Publication.Channel], string(r.Publication.Data))
+			s.got++
 		}
+		up = p.up
 		s.mu.Unlock()
 	}
 }
@@ -269,11 +172,11 @@ func (s *Swarm) CloseAll(how func(i int, p *SwarmPeer)) {
 
 // SayGoodbye sends a close frame.
 func (p *SwarmPeer) SayGoodbye() {
-	_ = p.Write(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, "")) // if the write fails, the node's metrics will show a different close cause
+	_ = p.WriteClose(cause.ClientClosed) // if the write fails, the node's metrics will show a different close cause
 }
 
 // Reset configures the socket to send a TCP reset when it is closed.
-func (p *SwarmPeer) Reset() { _ = p.Conn.SetLinger(0) } // cannot fail on an open connection
+func (p *SwarmPeer) Reset() { _ = p.Conn.(*net.TCPConn).SetLinger(0) } // cannot fail on an open connection
 
 // Number returns the payload of the nth publication.
 func Number(n int) []byte {

@@ -15,8 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gorilla/websocket"
-
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -38,13 +37,13 @@ func wantReferenceSample(t *testing.T, sample, got string) {
 	}
 }
 
-func dialReference(t *testing.T, url string, subprotocols ...string) *websocket.Conn {
+func dialReference(t *testing.T, url string, subprotocols ...string) *wsclient.Socket {
 	t.Helper()
-	dialer := websocket.Dialer{Subprotocols: subprotocols, HandshakeTimeout: testkit.Patience}
-	var conn *websocket.Conn
+	cfg := wsclient.Config{Subprotocols: subprotocols, Timeout: testkit.Patience}
+	var conn *wsclient.Socket
 	testkit.Within(t, referencePatience, url+" accepts a connection", func() bool {
 		var err error
-		conn, _, err = dialer.Dial(url, nil)
+		conn, err = wsclient.Dial(url, cfg)
 		return err == nil
 	})
 	t.Cleanup(func() { conn.Close() })
@@ -106,7 +105,7 @@ func TestReferenceMessageHook(t *testing.T) {
 	h := harness.Start(t, harness.Setup{Config: `
 hooks: {url: "` + backend.URL + `", connect: true}
 paths: [{path: "ocpp/*", raw: text, subprotocols: [ocpp1.6]}]`})
-	if err := dialReference(t, "ws://"+h.Edge+"/ws/demo/ocpp/CP1", "ocpp1.6").WriteMessage(websocket.TextMessage, []byte("hello")); err != nil {
+	if err := dialReference(t, "ws://"+h.Edge+"/ws/demo/ocpp/CP1", "ocpp1.6").Send("hello"); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Within(t, referencePatience, "the message hook is called", func() bool { return request.Load() != nil })

@@ -6,13 +6,12 @@ import (
 	"encoding/base64"
 	"fmt"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-	"github.com/gorilla/websocket"
 
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -33,29 +32,18 @@ outbox: {url: %q, tenants: [app]}
 channels: [{pattern: "chat:*", subscribe: allow, class: history}]
 `, db.URL())})
 
-	conn, response, err := websocket.DefaultDialer.DialContext(t.Context(), "ws://"+n.Edge+"/connection/websocket", nil)
-	must(t, err)
-	defer response.Body.Close()
-	defer conn.Close()
-	var pending []string
+	conn := harness.DialSocket(t, "ws://"+n.Edge+"/connection/websocket", wsclient.Config{Split: wsclient.SplitLines})
 	want := func(text string) {
 		t.Helper()
-		must(t, conn.SetReadDeadline(time.Now().Add(testkit.Patience)))
-		for len(pending) == 0 {
-			_, data, err := conn.ReadMessage()
-			if err != nil {
-				data = []byte(err.Error())
-			}
-			if string(data) == "{}" { // a ping
-				must(t, conn.WriteMessage(websocket.TextMessage, data))
-			} else {
-				pending = strings.Split(strings.TrimSpace(string(data)), "\n")
-			}
+		got, deadline := conn.NextText(), time.Now().Add(testkit.Patience)
+		for got == "{}" && time.Now().Before(deadline) { // a ping
+			must(t, conn.Send("{}"))
+			got = conn.NextText()
 		}
-		if !regexp.MustCompile(text).MatchString(pending[0]) {
-			t.Fatalf("got %s, want %s; failed rows: %s", pending[0], text, db.Text(t, "SELECT min(reason) FROM hawser.outbox_failed"))
+		if !regexp.MustCompile(text).MatchString(got) {
+			failed := db.Text(t, "SELECT min(reason) FROM hawser.outbox_failed")
+			t.Fatalf("got %s, want %s; failed rows: %s", got, text, failed)
 		}
-		pending = pending[1:]
 	}
 	insert := func(method, payload string) {
 		t.Helper()
@@ -69,7 +57,7 @@ channels: [{pattern: "chat:*", subscribe: allow, class: history}]
 	}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann"}).SignedString([]byte("secret"))
 	must(t, err)
-	must(t, conn.WriteMessage(websocket.TextMessage, []byte(`{"id":1,"connect":{"token":"`+token+`"}}`)))
+	must(t, conn.Send(`{"id":1,"connect":{"token":%q}}`, token))
 	want(`"connect"`)
 
 	insert("subscribe", `{"user": "ann", "channel": "chat:1", "client": ""}`)

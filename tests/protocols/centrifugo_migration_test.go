@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/golang-jwt/jwt/v5"
-	"github.com/gorilla/websocket"
 
 	"hawser/edge/node/config"
 )
@@ -71,7 +70,7 @@ func testCFProtobufByURL(t *testing.T, n *cfNode) {
 		if name := s.Subprotocol(); name != "" {
 			t.Errorf("%s: got the subprotocol %q, which the client did not offer", query, name)
 		}
-		if err := s.WriteMessage(websocket.BinaryMessage, []byte("\x04\x08\x01\x22\x00")); err != nil { // id 1, connect
+		if err := s.SendBinary([]byte("\x04\x08\x01\x22\x00")); err != nil { // id 1, connect
 			t.Fatal(err)
 		}
 		if got := s.next(); !strings.HasPrefix(got[1:], "\x08\x01\x2a") { // id 1, connect

@@ -17,8 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gorilla/websocket"
-
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -115,17 +114,7 @@ func startOriginal(t *testing.T, config string) string {
 // dialWith opens a WebSocket. The headers are pairs of names and values.
 func dialWith(t *testing.T, url string, headers ...string) cfSocket {
 	t.Helper()
-	h := http.Header{}
-	for i := 0; i < len(headers); i += 2 {
-		h.Set(headers[i], headers[i+1])
-	}
-	conn, response, err := new(websocket.Dialer).DialContext(testkit.Context(t), url, h)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response.Body.Close()
-	t.Cleanup(func() { conn.Close() })
-	return cfSocket{Conn: conn, t: t}
+	return cfSocket{Socket: harness.DialSocket(t, url, wsclient.Config{Header: wsclient.Header(headers...)}), t: t}
 }
 
 func cfURL(address string) string { return "ws://" + address + "/connection/websocket" }

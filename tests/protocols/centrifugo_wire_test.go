@@ -3,7 +3,6 @@
 package protocols
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -14,23 +13,21 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/gorilla/websocket"
 
+	"hawser/sim/testbed/wsclient"
+	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
 // cfSocket is a WebSocket to the Centrifugo endpoint, without a client library.
 type cfSocket struct {
-	*websocket.Conn
+	*wsclient.Socket
 	t             *testing.T
 	skipsPresence bool // want ignores joins and leaves, which can arrive between any two replies
 }
 
 func (n *cfNode) dial(t *testing.T, subprotocols ...string) cfSocket {
 	t.Helper()
-	conn, response, err := (&websocket.Dialer{Subprotocols: subprotocols}).DialContext(testkit.Context(t), n.url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response.Body.Close()
+	conn := harness.DialSocket(t, n.url, wsclient.Config{Subprotocols: subprotocols})
 	var pongs sync.WaitGroup
 	pongs.Go(func() { // keeps the connection alive while the test is not reading from it
 		for ticks := time.Tick(time.Second); t.Context().Err() == nil; {
@@ -45,7 +42,7 @@ func (n *cfNode) dial(t *testing.T, subprotocols ...string) cfSocket {
 		conn.Close()
 		pongs.Wait()
 	})
-	return cfSocket{Conn: conn, t: t}
+	return cfSocket{Socket: conn, t: t}
 }
 
 func (n *cfNode) open(t *testing.T, token string) cfSocket {
@@ -58,7 +55,7 @@ func (n *cfNode) open(t *testing.T, token string) cfSocket {
 
 func (s cfSocket) send(format string, args ...any) {
 	s.t.Helper()
-	if err := s.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, format, args...)); err != nil {
+	if err := s.Send(format, args...); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -66,14 +63,13 @@ func (s cfSocket) send(format string, args ...any) {
 // next returns the next message, or "close CODE REASON".
 func (s cfSocket) next() string {
 	s.t.Helper()
-	_ = s.SetReadDeadline(time.Now().Add(testkit.Patience)) // an error shows up in the read
-	_, message, err := s.ReadMessage()
-	if closed, ok := errors.AsType[*websocket.CloseError](err); ok {
-		return fmt.Sprintf("close %d %s", closed.Code, closed.Text)
+	message, err := s.Next()
+	if wsclient.CloseCode(err) != 0 {
+		return wsclient.Describe(err)
 	} else if err != nil {
 		s.t.Fatal(err)
 	}
-	return string(message)
+	return message
 }
 
 // want requires the next messages other than pings to match the patterns, in which "…" stands for
@@ -81,12 +77,11 @@ func (s cfSocket) next() string {
 func (s cfSocket) want(patterns ...string) (last string) {
 	s.t.Helper()
 	for _, pattern := range patterns {
-		got, deadline := s.next(), time.Now().Add(testkit.Patience)
-		for (got == "{}" || s.skipsPresence && presencePush.MatchString(got)) && time.Now().Before(deadline) {
-			got = s.next()
-		}
-		if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), "…", ".*") + "$").MatchString(got) {
-			s.t.Fatalf("got  %s\nwant %s", got, pattern)
+		got, err := s.Expect(pattern, func(message string) bool {
+			return message == "{}" || s.skipsPresence && presencePush.MatchString(message)
+		})
+		if err != nil {
+			s.t.Fatal(err)
 		}
 		last = got
 	}
@@ -122,7 +117,7 @@ func testCFMalformed(t *testing.T, n *cfNode) {
 	}
 	for _, message := range []string{"", "\x05\x08\x01", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "\x02\x0f\x00"} {
 		s := n.dial(t, "centrifuge-protobuf")
-		if err := s.WriteMessage(websocket.BinaryMessage, []byte(message)); err != nil {
+		if err := s.SendBinary([]byte(message)); err != nil {
 			t.Fatal(err)
 		}
 		s.want("close 3501 bad request: …")

@@ -70,7 +70,7 @@ func testPusherMalformed(t *testing.T, h *harness.Process) {
 	s.send("pusher:unsubscribe", "", map[string]string{"channel": "never-subscribed"})
 	s.wantQuiet()
 
-	_ = s.conn.WriteString(strings.Repeat(" ", 1<<20)) // the node may close the socket during the write
+	_ = s.conn.Send("%s", strings.Repeat(" ", 1<<20)) // the node may close the socket during the write
 	s.want("close")
 }
 
@@ -191,7 +191,7 @@ func testPusherCache(t *testing.T, h *harness.Process) {
 func testPusherFlood(t *testing.T, h *harness.Process) {
 	s := connectPusher(t, h, "shop")
 	for range 1000 {
-		_ = s.conn.WriteString("{") // fails once the node has closed the connection
+		_ = s.conn.Send("{") // fails once the node has closed the connection
 	}
 	event := s.want()
 	for strings.Contains(event, "pusher:error") {

@@ -6,15 +6,12 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/lxzan/gws"
-
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -22,9 +19,8 @@ import (
 // pusherSocket speaks the Pusher Channels protocol without a client library, so that tests can
 // send what no library would. The secret of each app is its key followed by pusherSecretSuffix.
 type pusherSocket struct {
-	gws.BuiltinEventHandler
 	t       *testing.T
-	conn    *gws.Conn
+	conn    *wsclient.Socket
 	key, id string
 	events  chan string // messages, followed by "close CODE"
 }
@@ -36,23 +32,9 @@ const pusherSecretSuffix = "-secret-of-the-tests"
 func dialPusher(t *testing.T, h *harness.Process, key string, header ...string) *pusherSocket {
 	t.Helper()
 	s := &pusherSocket{t: t, key: key, events: make(chan string, 4096)}
-	option := &gws.ClientOption{Addr: "ws://" + h.Edge + "/app/" + key, RequestHeader: http.Header{}, HandshakeTimeout: testkit.Patience}
-	if len(header) > 0 {
-		option.RequestHeader.Set(header[0], header[1])
-	}
-	var err error
-	if s.conn, _, err = gws.NewClient(s, option); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		s.conn.ReadLoop()
-	}()
-	t.Cleanup(func() {
-		s.conn.NetConn().Close()
-		<-ended
-	})
+	cfg := wsclient.Config{Header: wsclient.Header(header...), MaxFrameBytes: 1 << 20}
+	s.conn = harness.DialSocket(t, "ws://"+h.Edge+"/app/"+key, cfg)
+	t.Cleanup(s.conn.Listen(func(message string) { s.events <- message }, s.recordEnd))
 	return s
 }
 
@@ -65,13 +47,9 @@ func connectPusher(t *testing.T, h *harness.Process, key string) *pusherSocket {
 	return s
 }
 
-func (s *pusherSocket) OnMessage(_ *gws.Conn, m *gws.Message) { s.events <- m.Data.String() }
-
-func (s *pusherSocket) OnPing(c *gws.Conn, payload []byte) { _ = c.WritePong(payload) } // OnClose reports a failure
-
-func (s *pusherSocket) OnClose(_ *gws.Conn, err error) {
-	if closed, ok := errors.AsType[*gws.CloseError](err); ok {
-		s.events <- fmt.Sprintf("close %d", closed.Code)
+func (s *pusherSocket) recordEnd(err error) {
+	if code := wsclient.CloseCode(err); code != 0 {
+		s.events <- fmt.Sprintf("close %d", code)
 		return
 	}
 	s.events <- "close " + err.Error()
@@ -79,7 +57,7 @@ func (s *pusherSocket) OnClose(_ *gws.Conn, err error) {
 
 func (s *pusherSocket) write(text string) {
 	s.t.Helper()
-	if err := s.conn.WriteString(text); err != nil {
+	if err := s.conn.Send("%s", text); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -11,11 +11,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-	"github.com/gorilla/websocket"
 
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -142,7 +141,7 @@ func testAppLifecycle(t *testing.T, h *harness.Process) {
 // testCentrifugoReload turns the protocol on, moves it to another tenant, and turns it off.
 func testCentrifugoReload(t *testing.T, h *harness.Process) {
 	bystander := connectPusher(t, h, "blog-key")
-	var open *websocket.Conn
+	var open *wsclient.Socket
 	for _, tenant := range []string{"blog", "other", ""} {
 		text, reloads, secret := runTimeConfig, h.Log.Count("configuration reloaded"), cfSecret+tenant
 		if tenant != "" {
@@ -152,7 +151,7 @@ func testCentrifugoReload(t *testing.T, h *harness.Process) {
 		h.Signal(syscall.SIGHUP)
 		testkit.Eventually(t, "the node has reloaded", func() bool { return h.Log.Count("configuration reloaded") > reloads })
 		for open != nil {
-			if _, _, err := open.ReadMessage(); websocket.IsCloseError(err, 3005) {
+			if _, _, err := open.ReadMessage(); wsclient.CloseCode(err) == 3005 {
 				break
 			} else if err != nil {
 				t.Fatalf("got %v, want close code 3005", err)
@@ -163,7 +162,7 @@ func testCentrifugoReload(t *testing.T, h *harness.Process) {
 			t.Fatal(err)
 		}
 		response.Body.Close()
-		open, _, err = websocket.DefaultDialer.Dial("ws://"+h.Edge+"/connection/websocket", nil)
+		open, err = wsclient.Dial(cfURL(h.Edge), wsclient.Config{Timeout: testkit.Patience})
 		if isOn := tenant != ""; isOn != (err == nil) || isOn != (response.StatusCode == http.StatusOK) {
 			t.Fatalf("tenant %q: got %v from the endpoint and %s from the API", tenant, err, response.Status)
 		} else if !isOn {
@@ -171,10 +170,9 @@ func testCentrifugoReload(t *testing.T, h *harness.Process) {
 		}
 		defer open.Close()
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann"}).SignedString([]byte(secret))
-		_ = open.SetReadDeadline(time.Now().Add(testkit.Patience))
-		_ = open.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, `{"id":1,"connect":{"token":%q}}`, token)) // the read reports a failure
-		if _, reply, err := open.ReadMessage(); !strings.Contains(string(reply), `"client"`) {
-			t.Fatalf("got %s, %v, want a connect reply", reply, err)
+		reply := open.Ask(`{"id":1,"connect":{"token":%q}}`, token)
+		if !strings.Contains(reply, `"client"`) {
+			t.Fatalf("got %s, want a connect reply", reply)
 		}
 	}
 	bystander.join("news", "") // the tenant's implied rules have survived the reloads

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,6 +24,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/node/config"
 	"hawser/proto/support/freeport"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -190,22 +192,31 @@ func (n *rawNode) awaitMetric(name string, want float64) {
 
 // rawSocket is a client of a rawNode.
 type rawSocket struct {
-	*websocket.Conn
+	*wsclient.Socket
 	node *rawNode
 }
 
 // dial returns a client and the status of its handshake, or 0. The path starts with the tenant.
 func (n *rawNode) dial(path, decision string, subprotocols ...string) (rawSocket, int) {
-	dialer, scheme := websocket.Dialer{Subprotocols: subprotocols, TLSClientConfig: n.tls, HandshakeTimeout: testkit.Patience, EnableCompression: true}, "ws://"
+	cfg := wsclient.Config{
+		Subprotocols: subprotocols,
+		Header:       n.header,
+		TLS:          n.tls,
+		Timeout:      testkit.Patience,
+		Compression:  true,
+	}
+	scheme := "ws://"
 	if n.tls != nil {
 		scheme = "wss://"
 	}
-	conn, response, err := dialer.Dial(scheme+n.Edge+"/ws/"+path+"?"+url.QueryEscape(decision), n.header)
-	if err == nil {
-		conn.EnableWriteCompression(false)
-		n.T.Cleanup(func() { conn.Close() })
+	conn, err := wsclient.Dial(scheme+n.Edge+"/ws/"+path+"?"+url.QueryEscape(decision), cfg)
+	if refused, ok := errors.AsType[*wsclient.RefusedError](err); ok {
+		return rawSocket{node: n}, refused.Status
+	} else if err != nil {
+		return rawSocket{node: n}, 0
 	}
-	return rawSocket{conn, n}, cmp.Or(response, new(http.Response)).StatusCode
+	n.T.Cleanup(func() { conn.Close() })
+	return rawSocket{conn, n}, http.StatusSwitchingProtocols
 }
 
 func (n *rawNode) open(path, decision string, subprotocols ...string) rawSocket {
@@ -220,7 +231,7 @@ func (n *rawNode) open(path, decision string, subprotocols ...string) rawSocket 
 // say sends text messages. A failure shows in the next call of want.
 func (s rawSocket) say(texts ...string) rawSocket {
 	for _, text := range texts {
-		s.WriteMessage(websocket.TextMessage, []byte(text))
+		s.Send("%s", text)
 	}
 	return s
 }
@@ -232,8 +243,8 @@ func (s rawSocket) want(all ...string) {
 		s.SetReadDeadline(time.Now().Add(2 * testkit.Patience))
 		kind, data, err := s.ReadMessage()
 		got := string(data)
-		if closed, ok := err.(*websocket.CloseError); ok {
-			got, err = fmt.Sprint("close ", closed.Code, " ", closed.Text), nil
+		if wsclient.CloseCode(err) != 0 {
+			got, err = wsclient.Describe(err), nil
 		} else if kind == websocket.BinaryMessage {
 			got = "binary " + got
 		}

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"github.com/gorilla/websocket"
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/admin/adminclient"
@@ -93,7 +92,7 @@ func checkRawPayloads(n *rawNode) {
 	s.say("a", `{"context":"","subscribe":["bytes"]}`, "").want("first:a", "")
 	binary.say("ready").want("ready")
 	for _, payload := range []string{"", "42", "\xff"} {
-		s.WriteMessage(websocket.BinaryMessage, []byte(payload))
+		s.SendBinary([]byte(payload))
 		s.want("binary " + payload)
 	}
 	for fields, want := range map[string]string{

@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/gorilla/websocket"
-
 	"hawser/cluster/admin/adminclient"
 	"hawser/edge/node/config"
 	"hawser/tests/harness"
@@ -235,8 +233,8 @@ edge: {ping_interval: 4m}`
 	b.isDown.Store(true)
 	mqtt.say("waiting")
 	n.upgrade(5, 0)
-	mqtt.WriteMessage(websocket.BinaryMessage, []byte{0})
-	mqtt.WriteMessage(websocket.BinaryMessage, []byte{0xC0, 0})
+	mqtt.SendBinary([]byte{0})
+	mqtt.SendBinary([]byte{0xC0, 0})
 	mqtt.want("binary \xD0\x00")
 	n.awaitMetric("hawser_edge_raw_auto_replies_total", 2)
 	b.isDown.Store(false)

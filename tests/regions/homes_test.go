@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gorilla/websocket"
 	"github.com/nats-io/nats.go"
 
 	"hawser/edge/client"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -247,24 +247,18 @@ func publishInOtherWays(t *testing.T, n *harness.Node, apiKey string) {
 		wantText(t, fmt.Sprint(response.StatusCode, " ", string(text)), "200 ", want)
 	}
 	dial := func(path string) func(send, want string) string {
-		conn, response, err := websocket.DefaultDialer.DialContext(testkit.Context(t), "ws://"+n.Edge+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		response.Body.Close()
-		_ = conn.SetReadDeadline(time.Now().Add(testkit.Patience))
-		t.Cleanup(func() { conn.Close() })
+		conn := harness.DialSocket(t, "ws://"+n.Edge+path, wsclient.Config{})
 		return func(send, want string) string {
 			t.Helper()
 			if send != "" {
-				_ = conn.WriteMessage(websocket.TextMessage, []byte(send)) // the read reports a failure
+				_ = conn.Send("%s", send) // the read reports a failure
 			}
 			if want == "" {
 				return ""
 			}
-			_, got, err := conn.ReadMessage()
-			wantText(t, fmt.Sprint(string(got), err), want)
-			return string(got)
+			got := conn.NextText()
+			wantText(t, got, want)
+			return got
 		}
 	}
 

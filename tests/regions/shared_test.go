@@ -13,13 +13,11 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/gorilla/websocket"
-
 	"hawser/edge/node/config"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -43,51 +41,28 @@ webhooks:
 
 // transcript records the messages of a WebSocket client of any JSON protocol, or of a webhook.
 type transcript struct {
+	wsclient.Transcript
 	t    *testing.T
-	conn *websocket.Conn
-
-	mu       sync.Mutex
-	messages []string
+	conn *wsclient.Socket
 }
 
 func dialTranscript(t *testing.T, n *harness.Node, path string, protocols ...string) *transcript {
 	t.Helper()
-	conn, _, err := (&websocket.Dialer{Subprotocols: protocols}).Dial("ws://"+n.Edge+path, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &transcript{t: t, conn: conn}
-	var reader sync.WaitGroup
-	reader.Go(func() {
-		for _, data, err := conn.ReadMessage(); err == nil; _, data, err = conn.ReadMessage() {
-			c.record(data)
-		}
-	})
-	t.Cleanup(func() {
-		conn.Close()
-		reader.Wait()
-	})
+	c := &transcript{t: t, conn: harness.DialSocket(t, "ws://"+n.Edge+path, wsclient.Config{Subprotocols: protocols})}
+	t.Cleanup(c.conn.Listen(c.Record, func(error) {}))
 	return c
-}
-
-func (c *transcript) record(data []byte) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.messages = append(c.messages, strings.Split(string(data), "\n")...)
 }
 
 func (c *transcript) send(format string, args ...any) {
 	c.t.Helper()
-	if err := c.conn.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, format, args...)); err != nil {
+	if err := c.conn.Send(format, args...); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
 // find returns the messages that contain all of the parts.
 func (c *transcript) find(parts ...string) []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(c.messages), func(m string) bool {
+	return slices.DeleteFunc(c.Since(0), func(m string) bool {
 		return slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(m, part) })
 	})
 }
@@ -140,7 +115,7 @@ func TestSharedWithoutHistory(t *testing.T) {
 	webhooks := &transcript{t: t}
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		webhooks.record(body)
+		webhooks.Record(string(body))
 	}))
 	t.Cleanup(receiver.Close)
 	p := startPair(t, setup{RoundTrip: 20 * time.Millisecond, Config: sharedConfig + fmt.Sprintf(memberWebhook, receiver.URL),

@@ -3,12 +3,9 @@
 package routes
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,7 +13,7 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-	"github.com/lxzan/gws"
+	"github.com/gorilla/websocket"
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
@@ -28,6 +25,7 @@ import (
 	"hawser/edge/node/config"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -203,25 +201,6 @@ routes:
 	}
 }
 
-// typed is a hawser.typed.v1 client that records the frames it receives.
-type typed struct {
-	gws.BuiltinEventHandler
-	frames chan []byte
-	closed chan uint16
-}
-
-// OnMessage implements gws.Event.
-func (c *typed) OnMessage(_ *gws.Conn, m *gws.Message) { c.frames <- bytes.Clone(m.Bytes()) }
-
-// OnClose implements gws.Event.
-func (c *typed) OnClose(_ *gws.Conn, err error) {
-	var end *gws.CloseError
-	if errors.As(err, &end) {
-		c.closed <- end.Code
-	}
-	close(c.closed)
-}
-
 // TestTypedFrames verifies that a frame consisting of a type byte and an Any reaches a
 // service. If a route authenticates, the connection can do nothing else before calling that
 // route, and is closed if the call fails.
@@ -238,39 +217,51 @@ func TestTypedFrames(t *testing.T) {
 		}
 		return append([]byte{kind}, text...)
 	}
-	connect := func(item string) (*typed, *gws.Conn) {
-		c := &typed{frames: make(chan []byte, 100), closed: make(chan uint16, 1)}
-		ws, _, err := gws.NewClient(c, &gws.ClientOption{Addr: n.Addrs().WebSocket("demo"), RequestHeader: http.Header{"Sec-WebSocket-Protocol": {"hawser.typed.v1"}}})
+	next := func(ws *wsclient.Socket) string {
+		t.Helper()
+		message, err := ws.Next()
 		if err != nil {
 			t.Fatal(err)
 		}
-		go ws.ReadLoop() // returns when the connection closes
-		if err := ws.WriteMessage(gws.OpcodeBinary, frame(1, "OrderRequest", "\x0a"+string(rune(len(item)))+item)); err != nil {
+		return message
+	}
+	awaitClose := func(ws *wsclient.Socket) cause.Code {
+		for {
+			if _, err := ws.Next(); err != nil {
+				return wsclient.CloseCode(err)
+			}
+		}
+	}
+	connect := func(item string) *wsclient.Socket {
+		cfg := wsclient.Config{Subprotocols: []string{"hawser.typed.v1"}}
+		ws := harness.DialSocket(t, n.Addrs().WebSocket("demo"), cfg)
+		if err := ws.SendBinary(frame(1, "OrderRequest", "\x0a"+string(rune(len(item)))+item)); err != nil {
 			t.Fatal(err)
 		}
-		if hello := <-c.frames; hello[0] != codec.TypeOther || !bytes.Contains(hello, []byte("hawser.client.v1.ServerMessage")) {
+		hello := next(ws)
+		if hello[0] != codec.TypeOther || !strings.Contains(hello, "hawser.client.v1.ServerMessage") {
 			t.Errorf("the first frame: got %q", hello)
 		}
-		return c, ws
+		return ws
 	}
-	c, ws := connect("tea")
-	if got := <-c.frames; got[0] != 1 || !bytes.Contains(got, []byte("0 × tea")) {
+	ws := connect("tea")
+	if got := next(ws); got[0] != 1 || !strings.Contains(got, "0 × tea") {
 		t.Errorf("got %q", got)
 	}
-	if err := ws.WriteMessage(gws.OpcodeBinary, frame(2, "PricesRequest", "\x10\x03")); err != nil {
+	if err := ws.SendBinary(frame(2, "PricesRequest", "\x10\x03")); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 {
-		if got := <-c.frames; got[0] != 2 || !bytes.Contains(got, []byte("shop.v1.Price")) {
+		if got := next(ws); got[0] != 2 || !strings.Contains(got, "shop.v1.Price") {
 			t.Errorf("got %q", got)
 		}
 	}
-	if end := <-c.frames; string(end) != "\x02" {
+	if end := next(ws); end != "\x02" {
 		t.Errorf("the end of a stream: got %q", end)
 	}
-	_ = ws.WriteClose(1000, nil)
-	<-c.closed
-	if c, _ = connect("secret"); <-c.closed != uint16(cause.BadToken) {
+	_ = ws.WriteMessage(websocket.CloseMessage, websocket.FormatCloseMessage(1000, ""))
+	awaitClose(ws)
+	if awaitClose(connect("secret")) != cause.BadToken {
 		t.Errorf("a refused token: want the close %d", cause.BadToken)
 	}
 

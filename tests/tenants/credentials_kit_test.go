@@ -13,12 +13,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
-
-	"github.com/gorilla/websocket"
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/edge/auth"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -70,57 +68,22 @@ func signAs(t *testing.T, key auth.MintOptions, tenant, channel string) string {
 	return token
 }
 
-// jsonSocket is a WebSocket of any protocol that uses JSON.
-type jsonSocket struct {
-	*websocket.Conn
-	t *testing.T
-}
-
 // dial opens a WebSocket. The headers are pairs of names and values.
-func (n credentialsNode) dial(t *testing.T, path string, headers ...string) jsonSocket {
+func (n credentialsNode) dial(t *testing.T, path string, headers ...string) *wsclient.Socket {
 	t.Helper()
-	dialer := websocket.Dialer{Subprotocols: []string{"hawser.v1.json"}, HandshakeTimeout: testkit.Patience}
-	conn, _, err := dialer.Dial("ws://"+n.Edge+path, headerOf(headers))
-	if err != nil {
-		t.Fatalf("%s: %v", path, err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return jsonSocket{conn, t}
-}
-
-func headerOf(pairs []string) http.Header {
-	h := make(http.Header)
-	for pair := range slices.Chunk(pairs, 2) {
-		h.Set(pair[0], pair[1])
-	}
-	return h
-}
-
-// next returns the next message, or the error that describes the close frame.
-func (s jsonSocket) next() string {
-	_ = s.SetReadDeadline(time.Now().Add(testkit.Patience)) // if this call fails, the read also fails
-	_, text, err := s.ReadMessage()
-	if err != nil {
-		return err.Error()
-	}
-	return string(text)
-}
-
-// ask sends a command and returns the next message.
-func (s jsonSocket) ask(format string, args ...any) string {
-	_ = s.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, format, args...)) // if the server has closed, the next message says why
-	return s.next()
+	cfg := wsclient.Config{Subprotocols: []string{"hawser.v1.json"}, Header: wsclient.Header(headers...)}
+	return harness.DialSocket(t, "ws://"+n.Edge+path, cfg)
 }
 
 // connect returns a WebSocket and the response to its connect command.
-func (n credentialsNode) connect(t *testing.T, tenant, token, resume string, headers ...string) (jsonSocket, string) {
+func (n credentialsNode) connect(t *testing.T, tenant, token, resume string, headers ...string) (*wsclient.Socket, string) {
 	t.Helper()
 	s := n.dial(t, "/ws/"+tenant, headers...)
-	return s, s.ask(`{"id":1,"connect":{"token":%q,"resume_token":%q}}`, token, resume)
+	return s, s.Ask(`{"id":1,"connect":{"token":%q,"resume_token":%q}}`, token, resume)
 }
 
 // open is like connect, but the connection must succeed. It returns the resume token.
-func (n credentialsNode) open(t *testing.T, tenant, token string) (s jsonSocket, resume string) {
+func (n credentialsNode) open(t *testing.T, tenant, token string) (s *wsclient.Socket, resume string) {
 	t.Helper()
 	s, text := n.connect(t, tenant, token, "")
 	var r harness.Reply
@@ -135,7 +98,7 @@ func (n credentialsNode) open(t *testing.T, tenant, token string) (s jsonSocket,
 func request(t *testing.T, method, url, body string, headers ...string) string {
 	t.Helper()
 	r, _ := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
-	r.Header = headerOf(append(headers, "Content-Type", "application/json"))
+	r.Header = wsclient.Header(append(headers, "Content-Type", "application/json")...)
 	response, err := harness.Web.Do(r)
 	if err != nil {
 		t.Fatal(err)

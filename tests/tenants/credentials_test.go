@@ -95,7 +95,7 @@ func testTokenMatrix(t *testing.T, n credentialsNode, alpha, beta issued) {
 			for way, accepted := range map[string]bool{
 				"connect":      strings.Contains(connected, `"connected"`),
 				"event stream": strings.Contains(n.follow(t, tenant, token), "subscribed"),
-				"subscribe":    strings.Contains(s.ask(`{"id":2,"subscribe":{"channel":"doc.%s","token":%q}}`, owner, signAs(t, key, tenant, "doc."+owner)), `"subscribed"`),
+				"subscribe":    strings.Contains(s.Ask(`{"id":2,"subscribe":{"channel":"doc.%s","token":%q}}`, owner, signAs(t, key, tenant, "doc."+owner)), `"subscribed"`),
 				"refresh":      refreshes(t, n, tenant, signAs(t, keys[tenant], tenant, ""), token),
 			} {
 				if accepted != (owner == tenant) {
@@ -114,7 +114,7 @@ func testTokenMatrix(t *testing.T, n credentialsNode, alpha, beta issued) {
 		}
 	}
 	for owner, key := range keys {
-		got := n.dial(t, "/connection/websocket").ask(`{"id":1,"connect":{"token":%q}}`, signAs(t, key, "alpha", ""))
+		got := n.dial(t, "/connection/websocket").Ask(`{"id":1,"connect":{"token":%q}}`, signAs(t, key, "alpha", ""))
 		if strings.Contains(got, `"client"`) != (owner == "alpha" || owner == "centrifugo") {
 			t.Errorf("Centrifugo client with the key of %s: got %s", owner, got)
 		}
@@ -126,7 +126,7 @@ func testTokenMatrix(t *testing.T, n credentialsNode, alpha, beta issued) {
 func refreshes(t *testing.T, n credentialsNode, tenant, first, second string) bool {
 	s, _ := n.open(t, tenant, first)
 	defer s.Close()
-	return strings.Contains(s.ask(`{"id":2,"refresh":{"token":%q}}`, second), `"refreshed"`)
+	return strings.Contains(s.Ask(`{"id":2,"refresh":{"token":%q}}`, second), `"refreshed"`)
 }
 
 func testAPIKeyMatrix(t *testing.T, n credentialsNode, alpha, beta issued, operatorKey string) {
@@ -190,20 +190,20 @@ func testRotation(t *testing.T, n credentialsNode) {
 	n.tenant(t, "set", "rotating", "--unset", "auth.hmac_previous")
 	_, got := n.connect(t, "rotating", old, "")
 	wantText(t, got, "signature is invalid", "rotating")
-	wantText(t, s.ask(harness.PingCommand), `"pong"`)
+	wantText(t, s.Ask(harness.PingCommand), `"pong"`)
 	_, got = n.connect(t, "rotating", signAs(t, auth.MintOptions{Secret: second.Secret}, "rotating", ""), resume)
 	wantText(t, got, `"resumed":true`)
 
 	s, _ = n.open(t, "rotating", signAs(t, auth.MintOptions{Secret: second.Secret}, "rotating", ""))
 	n.tenant(t, "rotate-secret", "rotating", "--revoke")
-	wantText(t, s.next()+s.next(), "token_expired", "close 4401")
+	wantText(t, s.NextText()+s.NextText(), "token_expired", "close 4401")
 }
 
 // testFirstKey verifies that a client that was admitted with a node-wide key cannot stay connected.
 func testFirstKey(t *testing.T, n credentialsNode) {
 	s, _ := n.open(t, "claimed", signAs(t, auth.MintOptions{Secret: harness.Secret}, "claimed", ""))
 	n.put(t, "claimed", `{"auth":{"hmac_secret":%q}}`, strings.Repeat("c", 32))
-	wantText(t, s.next()+s.next(), "token_expired", "close 4401")
+	wantText(t, s.NextText()+s.NextText(), "token_expired", "close 4401")
 }
 
 func testHooks(t *testing.T, n credentialsNode, operatorHook *recordingBackend) {
@@ -222,8 +222,8 @@ func testHooks(t *testing.T, n credentialsNode, operatorHook *recordingBackend) 
 
 	s, got := n.connect(t, "hooked", "", "", "X-Login", "own", "Cookie", "operator=1")
 	wantText(t, got, `"user":"bob"`)
-	wantText(t, s.ask(`{"id":2,"subscribe":{"channel":"team.1"}}`), `"subscribed"`)
-	wantText(t, s.ask(`{"id":3,"rpc":{"method":"shop.buy"}}`), "from the tenant")
+	wantText(t, s.Ask(`{"id":2,"subscribe":{"channel":"team.1"}}`), `"subscribed"`)
+	wantText(t, s.Ask(`{"id":3,"rpc":{"method":"shop.buy"}}`), "from the tenant")
 	wantText(t, own.received(), "Bearer token-of-hooked", "X-Login:[own]", "/subscribe")
 	if strings.Contains(own.received(), "operator=1") || strings.Contains(operatorHook.received(), "hooked") {
 		t.Errorf("the hooks were mixed up: the tenant got %s", own.received())
@@ -243,15 +243,15 @@ func testWebhooks(t *testing.T, n credentialsNode) {
 	n.put(t, "hanging", `{"webhooks":[{"name":"crm","url":%q,"secrets":[%q]}]}`, stuck.URL, webhook.NewSecret())
 	n.put(t, "watching", `{}`)
 	early, _ := n.open(t, "watching", signAs(t, nodeWide, "watching", ""))
-	wantText(t, early.ask(`{"id":2,"subscribe":{"channel":"room.early"}}`), `"subscribed"`)
+	wantText(t, early.Ask(`{"id":2,"subscribe":{"channel":"room.early"}}`), `"subscribed"`)
 	secret := n.tenant(t, "webhook", "add", "watching", "crm", "--url", own.URL, "--channel", "room.*", "--event", strings.Join(webhook.Types, ",")).Secret
 	wantText(t, secret, "whsec_")
 	for _, tenant := range []string{"hanging", "unregistered", "watching"} {
 		s, _ := n.open(t, tenant, signAs(t, nodeWide, tenant, ""))
-		wantText(t, s.ask(`{"id":2,"subscribe":{"channel":"room.1"}}`), `"subscribed"`)
-		wantText(t, s.ask(`{"id":3,"update":{"channel":"room.board","ops":[{"op":"set","key":"k","data":1}]}}`), `"updated"`)
+		wantText(t, s.Ask(`{"id":2,"subscribe":{"channel":"room.1"}}`), `"subscribed"`)
+		wantText(t, s.Ask(`{"id":3,"update":{"channel":"room.board","ops":[{"op":"set","key":"k","data":1}]}}`), `"updated"`)
 	}
-	wantText(t, early.ask(`{"id":3,"unsubscribe":{"channel":"room.early"}}`), `"unsubscribed"`)
+	wantText(t, early.Ask(`{"id":3,"unsubscribe":{"channel":"room.early"}}`), `"unsubscribed"`)
 	stuck.await(t, `"tenant":"hanging"`)
 	for _, part := range []string{webhook.SessionOpened, webhook.ChannelOccupied, webhook.MemberJoined, webhook.ChannelVacated, webhook.StateChanged, "Webhook-Signature:[v1,"} {
 		own.await(t, part)
@@ -290,18 +290,18 @@ func testSuspension(t *testing.T, n credentialsNode, alpha, beta issued, operato
 	s, resume := n.open(t, "alpha", token)
 	bystander, _ := n.open(t, "beta", signAs(t, auth.MintOptions{Secret: beta.Secret}, "beta", ""))
 	foreign := n.dial(t, "/connection/websocket")
-	wantText(t, foreign.ask(`{"id":1,"connect":{"token":%q}}`, token), `"client"`)
+	wantText(t, foreign.Ask(`{"id":1,"connect":{"token":%q}}`, token), `"client"`)
 	wantText(t, n.call(t, alpha.Key, "publish", ""), "status 200")
 
 	n.tenant(t, "suspend", "alpha", "--reason", "invoice overdue")
 	var r harness.Reply
-	if text := s.next(); json.Unmarshal([]byte(text), &r) != nil || r.Disconnect == nil ||
+	if text := s.NextText(); json.Unmarshal([]byte(text), &r) != nil || r.Disconnect == nil ||
 		r.Disconnect.Reason != "tenant_suspended" || !r.Disconnect.Reconnect || r.Disconnect.RetryAfterMs < 15_000 {
 		t.Errorf("got %s, want tenant_suspended with a long delay", text)
 	}
-	wantText(t, s.next(), "close 4423")
-	wantText(t, foreign.next(), "tenant suspended")
-	wantText(t, bystander.ask(harness.PingCommand), `"pong"`)
+	wantText(t, s.NextText(), "close 4423")
+	wantText(t, foreign.NextText(), "tenant suspended")
+	wantText(t, bystander.Ask(harness.PingCommand), `"pong"`)
 	_, got := n.connect(t, "alpha", token, resume)
 	wantText(t, got, "tenant_suspended")
 	wantText(t, n.follow(t, "alpha", token), "retry: ", "tenant_suspended")
@@ -324,7 +324,7 @@ func testRemoval(t *testing.T, n credentialsNode, operatorKey string) {
 	s, resume := n.open(t, "leaving", token)
 
 	n.tenant(t, "remove", "leaving", "--yes")
-	wantText(t, s.next()+s.next(), "tenant_removed", "close 4404")
+	wantText(t, s.NextText()+s.NextText(), "tenant_removed", "close 4404")
 	for _, token := range []string{token, signAs(t, auth.MintOptions{Secret: harness.Secret}, "leaving", ""), ""} {
 		_, got := n.connect(t, "leaving", token, resume)
 		wantText(t, got, "tenant_removed")
@@ -352,16 +352,16 @@ channels: [{pattern: room, subscribe: allow, presence: true}]
 	token := signAs(t, auth.MintOptions{Secret: harness.Secret}, "acme", "")
 	n.put(t, "acme", "{}")
 	lost, _ := n.open(t, "acme", token)
-	wantText(t, lost.ask(`{"id":2,"subscribe":{"channel":"room"}}`), `"subscribed"`)
-	testkit.Eventually(t, "the member is listed", func() bool { return strings.Contains(lost.ask(members), `"session"`) })
+	wantText(t, lost.Ask(`{"id":2,"subscribe":{"channel":"room"}}`), `"subscribed"`)
+	testkit.Eventually(t, "the member is listed", func() bool { return strings.Contains(lost.Ask(members), `"session"`) })
 	n.tenant(t, "suspend", "acme")
-	wantText(t, lost.next(), "tenant_suspended")
+	wantText(t, lost.NextText(), "tenant_suspended")
 	n.tenant(t, "remove", "acme", "--yes")
 
 	n.put(t, "acme", "{}")
 	s, _ := n.open(t, "acme", token)
 	testkit.Eventually(t, "the member is gone", func() bool {
-		got := s.ask(members)
+		got := s.Ask(members)
 		return strings.Contains(got, `"presence"`) && !strings.Contains(got, `"session"`)
 	})
 }
@@ -374,13 +374,13 @@ func testPusherTenant(t *testing.T, n credentialsNode) {
 	query := fmt.Sprintf("auth_key=shop-key&auth_timestamp=%d&auth_version=1.0", time.Now().Unix())
 	list := "http://" + n.Edge + "/apps/shop/channels?" + query + "&auth_signature=" + app.Sign([]byte("GET\n/apps/shop/channels\n"+query))
 	s := n.dial(t, "/app/shop-key")
-	wantText(t, s.next(), "connection_established")
+	wantText(t, s.NextText(), "connection_established")
 	wantText(t, request(t, "GET", list, ""), "status 200")
 	_, got := n.connect(t, "shop", signAs(t, auth.MintOptions{Secret: app.Secret}, "shop", ""), "")
 	wantText(t, got, "signature is invalid")
 
 	n.tenant(t, "suspend", "shop")
-	wantText(t, s.next(), "close 4100", "tenant_suspended")
-	wantText(t, n.dial(t, "/app/shop-key").next(), "close 4100", "tenant_suspended")
+	wantText(t, s.NextText(), "close 4100", "tenant_suspended")
+	wantText(t, n.dial(t, "/app/shop-key").NextText(), "close 4100", "tenant_suspended")
 	wantText(t, request(t, "GET", list, ""), "status 403", "is suspended")
 }

@@ -11,10 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gorilla/websocket"
-
 	"hawser/cluster/admin/api"
 	"hawser/proto/support/ticks"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 )
 
@@ -40,7 +39,7 @@ func (f *flood) repeat(interval time.Duration, step func()) {
 func (f *flood) connect(edge string) {
 	f.repeat(20*time.Millisecond, func() {
 		n := f.handshakes.Add(1)
-		c, err := openLimitSocket(edge, "/ws/noisy")
+		c, err := wsclient.Dial("ws://"+edge+"/ws/noisy", limitClient)
 		if err != nil {
 			if strings.Contains(err.Error(), "status 429, Retry-After 5") {
 				f.refusedEarly.Add(1)
@@ -49,27 +48,27 @@ func (f *flood) connect(edge string) {
 		}
 		context.AfterFunc(f.ctx, func() { c.Close() })
 		if n%2 == 0 {
-			c.call(`{"id":1,"connect":{}}`)
+			c.Ask(`{"id":1,"connect":{}}`)
 		}
 	})
 }
 
 // sendCommands sends one frame with count commands.
-func sendCommands(c *limitSocket, count int, command func(i int) string) {
+func sendCommands(c *wsclient.Socket, count int, command func(i int) string) {
 	var all []string
 	for i := range count {
 		all = append(all, fmt.Sprintf(`{"id":%d,%s}`, i+2, command(i)))
 	}
-	c.WriteMessage(websocket.TextMessage, []byte("["+strings.Join(all, ",")+"]")) // a failure shows in the next read
+	c.Send("[%s]", strings.Join(all, ",")) // a failure shows in the next read
 }
 
 // send repeatedly sends a frame of commands and reads their responses.
-func (f *flood) send(c *limitSocket, count int, command func(i int) string, onResponse func(string)) {
+func (f *flood) send(c *wsclient.Socket, count int, command func(i int) string, onResponse func(string)) {
 	context.AfterFunc(f.ctx, func() { c.Close() })
 	f.repeat(50*time.Millisecond, func() {
 		sendCommands(c, count, command)
 		for range count {
-			onResponse(c.next())
+			onResponse(c.NextText())
 		}
 	})
 }
@@ -87,21 +86,21 @@ func (s limitSite) checkFlood(t *testing.T) {
 	harness.SubscribeApp(t, backend, "hw.rpc.noisy.>") // never responds
 	service := harness.SubscribeApp(t, backend, "hw.rpc.quiet.>")
 	subscriber := mustConnectTo(t, s.Nodes[1], "quiet")
-	wantParts(t, subscriber.call(`{"id":2,"subscribe":{"channel":"room.a"}}`), "subscribed")
+	wantParts(t, subscriber.Ask(`{"id":2,"subscribe":{"channel":"room.a"}}`), "subscribed")
 
 	sent := 0
 	useQuiet := func() {
 		sent++
 		c := mustConnectTo(t, n, "quiet")
 		defer c.Close()
-		wantParts(t, c.call(`{"id":2,"publish":{"channel":"room.a","data":%d}}`, sent), "published")
-		wantParts(t, subscriber.next(), fmt.Sprintf(`"data":%d`, sent))
-		if got := c.call(`{"id":3,"history":{"channel":"room.a","limit":1000}}`); strings.Count(got, `"data"`) != sent || strings.Contains(got, `"gap"`) {
+		wantParts(t, c.Ask(`{"id":2,"publish":{"channel":"room.a","data":%d}}`, sent), "published")
+		wantParts(t, subscriber.NextText(), fmt.Sprintf(`"data":%d`, sent))
+		if got := c.Ask(`{"id":3,"history":{"channel":"room.a","limit":1000}}`); strings.Count(got, `"data"`) != sent || strings.Contains(got, `"gap"`) {
 			t.Fatalf("history: got %s, want all %d publications", got, sent)
 		}
-		c.WriteMessage(websocket.TextMessage, []byte(`{"id":4,"rpc":{"method":"a.b","data":1}}`))
+		c.Send(`{"id":4,"rpc":{"method":"a.b","data":1}}`)
 		harness.NextMessage(t, service).Respond([]byte("2"))
-		wantParts(t, c.next(), `"data":2`)
+		wantParts(t, c.NextText(), `"data":2`)
 	}
 	useQuiet() // the oldest publication in any stream that the tenants share
 

@@ -6,7 +6,6 @@ import (
 	"crypto/hmac"
 	"crypto/md5"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,10 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gorilla/websocket"
-
 	"hawser/cluster/admin/api"
 	"hawser/edge/client"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -66,67 +64,22 @@ func (s limitSite) awaitConnections(t *testing.T, tenant string, want int64) {
 	}
 }
 
-// limitSocket is a WebSocket that never retries, so that every refusal is visible.
-type limitSocket struct {
-	*websocket.Conn
-	lines []string // the rest of the last frame
+// limitClient describes a WebSocket that never retries, so that every refusal is visible.
+var limitClient = wsclient.Config{
+	Subprotocols: []string{"hawser.v1.json"},
+	Timeout:      testkit.Patience,
+	Split:        wsclient.SplitArray,
 }
 
-// openLimitSocket returns an error with the status, Retry-After and body if the handshake is refused.
-func openLimitSocket(edge, path string) (*limitSocket, error) {
-	dialer := websocket.Dialer{Subprotocols: []string{"hawser.v1.json"}, HandshakeTimeout: testkit.Patience}
-	conn, response, err := dialer.Dial("ws://"+edge+path, nil)
-	if response == nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if err != nil {
-		body, _ := io.ReadAll(response.Body)
-		return nil, fmt.Errorf("status %d, Retry-After %s: %s", response.StatusCode, response.Header.Get("Retry-After"), body)
-	}
-	return &limitSocket{Conn: conn}, nil
-}
-
-// next returns the next message, or the text of the error that ended the socket.
-func (c *limitSocket) next() string {
-	if len(c.lines) == 0 {
-		c.SetReadDeadline(time.Now().Add(testkit.Patience))
-		_, data, err := c.ReadMessage()
-		if err != nil {
-			return err.Error()
-		}
-		var batch []json.RawMessage
-		if json.Unmarshal(data, &batch) != nil {
-			return string(data)
-		}
-		for _, message := range batch {
-			c.lines = append(c.lines, string(message))
-		}
-	}
-	line := c.lines[0]
-	c.lines = c.lines[1:]
-	return line
-}
-
-func (c *limitSocket) call(format string, args ...any) string {
-	c.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, format, args...)) // a failure shows in the next read
-	return c.next()
-}
-
-func mustOpenLimitSocket(t *testing.T, n *harness.Node, path string) *limitSocket {
+func mustOpenLimitSocket(t *testing.T, n *harness.Node, path string) *wsclient.Socket {
 	t.Helper()
-	c, err := openLimitSocket(n.Edge, path)
-	if err != nil {
-		t.Fatalf("%s: %v", path, err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
+	return harness.DialSocket(t, "ws://"+n.Edge+path, limitClient)
 }
 
-func mustConnectTo(t *testing.T, n *harness.Node, tenant string) *limitSocket {
+func mustConnectTo(t *testing.T, n *harness.Node, tenant string) *wsclient.Socket {
 	t.Helper()
 	c := mustOpenLimitSocket(t, n, "/ws/"+tenant)
-	wantParts(t, c.call(`{"id":1,"connect":{}}`), `"connected"`)
+	wantParts(t, c.Ask(`{"id":1,"connect":{}}`), `"connected"`)
 	return c
 }
 
@@ -180,8 +133,8 @@ func (s limitSite) checkConnections(t *testing.T) {
 	s.awaitConnections(t, "small", 2)
 
 	third := mustOpenLimitSocket(t, s.Nodes[2], "/ws/small")
-	wantParts(t, third.call(`{"id":1,"connect":{}}`), `"code":429`, "limit of 2 connections", `"temporary":true`)
-	wantParts(t, third.next(), `"code":4431`, `"reconnect":true`, "retry_after_ms")
+	wantParts(t, third.Ask(`{"id":1,"connect":{}}`), `"code":429`, "limit of 2 connections", `"temporary":true`)
+	wantParts(t, third.NextText(), `"code":4431`, `"reconnect":true`, "retry_after_ms")
 	s.awaitUsage(t, s.Nodes[0], "small", "the refusal", func(u api.TenantUsage) bool { return u.Refused["connections"] == 1 })
 	testkit.Eventually(t, "the refusal is in the metrics", func() bool {
 		return s.Nodes[2].Metrics()[`hawser_tenant_refused_total{limit="connections",tenant="small"}`] == 1
@@ -200,8 +153,8 @@ func (s limitSite) checkOtherProtocols(t *testing.T) {
 	n := s.Nodes[0]
 	s.setLimits(t, "dialects", map[string]any{"connections": 1, "messages_per_second": 1})
 	centrifugo := mustOpenLimitSocket(t, n, "/connection/websocket")
-	wantParts(t, centrifugo.call(`{"id":1,"connect":{}}`), `"client"`)
-	wantParts(t, firstRefusal(t, func() string { return centrifugo.call(`{"id":2,"publish":{"channel":"fire.a","data":{}}}`) }), `"code":111`, "limit of 1 messages per second")
+	wantParts(t, centrifugo.Ask(`{"id":1,"connect":{}}`), `"client"`)
+	wantParts(t, firstRefusal(t, func() string { return centrifugo.Ask(`{"id":2,"publish":{"channel":"fire.a","data":{}}}`) }), `"code":111`, "limit of 1 messages per second")
 	wantParts(t, firstRefusal(t, func() string {
 		return fetchText(t, "POST", "http://"+n.Edge+"/api/publish", `{"channel":"fire.a","data":{}}`, http.Header{"X-Api-Key": {harness.Secret}})
 	}), `"code":106`, "limit of 1 messages per second")
@@ -213,8 +166,8 @@ func (s limitSite) checkOtherProtocols(t *testing.T) {
 		return fetchText(t, "POST", fmt.Sprintf("http://%s/apps/dialects/events?%s&auth_signature=%x", n.Edge, query, mac.Sum(nil)), body, http.Header{"Content-Type": {"application/json"}})
 	}), "status 429, Retry-After 1", "limit of 1 messages per second")
 
-	wantParts(t, mustOpenLimitSocket(t, n, "/connection/websocket").next(), "3013", "limit of 1 connections")
-	wantParts(t, mustOpenLimitSocket(t, n, "/app/shop?protocol=7").next(), "4100", "limit of 1 connections")
+	wantParts(t, mustOpenLimitSocket(t, n, "/connection/websocket").NextText(), "3013", "limit of 1 connections")
+	wantParts(t, mustOpenLimitSocket(t, n, "/app/shop?protocol=7").NextText(), "4100", "limit of 1 connections")
 	events := "http://" + n.Edge + "/ws/dialects?channel=fire.a"
 	wantParts(t, fetchText(t, "GET", events, "", http.Header{"Accept": {"text/event-stream"}}), "retry: ", "4431", "limit of 1 connections")
 	wantParts(t, fetchText(t, "GET", events, "", http.Header{"Accept": {"application/x-ndjson"}}), "status 429, Retry-After 5", "limit of 1 connections")
@@ -224,7 +177,7 @@ func (s limitSite) checkMessages(t *testing.T) {
 	s.setLimits(t, "slow", map[string]any{"messages_per_second": 1})
 	c := mustConnectTo(t, s.Nodes[0], "slow")
 	for _, command := range []string{`"publish":{"channel":"fire.a","data":1}`, `"update":{"channel":"board.a","ops":[{"op":"set","key":"k","data":1}]}`, `"rpc":{"method":"a.b","data":1}`} {
-		wantParts(t, firstRefusal(t, func() string { return c.call(`{"id":2,%s}`, command) }), `"code":429`, "limit of 1 messages per second")
+		wantParts(t, firstRefusal(t, func() string { return c.Ask(`{"id":2,%s}`, command) }), `"code":429`, "limit of 1 messages per second")
 	}
 	backend := harness.ConnectApp(t, s.NATS.URL())
 	for method, request := range map[string]string{"publish": `{"channel":"fire.a","data":1}`, "send": `{"user":"ann","data":1}`, "update": `{"channel":"board.a","ops":[{"op":"set","key":"k","data":1}]}`} {
@@ -239,10 +192,10 @@ func (s limitSite) checkMessages(t *testing.T) {
 
 	s.setLimits(t, "counted", nil)
 	subscriber := mustConnectTo(t, s.Nodes[1], "counted")
-	wantParts(t, subscriber.call(`{"id":2,"subscribe":{"channel":"fire.a"}}`), "subscribed")
+	wantParts(t, subscriber.Ask(`{"id":2,"subscribe":{"channel":"fire.a"}}`), "subscribed")
 	publisher := mustConnectTo(t, s.Nodes[0], "counted")
 	for range 5 {
-		wantParts(t, publisher.call(`{"id":2,"publish":{"channel":"fire.a","data":1}}`), "published")
+		wantParts(t, publisher.Ask(`{"id":2,"publish":{"channel":"fire.a","data":1}}`), "published")
 	}
 	s.awaitUsage(t, s.Nodes[2], "counted", "five messages and deliveries", func(u api.TenantUsage) bool {
 		return u.Connections == 2 && u.Messages == 5 && u.Deliveries == 5 && u.DeliveredBytes > 0
@@ -260,7 +213,7 @@ func (s limitSite) checkUpgradeAndDrain(t *testing.T) {
 	}
 	harness.MustRun(t, "node", "upgrade", "--admin=http://"+n.Admin, n.ID)
 	s.awaitConnections(t, "full", limit)
-	wantParts(t, mustOpenLimitSocket(t, n, "/ws/full").call(`{"id":1,"connect":{}}`), "limit of 6 connections")
+	wantParts(t, mustOpenLimitSocket(t, n, "/ws/full").Ask(`{"id":1,"connect":{}}`), "limit of 6 connections")
 
 	harness.MustRun(t, "node", "drain", "--admin=http://"+n.Admin, n.ID)
 	testkit.Within(t, harness.DrainTime, "all clients have moved", func() bool {

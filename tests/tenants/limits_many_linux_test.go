@@ -17,6 +17,7 @@ import (
 	"hawser/cluster/tenants"
 	"hawser/edge/observe/metrics"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -66,17 +67,17 @@ func TestThousandTenants(t *testing.T) {
 	if count, _ := series("hawser_tenant_connections"); count != 1 {
 		t.Errorf("idle tenants have %d series, want only the one for other tenants", count)
 	}
-	var sockets []*limitSocket
+	var sockets []*wsclient.Socket
 	for _, name := range names {
 		socket := mustConnectTo(t, n, name)
-		wantParts(t, socket.call(`{"id":2,"subscribe":{"channel":"fire.a"}}`), "subscribed")
+		wantParts(t, socket.Ask(`{"id":2,"subscribe":{"channel":"fire.a"}}`), "subscribed")
 		sockets = append(sockets, socket)
 	}
 	for i, socket := range sockets {
-		wantParts(t, socket.call(`{"publish":{"channel":"fire.a","data":%q}}`, names[i]), `"publication"`, names[i])
+		wantParts(t, socket.Ask(`{"publish":{"channel":"fire.a","data":%q}}`, names[i]), `"publication"`, names[i])
 	}
 	last := names[manyTenants-1]
-	wantParts(t, mustOpenLimitSocket(t, n, "/ws/"+last).call(`{"id":1,"connect":{}}`), "limit of 1 connections")
+	wantParts(t, mustOpenLimitSocket(t, n, "/ws/"+last).Ask(`{"id":1,"connect":{}}`), "limit of 1 connections")
 	limitSite{c}.awaitUsage(t, n, last, "its own usage", func(u api.TenantUsage) bool { return u.Connections == 1 && u.Messages == 1 && u.Deliveries == 1 })
 	testkit.Eventually(t, "a bounded number of series accounts for all tenants", func() bool {
 		count, connections := series("hawser_tenant_connections")
