@@ -82,7 +82,9 @@ func TestHAProxyWithFullNodes(t *testing.T) {
 	send(func(conn net.Conn) bool {
 		io.WriteString(conn, command)
 		response, _ := io.ReadAll(conn)
-		if text := string(response); !strings.Contains(text, `"reason"`) || strings.HasPrefix(text, fmt.Sprint("HTTP/1.1 ", http.StatusServiceUnavailable)) {
+		text := string(response)
+		if !strings.Contains(text, `"reason"`) ||
+			strings.HasPrefix(text, fmt.Sprint("HTTP/1.1 ", http.StatusServiceUnavailable)) {
 			t.Errorf("a command did not reach a node: got %q", text)
 		}
 		return true

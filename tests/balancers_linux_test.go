@@ -40,10 +40,18 @@ func startFronted(t *testing.T, args ...string) *fronted {
 		}
 		ports = append(ports, port)
 	}
-	f.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, URL: f.nats.URL(), Args: append(slices.Concat(gently, args), "--edge.balancer_timeout=75s", "--cluster.public_url=ws://"+harness.FrontAddress),
+	f.Cluster = harness.StartCluster(t, harness.ClusterSetup{
+		Nodes: 3,
+		URL:   f.nats.URL(),
+		Args: append(slices.Concat(gently, args), "--edge.balancer_timeout=75s",
+			"--cluster.public_url=ws://"+harness.FrontAddress),
 		Own: func(n *harness.Node) []string {
-			return []string{"--edge.listen=" + n.Host + ":" + ports[0], "--edge.balancer_listen=" + n.Host + ":" + ports[1]}
-		}})
+			return []string{
+				"--edge.listen=" + n.Host + ":" + ports[0],
+				"--edge.balancer_listen=" + n.Host + ":" + ports[1],
+			}
+		},
+	})
 	f.config = fmt.Sprintf("edge: {listen: ':%s', balancer_listen: ':%s', balancer_timeout: 75s}\n", ports[0], ports[1])
 	return f
 }
@@ -66,7 +74,9 @@ func (f *front) dial() *testbed.Balancer {
 		f.t.Fatal("no CA")
 	}
 	dialer := &tls.Dialer{Config: &tls.Config{RootCAs: roots}}
-	return &testbed.Balancer{Through: func(ctx context.Context) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", f.listen) }}
+	return &testbed.Balancer{
+		Through: func(ctx context.Context) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", f.listen) },
+	}
 }
 
 // haproxyFor runs HAProxy with the configuration that hawser generates for the cluster.
@@ -78,7 +88,8 @@ func haproxyFor(c *fronted) *front {
 	if code != 0 {
 		t.Fatalf("front haproxy: %s", errs)
 	}
-	f.run(path, "-db", "-f", f.write("haproxy.cfg", f.adapt(text, ":443", f.listen, "/etc/haproxy/certs/hawser.pem", f.dir+"/front.pem",
+	f.run(path, "-db", "-f", f.write("haproxy.cfg", f.adapt(text, ":443", f.listen,
+		"/etc/haproxy/certs/hawser.pem", f.dir+"/front.pem",
 		"maxconn 200000", "maxconn 2000\n    stats socket "+f.dir+"/haproxy.sock level admin")))
 	// HAProxy can accept clients before it has created the socket for its runtime API.
 	testkit.Eventually(t, "HAProxy's runtime API accepts connections", func() bool {
@@ -117,10 +128,15 @@ func nginxFor(c *fronted) *front {
 	t.Helper()
 	program(t, "nginx")
 	f := newFront(t)
-	adapted := fmt.Sprintf("sed 's|listen 443|listen %s|; s|/etc/nginx/certs/hawser|%s/front|' %[2]s/written.conf >%[2]s/site.conf && if [ -s %[2]s/pid ]; then kill -HUP $(cat %[2]s/pid); fi",
+	adapted := fmt.Sprintf("sed 's|listen 443|listen %s|; s|/etc/nginx/certs/hawser|%s/front|' %[2]s/written.conf "+
+		">%[2]s/site.conf && if [ -s %[2]s/pid ]; then kill -HUP $(cat %[2]s/pid); fi",
 		f.listen, f.dir)
-	f.start(harness.HawserBinary(t), "front", "nginx", c.admin(), "--config", f.write("hawser.yml", c.config), "--follow", "--out", f.dir+"/written.conf", "--run", adapted)
-	testkit.Eventually(t, "nginx has its file", func() bool { info, err := os.Stat(f.dir + "/site.conf"); return err == nil && info.Size() > 0 })
+	f.start(harness.HawserBinary(t), "front", "nginx", c.admin(), "--config", f.write("hawser.yml", c.config),
+		"--follow", "--out", f.dir+"/written.conf", "--run", adapted)
+	testkit.Eventually(t, "nginx has its file", func() bool {
+		info, err := os.Stat(f.dir + "/site.conf")
+		return err == nil && info.Size() > 0
+	})
 	f.runSite()
 	return f
 }
@@ -146,7 +162,8 @@ func (f *fronted) placed() (all, here float64) {
 // notice when nodes drain and restart.
 func TestBalancers(t *testing.T) {
 	t.Parallel()
-	c := startFronted(t, "--auth.resume_window=1m") // on a busy machine, a disconnected client can take more than 5s to reconnect
+	// On a busy machine, a disconnected client can take more than 5s to reconnect.
+	c := startFronted(t, "--auth.resume_window=1m")
 	channels := harness.ChannelNames(30)
 	fronts := map[string]*front{"HAProxy": haproxyFor(c), "nginx": nginxFor(c)}
 	crowds := map[string]*harness.Crowd{}
@@ -171,7 +188,8 @@ func TestBalancers(t *testing.T) {
 		w.AwaitNews(p)
 		all, here := c.placed()
 		all, here = all-before, here-stayed
-		t.Logf("%s: %v of %v reconnects are served by the node that they reached; sessions are on %v", name, here, all, w.SessionsByNode())
+		t.Logf("%s: %v of %v reconnects are served by the node that they reached; sessions are on %v",
+			name, here, all, w.SessionsByNode())
 		if all < float64(len(w.Listeners)) || here < 0.99*all {
 			t.Errorf("%s: want at least 99 %% of %d", name, len(w.Listeners))
 		}
@@ -183,9 +201,13 @@ func TestBalancers(t *testing.T) {
 		t.Fatal(err)
 	}
 	agreed := time.Now()
-	testkit.Eventually(t, "HAProxy has half the weight", func() bool { return strings.HasPrefix(fronts["HAProxy"].haproxyWeight("n1"), "50 ") })
+	testkit.Eventually(t, "HAProxy has half the weight", func() bool {
+		return strings.HasPrefix(fronts["HAProxy"].haproxyWeight("n1"), "50 ")
+	})
 	t.Logf("HAProxy has a new weight after %v", time.Since(agreed).Round(10*time.Millisecond))
-	testkit.Eventually(t, "nginx has half the weight", func() bool { return strings.Contains(fronts["nginx"].read("site.conf"), "weight=50 ") })
+	testkit.Eventually(t, "nginx has half the weight", func() bool {
+		return strings.Contains(fronts["nginx"].read("site.conf"), "weight=50 ")
+	})
 	t.Logf("nginx has it after %v", time.Since(agreed).Round(10*time.Millisecond))
 	if _, err := c.Admin().SetWeight(testkit.Context(t), "n1", 100); err != nil {
 		t.Fatal(err)
@@ -194,7 +216,9 @@ func TestBalancers(t *testing.T) {
 	if _, err := c.Admin().StartDrain(testkit.Context(t), "n2", api.StartDrain{}); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Within(t, harness.DrainTime, "n2 is empty", func() bool { return c.Node("n2").Metric("hawser_edge_sockets") == 0 })
+	testkit.Within(t, harness.DrainTime, "n2 is empty", func() bool {
+		return c.Node("n2").Metric("hawser_edge_sockets") == 0
+	})
 	awaitNews()
 	if _, err := c.Admin().CancelDrain(testkit.Context(t), "n2"); err != nil {
 		t.Fatal(err)

@@ -33,15 +33,19 @@ func TestHAProxyClosesSessionsOfVanishedNode(t *testing.T) {
 	}})
 	_, manual, _ := strings.Cut(harness.MustRead(t, harness.FromRoot("deploy/manual/operate/tls.md")), "```haproxy\n")
 	manual, _, _ = strings.Cut(manual, "```")
-	generated := strings.NewReplacer(" ssl crt /etc/haproxy/certs/hawser.pem alpn http/1.1", "", "maxconn 200000", "maxconn 200").
+	generated := strings.NewReplacer(
+		" ssl crt /etc/haproxy/certs/hawser.pem alpn http/1.1", "",
+		"maxconn 200000", "maxconn 200",
+	).
 		Replace(harness.MustRead(t, harness.FromRoot("deploy/front/haproxy.cfg")))
 
 	var dropped, kept []*harness.RawClient
 	for _, config := range []string{manual, generated} {
 		relay, vanish := startVanishingRelay(t, node.Edge)
 		f := newFront(t)
-		f.run(haproxy, "-db", "-f", f.write("haproxy.cfg", f.adapt(config, ":443", f.listen, "port 8091", "port "+checkPort,
-			"10.0.0.1:8080", relay, "10.0.0.2:8080", relay, "10.0.0.3:8080", relay)))
+		f.run(haproxy, "-db",
+			"-f", f.write("haproxy.cfg", f.adapt(config, ":443", f.listen, "port 8091", "port "+checkPort,
+				"10.0.0.1:8080", relay, "10.0.0.2:8080", relay, "10.0.0.3:8080", relay)))
 		connect := func() *harness.RawClient {
 			return harness.First(harness.ConnectRaw(t, &harness.Process{Edge: f.listen}, ""))
 		}
@@ -120,7 +124,8 @@ func startVanishingRelay(t *testing.T, to string) (address string, vanish func()
 	})
 	return listener.Addr().String(), func() {
 		each(func(c net.Conn) {
-			testkit.Eventually(t, "all data is acknowledged", func() bool { return unacknowledgedBytes(c) == 0 }) // a retransmission would be a sign of life
+			// A retransmission would be a sign of life.
+			testkit.Eventually(t, "all data is acknowledged", func() bool { return unacknowledgedBytes(c) == 0 })
 			testkit.Vanish(t, c)
 		})
 	}
@@ -131,7 +136,8 @@ func startVanishingRelay(t *testing.T, to string) (address string, vanish func()
 func unacknowledgedBytes(c net.Conn) (n int) {
 	if raw, err := c.(*net.TCPConn).SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
-			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.State != unix.BPF_TCP_CLOSE {
+			info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+			if err == nil && info.State != unix.BPF_TCP_CLOSE {
 				n, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
 			}
 		})

@@ -92,8 +92,13 @@ channels:
 		}
 	}
 	got := new(harness.Sink)
-	if _, err := c.SubscribeWith(ctx, client.SubscriptionConfig{Channel: "price", Latest: true, Filter: client.Filter{"in": {Prefix: []string{"e"}}},
-		Handler: func(_ context.Context, p client.Publication) { got.Add(p.Data) }}); err != nil {
+	_, err := c.SubscribeWith(ctx, client.SubscriptionConfig{
+		Channel: "price",
+		Latest:  true,
+		Filter:  client.Filter{"in": {Prefix: []string{"e"}}},
+		Handler: func(_ context.Context, p client.Publication) { got.Add(p.Data) },
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	got.Want(t, []byte("2"))

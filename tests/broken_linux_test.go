@@ -39,7 +39,9 @@ type breaker struct {
 // cleanly.
 var breakings = []breaking{
 	{"the client closes", "client_fin", "", func(_ *breaker, c *harness.RawClient, _ string) { c.Conn.Close() }},
-	{"the client is killed", "client_fin", "", func(b *breaker, c *harness.RawClient, _ string) { killOwner(b.T, c.Conn) }},
+	{"the client is killed", "client_fin", "", func(b *breaker, c *harness.RawClient, _ string) {
+		killOwner(b.T, c.Conn)
+	}},
 	{"the node closes", "operator", "", func(b *breaker, _ *harness.RawClient, session string) { b.kick(session) }},
 	{"the client resets", "client_reset", "reset", func(_ *breaker, c *harness.RawClient, _ string) {
 		_ = c.Conn.(*net.TCPConn).SetLinger(0)
@@ -51,23 +53,32 @@ var breakings = []breaking{
 		})
 		b.kick(session)
 	}},
-	{"the node closes before it has read all", "client_close", "unread", func(b *breaker, c *harness.RawClient, _ string) {
-		b.node.Signal(syscall.SIGSTOP)
-		defer b.node.Signal(syscall.SIGCONT)
-		c.Write(frame.Close, []byte{1000 >> 8, 1000 & 255})
-		if _, err := c.Conn.Write(make([]byte, 150<<10)); err != nil { // the node reads 64 KiB at a time
-			b.Error(err)
-		}
-	}},
+	{
+		"the node closes before it has read all",
+		"client_close",
+		"unread",
+		func(b *breaker, c *harness.RawClient, _ string) {
+			b.node.Signal(syscall.SIGSTOP)
+			defer b.node.Signal(syscall.SIGCONT)
+			c.Write(frame.Close, []byte{1000 >> 8, 1000 & 255})
+			if _, err := c.Conn.Write(make([]byte, 150<<10)); err != nil { // the node reads 64 KiB at a time
+				b.Error(err)
+			}
+		},
+	},
 	{"data is not acknowledged", "unacked", "unacked", func(b *breaker, c *harness.RawClient, _ string) {
-		b.node.OnSocket(b, c.Conn, func(fd int) error { return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 500) })
+		b.node.OnSocket(b, c.Conn, func(fd int) error {
+			return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 500)
+		})
 		testkit.Vanish(b, c.Conn)
 		c.Write(frame.Ping, nil) // the node responds with a pong
 	}},
 	{"probes have no answer", "keepalive", "keepalive", func(b *breaker, c *harness.RawClient, _ string) {
 		testkit.Vanish(b, c.Conn)
 		b.node.OnSocket(b, c.Conn, func(fd int) error {
-			for _, o := range [][2]int{{unix.TCP_USER_TIMEOUT, 0}, {unix.TCP_KEEPINTVL, 1}, {unix.TCP_KEEPCNT, 2}, {unix.TCP_KEEPIDLE, 1}} {
+			for _, o := range [][2]int{
+				{unix.TCP_USER_TIMEOUT, 0}, {unix.TCP_KEEPINTVL, 1}, {unix.TCP_KEEPCNT, 2}, {unix.TCP_KEEPIDLE, 1},
+			} {
 				if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, o[0], o[1]); err != nil {
 					return err
 				}
@@ -76,8 +87,10 @@ var breakings = []breaking{
 		})
 	}},
 	{"an administrator destroys it", "destroyed", "destroyed", func(b *breaker, c *harness.RawClient, _ string) {
-		out, err := exec.CommandContext(b.Context(), "ss", "-K", "-n", "src", b.node.Edge, "dst", c.Conn.LocalAddr().String()).CombinedOutput()
-		if _, port, _ := net.SplitHostPort(c.Conn.LocalAddr().String()); err != nil || !strings.Contains(string(out), port) {
+		out, err := exec.CommandContext(b.Context(), "ss", "-K", "-n", "src", b.node.Edge, "dst",
+			c.Conn.LocalAddr().String()).CombinedOutput()
+		_, port, _ := net.SplitHostPort(c.Conn.LocalAddr().String())
+		if err != nil || !strings.Contains(string(out), port) {
 			b.Skipf("ss -K does not work here: %s %v", out, err)
 		}
 	}},
@@ -96,7 +109,11 @@ func TestBroken(t *testing.T) {
 	for setting, backend := range map[string]string{"auto": "ebpf", "off": "tcp_info"} {
 		t.Run(backend, func(t *testing.T) {
 			t.Parallel()
-			node := harness.Start(t, harness.Setup{Kernel: true, Config: harness.OpenConfig + "nats: {jetstream: true}\nedge: {close_timeout: 1s, ebpf: " + setting + "}\n"})
+			node := harness.Start(t, harness.Setup{
+				Kernel: true,
+				Config: harness.OpenConfig +
+					"nats: {jetstream: true}\nedge: {close_timeout: 1s, ebpf: " + setting + "}\n",
+			})
 			line := node.Log.Find("connection close diagnostics enabled")
 			if setting == "off" && line != nil {
 				t.Errorf("with ebpf: off the log has %v, want nothing", line)
@@ -104,7 +121,11 @@ func TestBroken(t *testing.T) {
 			if node.Metric(fmt.Sprintf(`hawser_edge_end_backend{backend=%q}`, backend)) != 1 {
 				t.Skipf("no eBPF here: %v", line["why"])
 			}
-			a := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + node.Admin}, HTTP: harness.Web, Attempts: 1})
+			a := harness.NewAdmin(t, adminclient.Config{
+				URLs:     []string{"http://" + node.Admin},
+				HTTP:     harness.Web,
+				Attempts: 1,
+			})
 			sessions := make([]string, len(breakings))
 			for i, way := range breakings {
 				c, hello := harness.ConnectRaw(t, node, "")
@@ -113,7 +134,8 @@ func TestBroken(t *testing.T) {
 					sessions[i] = hello.Connected.Session // not reached if the subtest is skipped
 				})
 			}
-			for i := len(breakings) - 1; i >= 0; i-- { // in reverse: once the last results are in, the earlier ones are final
+			// In reverse: once the last results are in, the earlier ones are final.
+			for i := len(breakings) - 1; i >= 0; i-- {
 				if sessions[i] == "" {
 					continue
 				}
@@ -123,7 +145,8 @@ func TestBroken(t *testing.T) {
 				}
 				var endedBy, tcp, text string
 				look := func() {
-					if story, err := a.Autopsy(t.Context(), "demo", sessions[i]); err == nil && len(story.Entries) >= 2 {
+					story, err := a.Autopsy(t.Context(), "demo", sessions[i])
+					if err == nil && len(story.Entries) >= 2 {
 						last := story.Entries[len(story.Entries)-1]
 						endedBy, tcp = last.EndedBy, last.TCP
 						text = fmt.Sprintf("ended by %s, tcp %q: %s", endedBy, tcp, last.Text)
@@ -150,7 +173,9 @@ func TestBroken(t *testing.T) {
 func breakMetrics(node *harness.Process) (all map[string]float64) {
 	all = node.Metrics()
 	maps.DeleteFunc(all, func(name string, value float64) bool {
-		return value == 0 || !strings.Contains(name, "_breaks_") && !strings.Contains(name, "_unexplained_") && !strings.Contains(name, "_ended_")
+		return value == 0 ||
+			!strings.Contains(name, "_breaks_") && !strings.Contains(name, "_unexplained_") &&
+				!strings.Contains(name, "_ended_")
 	})
 	return all
 }

@@ -30,12 +30,15 @@ channels: [{pattern: 'sensor.>', subscribe: allow, class: history, data: bytes}]
 	sdk := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{Protocol: client.Proto}), "sensor.a")
 
 	nc := harness.ConnectApp(t, h.NATS)
-	readings := []struct{ sent, base64 string }{{"\x00\x01", "AAE="}, {"11", "MTE="}, {"hi", "aGk="}, {"\x9c\x40", "nEA="}}
+	readings := []struct{ sent, base64 string }{
+		{"\x00\x01", "AAE="}, {"11", "MTE="}, {"hi", "aGk="}, {"\x9c\x40", "nEA="},
+	}
 	var publications []string // in their JSON encoding
 	var sent [][]byte
 	for i, r := range readings {
 		harness.Request(t, nc, "hw.pub.demo.sensor.a", r.sent)
-		publications = append(publications, fmt.Sprintf(`{"channel":"sensor.a","seq":%d,"data_base64":%q}`, i+1, r.base64))
+		publications = append(publications,
+			fmt.Sprintf(`{"channel":"sensor.a","seq":%d,"data_base64":%q}`, i+1, r.base64))
 		sent = append(sent, []byte(r.sent))
 	}
 	nextWithoutTimes := func(c *harness.RawClient) string {
@@ -59,7 +62,8 @@ channels: [{pattern: 'sensor.>', subscribe: allow, class: history, data: bytes}]
 	}
 	want(back, "resumed")
 	back.Send(`{"id":3,"history":{"channel":"sensor.a"}}`)
-	if got, list := nextWithoutTimes(back), strings.Join(publications, ","); !strings.Contains(got, `"publications":[`+list+`]`) {
+	got, list := nextWithoutTimes(back), strings.Join(publications, ",")
+	if !strings.Contains(got, `"publications":[`+list+`]`) {
 		t.Errorf("history: got %s, want %s", got, list)
 	}
 }

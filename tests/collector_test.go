@@ -61,7 +61,8 @@ func TestCollector(t *testing.T) {
 	}
 	program, addresses := buildCollector(t), harness.FreeAddresses(t, 2)
 	settings := fmt.Sprintf(`yaml:{receivers: {otlp: {protocols: {http: {endpoint: "%s"}, grpc: {endpoint: "%s"}}}}, exporters: {debug: {verbosity: detailed}},
-		service: {telemetry: {metrics: {level: none}}, pipelines: {metrics: {receivers: [otlp], exporters: [debug]}, traces: {receivers: [otlp], exporters: [debug]}}}}`, addresses[0], addresses[1])
+		service: {telemetry: {metrics: {level: none}}, pipelines: {metrics: {receivers: [otlp], exporters: [debug]}, traces: {receivers: [otlp], exporters: [debug]}}}}`,
+		addresses[0], addresses[1])
 	var log output
 	c := exec.Command(program, "--config", settings)
 	c.Stdout, c.Stderr = &log, &log
@@ -75,11 +76,16 @@ func TestCollector(t *testing.T) {
 			t.Logf("the collector says:\n%.4000s", log.String())
 		}
 	})
-	testkit.Eventually(t, "the collector is ready", func() bool { return strings.Contains(log.String(), "Everything is ready") })
+	testkit.Eventually(t, "the collector is ready", func() bool {
+		return strings.Contains(log.String(), "Everything is ready")
+	})
 
-	h := harness.Start(t, harness.Setup{Config: classes, Environ: []string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://" + addresses[0], "OTEL_EXPORTER_OTLP_COMPRESSION=gzip",
-		"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=http://" + addresses[1], "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=grpc",
-		"OTEL_METRIC_EXPORT_INTERVAL=500", "OTEL_BSP_SCHEDULE_DELAY=10"}})
+	h := harness.Start(t, harness.Setup{
+		Config: classes,
+		Environ: []string{"OTEL_EXPORTER_OTLP_ENDPOINT=http://" + addresses[0], "OTEL_EXPORTER_OTLP_COMPRESSION=gzip",
+			"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=http://" + addresses[1], "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=grpc",
+			"OTEL_METRIC_EXPORT_INTERVAL=500", "OTEL_BSP_SCHEDULE_DELAY=10"},
+	})
 	lost, connected := harness.ConnectRaw(t, h, "")
 	lost.Conn.Close()
 	testkit.Eventually(t, "the span", func() bool {

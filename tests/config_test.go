@@ -28,16 +28,24 @@ func TestBadConfig(t *testing.T) {
 		environ      []string
 		want         []string
 	}{
-		{"typo in the file", "auth: {allow_anonymous: true}\nedge:\n  lissten: 127.0.0.1:0\n", nil, nil, []string{"hawser.yml:3", "lissten", "did you mean", "edge.listen"}},
-		{"typo in a flag", harness.OpenConfig, []string{"--edge.lissten=127.0.0.1:0"}, nil, []string{"--edge.lissten", "did you mean --edge.listen"}},
-		{"typo in the environment", harness.OpenConfig, nil, []string{"HAWSER_EDGE_LISSTEN=127.0.0.1:0"}, []string{"HAWSER_EDGE_LISSTEN", "did you mean", "HAWSER_EDGE_LISTEN"}},
-		{"a ladder that falls", harness.OpenConfig, []string{"--edge.ping_interval=5s", "--edge.pong_timeout=6s"}, nil, []string{"edge.pong_timeout", "edge.ping_interval"}},
-		{"a gateway that gives up before the application", harness.OpenConfig, []string{"--nats.rpc_timeout=1m"}, nil, []string{"nats.rpc_timeout", "edge.ping_interval"}},
+		{"typo in the file", "auth: {allow_anonymous: true}\nedge:\n  lissten: 127.0.0.1:0\n", nil, nil,
+			[]string{"hawser.yml:3", "lissten", "did you mean", "edge.listen"}},
+		{"typo in a flag", harness.OpenConfig, []string{"--edge.lissten=127.0.0.1:0"}, nil,
+			[]string{"--edge.lissten", "did you mean --edge.listen"}},
+		{"typo in the environment", harness.OpenConfig, nil, []string{"HAWSER_EDGE_LISSTEN=127.0.0.1:0"},
+			[]string{"HAWSER_EDGE_LISSTEN", "did you mean", "HAWSER_EDGE_LISTEN"}},
+		{"a ladder that falls", harness.OpenConfig, []string{"--edge.ping_interval=5s", "--edge.pong_timeout=6s"}, nil,
+			[]string{"edge.pong_timeout", "edge.ping_interval"}},
+		{"a gateway that gives up before the application", harness.OpenConfig, []string{"--nats.rpc_timeout=1m"}, nil,
+			[]string{"nats.rpc_timeout", "edge.ping_interval"}},
 		{"nobody could connect", "channels: []\n", nil, nil, []string{"auth"}},
 		{"short secret", "auth: {hmac_secret: short}\n", nil, nil, []string{"auth.hmac_secret", "32"}},
-		{"bad unit", harness.OpenConfig, []string{"--edge.ping_interval=25"}, nil, []string{"edge.ping_interval", "25"}},
-		{"two at one address", harness.OpenConfig, []string{"--edge.listen=127.0.0.1:1", "--admin.listen=127.0.0.1:1"}, nil, []string{"admin.listen", "edge.listen"}},
-		{"NATS for everyone", harness.OpenConfig, []string{"--nats.listen=0.0.0.0:0"}, nil, []string{"nats.listen", "nats.user"}},
+		{"bad unit", harness.OpenConfig, []string{"--edge.ping_interval=25"}, nil,
+			[]string{"edge.ping_interval", "25"}},
+		{"two at one address", harness.OpenConfig, []string{"--edge.listen=127.0.0.1:1", "--admin.listen=127.0.0.1:1"},
+			nil, []string{"admin.listen", "edge.listen"}},
+		{"NATS for everyone", harness.OpenConfig, []string{"--nats.listen=0.0.0.0:0"}, nil,
+			[]string{"nats.listen", "nats.user"}},
 		{"no YAML", "edge: [\n", nil, nil, []string{"hawser.yml"}},
 	} {
 		h := harness.Launch(t, harness.Setup{Config: c.config, Args: c.args, Environ: c.environ})
@@ -107,11 +115,13 @@ func TestReload(t *testing.T) {
 	h := harness.Start(t, harness.Setup{Config: classes, Errors: []string{"configuration not reloaded"}})
 	c, _ := harness.ConnectRaw(t, h, "")
 	c.Refused(403, `"publish":{"channel":"read.a","data":1}`)
-	if _, bye := harness.DialRaw(t, h, origin).Closed(); bye.Disconnect == nil || !strings.HasPrefix(bye.Disconnect.Reason, "origin") {
+	_, bye := harness.DialRaw(t, h, origin).Closed()
+	if bye.Disconnect == nil || !strings.HasPrefix(bye.Disconnect.Reason, "origin") {
 		t.Errorf("a foreign page got %s, want to be told of its origin", bye.Text)
 	}
 
-	h.Configure(strings.Replace(classes, "'read.>', subscribe: allow, publish: refuse", "'read.>', subscribe: allow, publish: allow, publish_to: channel, class: history", 1) +
+	h.Configure(strings.Replace(classes, "'read.>', subscribe: allow, publish: refuse",
+		"'read.>', subscribe: allow, publish: allow, publish_to: channel, class: history", 1) +
 		"edge: {origins: [https://app.example.org], ping_interval: 33s}\n")
 	h.Signal(syscall.SIGHUP)
 	testkit.Eventually(t, "the reload is logged", func() bool { return h.Log.Find("configuration reloaded") != nil })

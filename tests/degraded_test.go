@@ -132,7 +132,9 @@ func TestDegraded(t *testing.T) {
 func testDegraded(t *testing.T, f fault) {
 	n := harness.StartNATS(t)
 	h := harness.Start(t, harness.Setup{Config: mixed, Args: []string{"--nats.url=" + n.URL(), "--node.id=a"}})
-	testkit.Eventually(t, "the streams are there", func() bool { return h.Metric("hawser_fabric_history_classes_usable") == 1 })
+	testkit.Eventually(t, "the streams are there", func() bool {
+		return h.Metric("hawser_fabric_history_classes_usable") == 1
+	})
 	var all []*listening
 	for _, p := range harness.Protocols {
 		all = append(all, listen(t, h, p, "news"))
@@ -173,7 +175,9 @@ func testDegraded(t *testing.T, f fault) {
 	}
 	late.await("its end is told to who came later", ended, onNATS, over)
 	testkit.Eventually(t, "/readyz is green again", h.Ready)
-	testkit.Eventually(t, "publications are stored again", func() bool { return reader.Publish(testkit.Context(t), "news", []byte(`"after"`)) == nil })
+	testkit.Eventually(t, "publications are stored again", func() bool {
+		return reader.Publish(testkit.Context(t), "news", []byte(`"after"`)) == nil
+	})
 	checkTruth(t, reader, stored)
 	for _, l := range all {
 		l.mu.Lock()
@@ -232,7 +236,9 @@ func publishAll(t *testing.T, c *client.Client, name string, count int) func() [
 				continue
 			}
 			harness.WantSDKError(t, o.err, 503)
-			if text := o.err.Error(); !strings.Contains(text, "may or may not have been stored") && !strings.Contains(text, "not connected to NATS") {
+			text := o.err.Error()
+			if !strings.Contains(text, "may or may not have been stored") &&
+				!strings.Contains(text, "not connected to NATS") {
 				t.Errorf("got %q, want it to say whether the outcome is known", text)
 			}
 		}
@@ -302,7 +308,11 @@ func TestSmallPartOfNATS(t *testing.T) {
 	routes := harness.FreeAddresses(t, count)
 	nodes := make([]*harness.Process, count)
 	for i := range nodes {
-		args := []string{fmt.Sprintf("--node.id=n%d", i+1), "--nats.cluster_name=c", "--nats.cluster_listen=" + routes[i]}
+		args := []string{
+			fmt.Sprintf("--node.id=n%d", i+1),
+			"--nats.cluster_name=c",
+			"--nats.cluster_listen=" + routes[i],
+		}
 		var others []string
 		for j, route := range routes {
 			if j != i {
@@ -310,8 +320,11 @@ func TestSmallPartOfNATS(t *testing.T) {
 			}
 		}
 		// Each node forms a separate hawser cluster, because the test is only about NATS.
-		nodes[i] = harness.Launch(t, harness.Setup{Config: mixed, Args: append(args, "--nats.routes="+strings.Join(others, ",")),
-			Errors: []string{"nats server", "nats error"}})
+		nodes[i] = harness.Launch(t, harness.Setup{
+			Config: mixed,
+			Args:   append(args, "--nats.routes="+strings.Join(others, ",")),
+			Errors: []string{"nats server", "nats error"},
+		})
 	}
 	for _, h := range nodes {
 		h.AwaitServing()
@@ -320,7 +333,9 @@ func TestSmallPartOfNATS(t *testing.T) {
 		testkit.Eventually(t, "/readyz is green", h.Ready)
 	}
 	for _, h := range nodes { // the streams may have no leader while they are being created
-		testkit.Eventually(t, "the streams are there", func() bool { return h.Metric("hawser_fabric_history_classes_usable") == 1 })
+		testkit.Eventually(t, "the streams are there", func() bool {
+			return h.Metric("hawser_fabric_history_classes_usable") == 1
+		})
 	}
 	last, others := nodes[2], nodes[:2]
 	awaitServers(t, last, "n1", "n2")
@@ -332,7 +347,9 @@ func TestSmallPartOfNATS(t *testing.T) {
 	}
 	freeze(syscall.SIGSTOP)
 	t.Cleanup(func() { freeze(syscall.SIGCONT) }) // frozen processes cannot shut down
-	testkit.Eventually(t, "degraded is told, and /readyz red", func() bool { return l.last() == onNATS && !last.Ready() })
+	testkit.Eventually(t, "degraded is told, and /readyz red", func() bool {
+		return l.last() == onNATS && !last.Ready()
+	})
 	if err := l.client.Publish(testkit.Context(t), "news", []byte("1")); err == nil {
 		t.Error("a publication was answered published by a stream without a majority")
 	}

@@ -35,11 +35,19 @@ func startDev(t *testing.T, args ...string) *devCluster {
 	t.Helper()
 	// The embedded NATS servers close their routes one at a time, so the remaining servers
 	// log errors.
-	d := &devCluster{Process: harness.Launch(t, harness.Setup{Command: "dev", Config: "node: {log_format: json}\n", Args: args, Errors: []string{"nats server"}})}
+	d := &devCluster{
+		Process: harness.Launch(t, harness.Setup{
+			Command: "dev",
+			Config:  "node: {log_format: json}\n",
+			Args:    args,
+			Errors:  []string{"nats server"},
+		}),
+	}
 	d.AwaitServing()
 	testkit.Eventually(t, "three nodes are active", func() bool {
 		d.nodes = d.list(t)
-		return len(d.nodes) == 3 && d.nodes[0].State == "active" && d.nodes[1].State == "active" && d.nodes[2].State == "active"
+		return len(d.nodes) == 3 && d.nodes[0].State == "active" && d.nodes[1].State == "active" &&
+			d.nodes[2].State == "active"
 	})
 	for _, n := range d.nodes {
 		testkit.Eventually(t, n.ID+" is ready", func() bool {
@@ -80,11 +88,14 @@ func TestDevCluster(t *testing.T) {
 	d := startDev(t)
 	victim := d.nodes[1]
 	var left atomic.Int32 // number of times the client left the connected state
-	c := harness.DialSDK(t, nil, client.Config{URL: victim.URL + "/ws/demo", OnState: func(_ context.Context, change client.StateChange) {
-		if change.From == client.Connected {
-			left.Add(1)
-		}
-	}})
+	c := harness.DialSDK(t, nil, client.Config{
+		URL: victim.URL + "/ws/demo",
+		OnState: func(_ context.Context, change client.StateChange) {
+			if change.From == client.Connected {
+				left.Add(1)
+			}
+		},
+	})
 	if at := c.Session().Node; at != victim.ID {
 		t.Fatalf("the session is on %s: want a node to keep the new sessions that come to it, %s", at, victim.ID)
 	}
@@ -128,7 +139,9 @@ func subscribeDev(t *testing.T, c *client.Client) *harness.Sink {
 	t.Helper()
 	s := new(harness.Sink)
 	testkit.Eventually(t, "the channel has history", func() bool {
-		_, err := c.Subscribe(testkit.Context(t), "chat", func(_ context.Context, p client.Publication) { s.Add(p.Data) })
+		_, err := c.Subscribe(testkit.Context(t), "chat", func(_ context.Context, p client.Publication) {
+			s.Add(p.Data)
+		})
 		return err == nil
 	})
 	return s

@@ -34,7 +34,10 @@ func newFleet(t *testing.T, b *testbed.Balancer, n int) *fleet {
 	t.Helper()
 	f := &fleet{t: t}
 	for i := range n {
-		c := harness.NewSDK(t, nil, client.Config{URL: "ws://balancer/ws/demo", Protocol: harness.Protocols[i%2], Dial: b.Dial,
+		c := harness.NewSDK(t, nil, client.Config{
+			URL:      "ws://balancer/ws/demo",
+			Protocol: harness.Protocols[i%2],
+			Dial:     b.Dial,
 			OnState: func(_ context.Context, change client.StateChange) {
 				if change.From == client.Connected && change.To != client.Closed {
 					f.lost(change.Err)
@@ -48,7 +51,9 @@ func newFleet(t *testing.T, b *testbed.Balancer, n int) *fleet {
 	f.sinks = make([]*harness.Sink, n)
 	f.each(func(i int, c *client.Client) error {
 		f.sinks[i] = new(harness.Sink)
-		_, err := c.Subscribe(testkit.Context(t), "news", func(_ context.Context, p client.Publication) { f.sinks[i].Add(p.Data) })
+		_, err := c.Subscribe(testkit.Context(t), "news", func(_ context.Context, p client.Publication) {
+			f.sinks[i].Add(p.Data)
+		})
 		return err
 	})
 	return f
@@ -196,7 +201,8 @@ func TestSecondTerm(t *testing.T) {
 	for _, c := range all {
 		c.Ended()
 	}
-	if took := timeOf(t, h.Log.Find("drain did not complete")).Sub(timeOf(t, h.Log.Find("draining"))); took > 20*time.Second {
+	took := timeOf(t, h.Log.Find("drain did not complete")).Sub(timeOf(t, h.Log.Find("draining")))
+	if took > 20*time.Second {
 		t.Errorf("the second TERM took %v", took)
 	}
 }

@@ -34,7 +34,9 @@ func (f *front) dialEarly(request string) *tlsClient {
 	session := f.dir + "/session"
 	first := f.openssl("-sess_out", session)
 	io.WriteString(first.in, "GET /ws/health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-	testkit.Eventually(f.t, "openssl has a session", func() bool { return strings.Contains(first.out.String(), "HTTP/1.1 ") })
+	testkit.Eventually(f.t, "openssl has a session", func() bool {
+		return strings.Contains(first.out.String(), "HTTP/1.1 ")
+	})
 	first.in.Close()
 	return f.openssl("-sess_in", session, "-early_data", f.write("request", request))
 }
@@ -157,7 +159,10 @@ func (f *front) openssl(args ...string) *tlsClient {
 // opensslTo starts an openssl client and copies its output to out.
 func (f *front) opensslTo(out io.Writer, args ...string) *tlsClient {
 	f.t.Helper()
-	command := exec.Command(program(f.t, "openssl"), append([]string{"s_client", "-connect", f.listen, "-servername", "hawser.test", "-tls1_3", "-nocommands", "-ign_eof"}, args...)...)
+	command := exec.Command(program(f.t, "openssl"),
+		append([]string{
+			"s_client", "-connect", f.listen, "-servername", "hawser.test", "-tls1_3", "-nocommands", "-ign_eof",
+		}, args...)...)
 	c := &tlsClient{out: new(harness.Log)}
 	all := io.MultiWriter(c.out, out)
 	command.Stdout, command.Stderr = all, all
@@ -187,7 +192,9 @@ func TestEarlyData(t *testing.T) {
 	direct, between := f.listen, record(t, f.listen)
 	f.listen = between.listen
 	c := f.dialEarly(handshake)
-	testkit.Eventually(t, "the handshake is answered", func() bool { return strings.Contains(c.out.String(), "101 Switching Protocols") })
+	testkit.Eventually(t, "the handshake is answered", func() bool {
+		return strings.Contains(c.out.String(), "101 Switching Protocols")
+	})
 	if !strings.Contains(c.out.String(), "Early data was accepted") {
 		t.Errorf("it was no early data:\n%s", c.out)
 	}
@@ -196,22 +203,30 @@ func TestEarlyData(t *testing.T) {
 	}
 	before := h.Metric("hawser_edge_handshakes_total")
 	between.replay(t, direct)
-	testkit.Eventually(t, "the copy is answered", func() bool { return h.Metric("hawser_edge_handshakes_total") > before })
+	testkit.Eventually(t, "the copy is answered", func() bool {
+		return h.Metric("hawser_edge_handshakes_total") > before
+	})
 	if got := h.Metric("hawser_actors_opened_total"); got != 0 {
 		t.Errorf("got %v connections with the copy, want none", got)
 	}
 	between.release()
-	if _, err := c.in.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4})); err != nil {
+	_, err := c.in.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4}))
+	if err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, "the client is connected", func() bool { return strings.Contains(c.out.String(), `"connected":`) })
+	testkit.Eventually(t, "the client is connected", func() bool {
+		return strings.Contains(c.out.String(), `"connected":`)
+	})
 
 	if got := h.Metric(`hawser_edge_early_data_total{kind="taken"}`); got != 2 {
 		t.Errorf("got %v handshakes as early data, want 2", got)
 	}
 
-	stream := f.dialEarly("POST /ws/demo HTTP/1.1\r\nHost: x\r\nContent-Length: 26\r\n\r\n" + `[{"id":1,"connect":{}}]   `)
-	testkit.Eventually(t, "the commands are refused", func() bool { return strings.Contains(stream.out.String(), "HTTP/1.1 425") })
+	stream := f.dialEarly("POST /ws/demo HTTP/1.1\r\nHost: x\r\nContent-Length: 26\r\n\r\n" +
+		`[{"id":1,"connect":{}}]   `)
+	testkit.Eventually(t, "the commands are refused", func() bool {
+		return strings.Contains(stream.out.String(), "HTTP/1.1 425")
+	})
 	if got := h.Metric(`hawser_edge_early_data_total{kind="refused"}`); got != 1 {
 		t.Errorf("got %v refused, want 1", got)
 	}

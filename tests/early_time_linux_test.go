@@ -96,9 +96,13 @@ func TestEarlyData_Time(t *testing.T) {
 		early = connect("", "-sess_in", session, "-early_data", request).faster(early)
 		return float64(early.shaken-roundTrip) <= 0.65*float64(full.shaken-roundTrip)
 	})
-	for what, took := range map[string][2]time.Duration{"the WebSocket is up": {full.shaken, early.shaken}, "connected": {full.connected, early.connected}} {
+	for what, took := range map[string][2]time.Duration{
+		"the WebSocket is up": {full.shaken, early.shaken},
+		"connected":           {full.connected, early.connected},
+	} {
 		full, early := took[0], took[1]
-		t.Logf("%s after %v, with early data %v: %.2f of the time, and %.2f once TCP is up", what, full.Round(time.Millisecond), early.Round(time.Millisecond),
+		t.Logf("%s after %v, with early data %v: %.2f of the time, and %.2f once TCP is up",
+			what, full.Round(time.Millisecond), early.Round(time.Millisecond),
 			early.Seconds()/full.Seconds(), (early-roundTrip).Seconds()/(full-roundTrip).Seconds())
 	}
 }

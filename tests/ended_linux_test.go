@@ -21,39 +21,83 @@ func TestEndedBy(t *testing.T) {
 	t.Parallel()
 	const config = harness.OpenConfig + "nats: {jetstream: true, rpc_timeout: 500ms}\nedge: {close_timeout: 1s"
 	calm := harness.Start(t, harness.Setup{Kernel: true, Config: config + "}\n"})
-	strict := harness.Start(t, harness.Setup{Kernel: true, Config: config + ", ping_interval: 1s, pong_timeout: 500ms}\n"})
+	strict := harness.Start(t, harness.Setup{
+		Kernel: true,
+		Config: config + ", ping_interval: 1s, pong_timeout: 500ms}\n",
+	})
 	for _, way := range []struct {
 		node        *harness.Process
 		name, cause string
 		want        string
 		end         func(t *testing.T, a *adminclient.Client, c *harness.RawClient, session string)
 	}{
-		{calm, "close frame", "client_closed", "client_close", func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
-			c.Write(frame.Close, []byte{1000 >> 8, 1000 & 255})
-		}},
-		{calm, "killed process", "peer_lost", "client_fin", func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
-			killOwner(t, c.Conn)
-		}},
-		{calm, "reset", "peer_lost", "client_reset", func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
-			_ = c.Conn.(*net.TCPConn).SetLinger(0)
-			c.Conn.Close()
-		}},
-		{calm, "kicked", "kicked", "operator", func(t *testing.T, a *adminclient.Client, _ *harness.RawClient, session string) {
-			if _, err := a.KickSession(t.Context(), "demo", session, "a test"); err != nil {
-				t.Fatal(err)
-			}
-		}},
-		{calm, "closed by the node", "protocol_error", "node", func(_ *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
-			c.Write(frame.Opcode(5), nil)
-		}},
-		{strict, "hangs", "pong_timeout", "silence", func(*testing.T, *adminclient.Client, *harness.RawClient, string) {}},
-		{strict, "no network", "pong_timeout", "unacked", func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
-			testkit.Vanish(t, c.Conn)
-		}},
+		{
+			calm,
+			"close frame",
+			"client_closed",
+			"client_close",
+			func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
+				c.Write(frame.Close, []byte{1000 >> 8, 1000 & 255})
+			},
+		},
+		{
+			calm,
+			"killed process",
+			"peer_lost",
+			"client_fin",
+			func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
+				killOwner(t, c.Conn)
+			},
+		},
+		{
+			calm,
+			"reset",
+			"peer_lost",
+			"client_reset",
+			func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
+				_ = c.Conn.(*net.TCPConn).SetLinger(0)
+				c.Conn.Close()
+			},
+		},
+		{
+			calm,
+			"kicked",
+			"kicked",
+			"operator",
+			func(t *testing.T, a *adminclient.Client, _ *harness.RawClient, session string) {
+				if _, err := a.KickSession(t.Context(), "demo", session, "a test"); err != nil {
+					t.Fatal(err)
+				}
+			},
+		},
+		{
+			calm,
+			"closed by the node",
+			"protocol_error",
+			"node",
+			func(_ *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
+				c.Write(frame.Opcode(5), nil)
+			},
+		},
+		{strict, "hangs", "pong_timeout", "silence",
+			func(*testing.T, *adminclient.Client, *harness.RawClient, string) {}},
+		{
+			strict,
+			"no network",
+			"pong_timeout",
+			"unacked",
+			func(t *testing.T, _ *adminclient.Client, c *harness.RawClient, _ string) {
+				testkit.Vanish(t, c.Conn)
+			},
+		},
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			c, hello := harness.ConnectRaw(t, way.node, "")
-			a := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + way.node.Admin}, HTTP: harness.Web, Attempts: 1})
+			a := harness.NewAdmin(t, adminclient.Config{
+				URLs:     []string{"http://" + way.node.Admin},
+				HTTP:     harness.Web,
+				Attempts: 1,
+			})
 			session := hello.Connected.Session
 			way.end(t, a, c, session)
 			testkit.Eventually(t, "the journal has the end", func() bool {
@@ -108,7 +152,8 @@ func TestWhy(t *testing.T) {
 		return err == nil && l.Lost == clients
 	})
 	out, complaint, code := harness.Run(t, nil, "why", "--admin=http://"+h.Admin)
-	if !strings.HasPrefix(out, "12 clients in 127.0.0.0/24 were disconnected after a TCP reset, starting at ") || strings.Count(out, "\n") != 1 {
+	if !strings.HasPrefix(out, "12 clients in 127.0.0.0/24 were disconnected after a TCP reset, starting at ") ||
+		strings.Count(out, "\n") != 1 {
 		t.Errorf("hawser why: got %q %q, code %d", out, complaint, code)
 	}
 }

@@ -18,7 +18,9 @@ import (
 // kicked during the pause.
 func TestEvictedNodeKeepsSessions(t *testing.T) {
 	t.Parallel()
-	args := append([]string{harness.NoRelays, "--edge.presence_grace=1s", "--edge.ping_interval=2m", "--edge.pong_timeout=1m"}, attending...)
+	args := append([]string{
+		harness.NoRelays, "--edge.presence_grace=1s", "--edge.ping_interval=2m", "--edge.pong_timeout=1m",
+	}, attending...)
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: args, Errors: harness.EvictionErrors})
 	all := attend(c, 18, "room")
 	awaitPresent(t, "at first", all)
@@ -48,14 +50,17 @@ func TestEvictedNodeKeepsSessions(t *testing.T) {
 	awaitPresent(t, "after the pause", all)
 	testkit.Eventually(t, "the journal is corrected", func() bool {
 		a, err := c.Admin().Audit(testkit.Context(t))
-		return err == nil && a.Exact && a.Open == uint64(len(all)) && a.Causes["node_lost"] == 0 && a.Causes["kicked"] == 1
+		return err == nil && a.Exact && a.Open == uint64(len(all)) && a.Causes["node_lost"] == 0 &&
+			a.Causes["kicked"] == 1
 	})
-	if n := paused.Metric(harness.ClosedBy("shutdown")) + paused.Metric("hawser_cluster_evacuation_closes_total"); n > 0 {
+	n := paused.Metric(harness.ClosedBy("shutdown")) + paused.Metric("hawser_cluster_evacuation_closes_total")
+	if n > 0 {
 		t.Errorf("%s closed %v connections, want none", paused.ID, n)
 	}
 	for _, a := range kept {
 		autopsy, err := c.Admin().Autopsy(testkit.Context(t), "demo", a.session)
-		if err != nil || slices.ContainsFunc(autopsy.Entries, func(e api.AutopsyEntry) bool { return e.Cause == "node_lost" }) {
+		if err != nil ||
+			slices.ContainsFunc(autopsy.Entries, func(e api.AutopsyEntry) bool { return e.Cause == "node_lost" }) {
 			t.Errorf("got %+v, %v, want no connection lost with its node", autopsy, err)
 		}
 	}

@@ -88,7 +88,8 @@ func TestFrozenNATS(t *testing.T) {
 	frozen := time.Now()
 	testkit.Eventually(t, "/readyz is red", func() bool { return !h.Ready() })
 	t.Logf("/readyz was red %v after NATS froze; the promise is 5 s", time.Since(frozen).Round(time.Millisecond))
-	if _, reason, err := harness.Get("http://" + h.Admin + "/readyz"); err != nil || !strings.Contains(reason, "canary") {
+	_, reason, err := harness.Get("http://" + h.Admin + "/readyz")
+	if err != nil || !strings.Contains(reason, "canary") {
 		t.Errorf("/readyz says %q, %v; want the canary in it", reason, err)
 	}
 	n.Signal(syscall.SIGCONT)
@@ -112,7 +113,10 @@ func TestTwoNodes(t *testing.T) {
 	for i, h := range nodes {
 		for _, p := range harness.Protocols {
 			d := new(harness.Sink)
-			c := harness.DialSDK(t, h, client.Config{Protocol: p, OnDirect: func(_ context.Context, data []byte) { d.Add(data) }})
+			c := harness.DialSDK(t, h, client.Config{
+				Protocol: p,
+				OnDirect: func(_ context.Context, data []byte) { d.Add(data) },
+			})
 			clients, direct = append(clients, c), append(direct, d)
 			sinks = append(sinks, harness.SubscribeSDK(t, c, "news"))
 			if got, want := c.Session().Node, []string{"a", "b"}[i]; got != want {
@@ -132,7 +136,8 @@ func TestTwoNodes(t *testing.T) {
 	}
 
 	for i, c := range clients {
-		if got := harness.Request(t, nc, "hw.session.demo."+c.Session().ID, `"you"`); got != `{"status":"delivered","sessions":1}` {
+		got := harness.Request(t, nc, "hw.session.demo."+c.Session().ID, `"you"`)
+		if got != `{"status":"delivered","sessions":1}` {
 			t.Errorf("client %d: got %s, want delivered", i, got)
 		}
 		direct[i].Want(t, []byte(`"you"`))
@@ -158,7 +163,11 @@ func TestTwoNodes(t *testing.T) {
 func TestStoreOfAnotherMode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	clustered := []string{"--nats.cluster_name=c", "--nats.cluster_listen=127.0.0.1:0", "--nats.routes=nats://" + testkit.RefusingAddress(t)}
+	clustered := []string{
+		"--nats.cluster_name=c",
+		"--nats.cluster_listen=127.0.0.1:0",
+		"--nats.routes=nats://" + testkit.RefusingAddress(t),
+	}
 
 	h := harness.Start(t, harness.Setup{DataDir: dir})
 	js, err := harness.ConnectApp(t, h.NATS).JetStream(nats.MaxWait(testkit.Patience))
@@ -174,11 +183,15 @@ func TestStoreOfAnotherMode(t *testing.T) {
 	h.Stop()
 
 	joining := t.TempDir() // a data directory that has the store but belongs to no cluster
-	if err := os.CopyFS(filepath.Join(joining, "nats-standalone"), os.DirFS(filepath.Join(dir, "nats-standalone"))); err != nil {
+	if err := os.CopyFS(filepath.Join(joining, "nats-standalone"),
+		os.DirFS(filepath.Join(dir, "nats-standalone"))); err != nil {
 		t.Fatal(err)
 	}
-	refused := harness.Launch(t, harness.Setup{DataDir: joining, Args: append(clustered, "--cluster.join=http://"+testkit.RefusingAddress(t), "--cluster.join_token=unused",
-		"--auth.resume_secret="+harness.Secret)})
+	refused := harness.Launch(t, harness.Setup{
+		DataDir: joining,
+		Args: append(clustered, "--cluster.join=http://"+testkit.RefusingAddress(t), "--cluster.join_token=unused",
+			"--auth.resume_secret="+harness.Secret),
+	})
 	if code := refused.Exit(); code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}

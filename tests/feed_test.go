@@ -14,13 +14,18 @@ import (
 func TestFeed(t *testing.T) {
 	t.Parallel()
 	nats := harness.StartNATS(t)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, URL: nats.URL(), Errors: harness.EvictionErrors,
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  2,
+		Voters: 1,
+		URL:    nats.URL(),
+		Errors: harness.EvictionErrors,
 		Own: func(n *harness.Node) []string {
 			if n.ID == "n1" {
 				return nil
 			}
 			return []string{"--cluster.voter=false"}
-		}})
+		},
+	})
 	voter, other := c.Nodes[0], c.Nodes[1]
 	weigh := func(weight uint32) {
 		t.Helper()

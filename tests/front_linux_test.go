@@ -154,9 +154,17 @@ func (f *front) checkClients() *tls.Config {
 	channel := path.Base(f.t.Name()) // unique per test, because balancers may share a node
 	var clients []*client.Client
 	for _, query := range []string{"", "?session=s1"} {
-		c := harness.NewSDK(f.t, nil, client.Config{URL: "wss://" + f.listen + "/ws/demo" + query, TLS: &tls.Config{RootCAs: roots}})
-		testkit.Eventually(f.t, "the balancer has a node that is ready", func() bool { return c.Connect(testkit.Context(f.t)) == nil })
-		if _, err := c.Subscribe(testkit.Context(f.t), channel, func(_ context.Context, p client.Publication) { got <- string(p.Data) }); err != nil {
+		c := harness.NewSDK(f.t, nil, client.Config{
+			URL: "wss://" + f.listen + "/ws/demo" + query,
+			TLS: &tls.Config{RootCAs: roots},
+		})
+		testkit.Eventually(f.t, "the balancer has a node that is ready", func() bool {
+			return c.Connect(testkit.Context(f.t)) == nil
+		})
+		_, err := c.Subscribe(testkit.Context(f.t), channel, func(_ context.Context, p client.Publication) {
+			got <- string(p.Data)
+		})
+		if err != nil {
 			f.t.Fatal(err)
 		}
 		clients = append(clients, c)
@@ -173,13 +181,17 @@ func (f *front) checkClients() *tls.Config {
 // same-origin requests fail if the load balancer changes the Host header.
 func (f *front) checkBrowser(config *tls.Config) {
 	f.t.Helper()
-	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}, Timeout: testkit.Patience}
+	browser := &http.Client{
+		Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true},
+		Timeout:   testkit.Patience,
+	}
 	for path, body := range map[string]string{"/hawser.js": "", "/v1/place": `{"tenant":"demo","resume_token":"x"}`} {
 		method := http.MethodGet
 		if body != "" {
 			method = http.MethodPost
 		}
-		request, err := http.NewRequestWithContext(f.t.Context(), method, "https://"+f.listen+path, strings.NewReader(body))
+		request, err := http.NewRequestWithContext(f.t.Context(), method, "https://"+f.listen+path,
+			strings.NewReader(body))
 		if err != nil {
 			f.t.Fatal(err)
 		}
@@ -193,7 +205,10 @@ func (f *front) checkBrowser(config *tls.Config) {
 			f.t.Errorf("%s %s: got %s, want 200", method, path, answer.Status)
 		}
 	}
-	for origin, want := range map[string]string{"https://" + f.listen: `"connected":`, "https://evil.example": `"reason":"origin"`} {
+	for origin, want := range map[string]string{
+		"https://" + f.listen:  `"connected":`,
+		"https://evil.example": `"reason":"origin"`,
+	} {
 		if got := f.greet(config, origin); !strings.Contains(got, want) {
 			f.t.Errorf("a page of %s got %s, want %s", origin, got, want)
 		}
@@ -214,7 +229,8 @@ func (f *front) greet(config *tls.Config, origin string) string {
 	if err != nil {
 		f.t.Fatalf("a page of %s: %v", origin, err)
 	}
-	if _, err := conn.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`), [4]byte{1, 2, 3, 4})); err != nil {
+	if _, err := conn.Write(frame.AppendMasked(nil, frame.Text, []byte(`{"id":1,"connect":{}}`),
+		[4]byte{1, 2, 3, 4})); err != nil {
 		f.t.Fatal(err)
 	}
 	answer := make([]byte, 1024)
@@ -232,13 +248,17 @@ func TestHAProxy(t *testing.T) {
 	path := program(t, "haproxy")
 	f := newFront(t)
 	asked := freePort(t)
-	h := harness.Start(t, harness.Setup{Config: harness.OpenConfig + "\nedge: {balancer_timeout: 75s, proxy_protocol_from: [127.0.0.0/8], balancer_listen: '" + asked + "'}\n",
-		Args: []string{"--edge.listen=127.0.0.1:0"}}) // HAProxy sends health checks to the client listener's host
+	h := harness.Start(t, harness.Setup{
+		Config: harness.OpenConfig +
+			"\nedge: {balancer_timeout: 75s, proxy_protocol_from: [127.0.0.0/8], balancer_listen: '" + asked + "'}\n",
+		Args: []string{"--edge.listen=127.0.0.1:0"},
+	}) // HAProxy sends health checks to the client listener's host
 	_, port, err := net.SplitHostPort(asked)
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := f.write("haproxy.cfg", f.example("haproxy.cfg", ":443", f.listen, "/etc/haproxy/certs/hawser.pem", f.dir+"/front.pem",
+	file := f.write("haproxy.cfg", f.example("haproxy.cfg", ":443", f.listen,
+		"/etc/haproxy/certs/hawser.pem", f.dir+"/front.pem",
 		"10.0.0.1:8080", h.Edge, "10.0.0.2:8080", h.Edge, "10.0.0.3:8080", h.Edge,
 		"port 8091", "port "+port, "maxconn 200000", "maxconn 100"))
 	f.run(path, "-db", "-f", file)
@@ -256,15 +276,18 @@ func TestNginx(t *testing.T) {
 func (f *front) runNginx(h *harness.Process) {
 	f.t.Helper()
 	f.write("site.conf", f.example("nginx.conf", "443", f.listen, "/etc/nginx/certs/hawser.crt", f.dir+"/front.crt",
-		"/etc/nginx/certs/hawser.key", f.dir+"/front.key", "10.0.0.1:8080", h.Edge, "10.0.0.2:8080", h.Edge, "10.0.0.3:8080", h.Edge))
+		"/etc/nginx/certs/hawser.key", f.dir+"/front.key", "10.0.0.1:8080", h.Edge, "10.0.0.2:8080", h.Edge,
+		"10.0.0.3:8080", h.Edge))
 	f.runSite()
 }
 
 // runSite starts nginx with site.conf.
 func (f *front) runSite() {
 	f.t.Helper()
-	file := f.write("nginx.conf", fmt.Sprintf("daemon off; pid %[1]s/pid; error_log stderr; events { worker_connections 2000; }\n"+
-		"http { access_log off; client_body_temp_path %[1]s/body; proxy_temp_path %[1]s/proxy; fastcgi_temp_path %[1]s/fastcgi;\n"+
-		"uwsgi_temp_path %[1]s/uwsgi; scgi_temp_path %[1]s/scgi; include %[1]s/site.conf; }\n", f.dir))
+	file := f.write("nginx.conf",
+		fmt.Sprintf("daemon off; pid %[1]s/pid; error_log stderr; events { worker_connections 2000; }\n"+
+			"http { access_log off; client_body_temp_path %[1]s/body; proxy_temp_path %[1]s/proxy; "+
+			"fastcgi_temp_path %[1]s/fastcgi;\n"+
+			"uwsgi_temp_path %[1]s/uwsgi; scgi_temp_path %[1]s/scgi; include %[1]s/site.conf; }\n", f.dir))
 	f.run(program(f.t, "nginx"), "-p", f.dir, "-e", "stderr", "-c", file)
 }

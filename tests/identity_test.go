@@ -31,11 +31,18 @@ func wantActive(t *testing.T, n *harness.Node) *clusterv1.Node {
 // backup in which that name has a higher incarnation than the current data directory has.
 func TestSameNameAgain(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  2,
+		Voters: 1,
+		Args:   []string{harness.NoRelays},
+		Errors: harness.EvictionErrors,
+	})
 	n := c.Nodes[1]
 	awaitIncarnation := func(want uint64) {
 		t.Helper()
-		testkit.Eventually(t, "the node is registered with a new incarnation", func() bool { return c.Incarnation(n) == want && n.Ready() })
+		testkit.Eventually(t, "the node is registered with a new incarnation", func() bool {
+			return c.Incarnation(n) == want && n.Ready()
+		})
 	}
 	harness.DialSDK(t, n.Process, client.Config{}) // writes the first journal entries
 
@@ -79,7 +86,8 @@ func TestSameNameAgain(t *testing.T) {
 	if _, err := c.Admin().Restore(testkit.Context(t), &backup); err != nil {
 		t.Fatal(err)
 	}
-	if after := c.Nodes[0].MustView().Node(n.ID); after.GetIncarnation() != before.GetIncarnation() || after.GetState() != before.GetState() {
+	after := c.Nodes[0].MustView().Node(n.ID)
+	if after.GetIncarnation() != before.GetIncarnation() || after.GetState() != before.GetState() {
 		t.Errorf("the restore changed the record from %v to %v", before, after)
 	}
 }
@@ -89,20 +97,31 @@ func TestRemoveLeaderOfTwo(t *testing.T) {
 	t.Parallel()
 	routes := harness.FreeAddresses(t, 2) // at startup, JetStream waits for one server per route
 	listen := map[string]string{"n1": routes[0], "n2": routes[1]}
-	c := &insiders{Cluster: harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
-		Own: func(n *harness.Node) []string {
-			return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + listen[n.ID], "--nats.routes=nats://" + strings.Join(routes, ",nats://")}
-		}})}
+	c := &insiders{
+		Cluster: harness.StartCluster(t, harness.ClusterSetup{
+			Nodes:  2,
+			Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
+			Own: func(n *harness.Node) []string {
+				return []string{
+					"--nats.cluster_name=tests",
+					"--nats.cluster_listen=" + listen[n.ID],
+					"--nats.routes=nats://" + strings.Join(routes, ",nats://"),
+				}
+			},
+		}),
+	}
 	old, next := c.Nodes[0], c.Nodes[1]
 	c.remove(old, api.RemoveNode{Force: true})
 	old.Up, old.ExitChecked = false, true
 	servers, err := c.Admin().RaftServers(testkit.Context(t))
-	if err != nil || !slices.ContainsFunc(servers.Servers, func(s api.RaftServer) bool { return s.ID == next.ID && s.Leader }) {
+	if err != nil ||
+		!slices.ContainsFunc(servers.Servers, func(s api.RaftServer) bool { return s.ID == next.ID && s.Leader }) {
 		t.Fatalf("got %+v, %v, want %s as the leader", servers, err, next.ID)
 	}
 	testkit.Eventually(t, "the removed node is not ready", func() bool { return !old.Ready() })
 	testkit.Eventually(t, "the remaining node is ready", next.Ready)
-	if _, errs, code := harness.Run(t, nil, "node", "remove", next.ID, "--force", "--admin", "http://"+next.Process.Admin); code == 0 || !strings.Contains(errs, "the only node") {
+	_, errs, code := harness.Run(t, nil, "node", "remove", next.ID, "--force", "--admin", "http://"+next.Process.Admin)
+	if code == 0 || !strings.Contains(errs, "the only node") {
 		t.Errorf("removing the only node: got exit code %d and %q", code, errs)
 	}
 }

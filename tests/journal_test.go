@@ -42,15 +42,18 @@ func TestJournal(t *testing.T) {
 		took = append(took, time.Since(killed))
 		lost += open
 		if got := after.Causes["node_lost"]; got < lost {
-			t.Errorf("%s had %d connections: %d closed with node_lost in all, want %d at least", victim.ID, open, got, lost)
+			t.Errorf("%s had %d connections: %d closed with node_lost in all, want %d at least",
+				victim.ID, open, got, lost)
 		}
 		lost = after.Causes["node_lost"]
 	}
 	w.AwaitConnected()
 	a := awaitAccounts(c, testkit.Patience, len(w.Listeners))
 	slices.Sort(took)
-	t.Logf("%d kills: %d connections opened = %d closed (%v) + %d open; exact %v (median) to %v (most) after the kill, the promise is %v",
-		kills, a.Opened, a.Closed, a.Causes, a.Open, took[kills/2].Round(time.Millisecond), took[kills-1].Round(time.Millisecond), sealTime)
+	t.Logf("%d kills: %d connections opened = %d closed (%v) + %d open; "+
+		"exact %v (median) to %v (most) after the kill, the promise is %v",
+		kills, a.Opened, a.Closed, a.Causes, a.Open, took[kills/2].Round(time.Millisecond),
+		took[kills-1].Round(time.Millisecond), sealTime)
 	checkAutopsy(c, w)
 }
 

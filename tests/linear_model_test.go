@@ -60,7 +60,8 @@ var linear = (&porcupine.NondeterministicModel{
 		}
 		return all
 	},
-	Init: func() []any { return []any{register{known: true}, register{value: firstWeight}} }, // initial states of a pin and of a weight
+	// Initial states of a pin and of a weight.
+	Init: func() []any { return []any{register{known: true}, register{value: firstWeight}} },
 	Step: func(state, input, output any) []any {
 		return state.(register).step(input.(question), output.(outcome))
 	},

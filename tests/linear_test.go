@@ -32,7 +32,9 @@ func TestLinearizable(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors})
 	joinPhantom(c)
 	h := startHistory(c, random)
-	for _, fault := range []func(*harness.Cluster, *history, *rand.Rand){crashAny, freezeLeader, moveLeader, crashLeader} {
+	for _, fault := range []func(*harness.Cluster, *history, *rand.Rand){
+		crashAny, freezeLeader, moveLeader, crashLeader,
+	} {
 		h.await(calmCalls)
 		fault(c, h, random)
 	}
@@ -91,8 +93,11 @@ func joinPhantom(c *harness.Cluster) {
 	t := c.T
 	t.Helper()
 	weight, at := uint32(100), testkit.RefusingAddress(t)
-	if _, err := c.Admin().Join(testkit.Context(t), api.Join{Node: api.JoinNode{ID: phantom, Incarnation: 1, PublicURL: "ws://" + at,
-		PeerAddr: at, AdminURL: "http://" + at, Weight: &weight, CommandSet: 4}}); err != nil {
+	_, err := c.Admin().Join(testkit.Context(t), api.Join{
+		Node: api.JoinNode{ID: phantom, Incarnation: 1, PublicURL: "ws://" + at,
+			PeerAddr: at, AdminURL: "http://" + at, Weight: &weight, CommandSet: 4},
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "the phantom is down", func() bool {
@@ -144,7 +149,9 @@ func (h *history) stop() {
 func (h *history) await(calls int64) {
 	h.t.Helper()
 	want := h.done.Load() + calls
-	testkit.Within(h.t, harness.DrainTime, fmt.Sprintf("%d calls are answered", calls), func() bool { return h.done.Load() >= want })
+	testkit.Within(h.t, harness.DrainTime, fmt.Sprintf("%d calls are answered", calls), func() bool {
+		return h.done.Load() >= want
+	})
 }
 
 // call makes calls sequentially until ctx is done. After a write with an unknown outcome,
@@ -274,7 +281,8 @@ func (h *history) check() {
 	case porcupine.Illegal:
 		h.t.Error("no order of the calls explains the answers")
 		for _, op := range h.ops {
-			h.t.Logf("%d [%v, %v] %+v -> %+v", op.ClientId, time.Duration(op.Call), time.Duration(op.Return), op.Input, op.Output)
+			h.t.Logf("%d [%v, %v] %+v -> %+v",
+				op.ClientId, time.Duration(op.Call), time.Duration(op.Return), op.Input, op.Output)
 		}
 	case porcupine.Unknown:
 		h.t.Error("the check took longer than a minute: want fewer calls without an outcome")
@@ -284,13 +292,28 @@ func (h *history) check() {
 // TestLinearModel verifies that the model accepts valid histories and rejects invalid ones.
 func TestLinearModel(t *testing.T) {
 	write := func(at int64, value string, index uint64) porcupine.Operation {
-		return porcupine.Operation{Input: question{register: "weight", verb: writes, value: value}, Call: at, Output: outcome{index: index}, Return: at + 1}
+		return porcupine.Operation{
+			Input:  question{register: "weight", verb: writes, value: value},
+			Call:   at,
+			Output: outcome{index: index},
+			Return: at + 1,
+		}
 	}
 	read := func(at int64, value string, index uint64) porcupine.Operation {
-		return porcupine.Operation{Input: question{register: "weight", verb: reads}, Call: at, Output: outcome{value: value, index: index}, Return: at + 1}
+		return porcupine.Operation{
+			Input:  question{register: "weight", verb: reads},
+			Call:   at,
+			Output: outcome{value: value, index: index},
+			Return: at + 1,
+		}
 	}
 	swap := func(at int64, match uint64, a outcome) porcupine.Operation {
-		return porcupine.Operation{Input: question{register: "weight", verb: swaps, value: "9", match: match}, Call: at, Output: a, Return: at + 1}
+		return porcupine.Operation{
+			Input:  question{register: "weight", verb: swaps, value: "9", match: match},
+			Call:   at,
+			Output: a,
+			Return: at + 1,
+		}
 	}
 	lost := write(10, "7", 0)
 	lost.Output, lost.Return = outcome{unknown: true}, 1<<62
@@ -298,15 +321,31 @@ func TestLinearModel(t *testing.T) {
 		ops  []porcupine.Operation
 		want bool
 	}{
-		"in order":                     {[]porcupine.Operation{write(10, "5", 3), read(20, "5", 3), write(30, "6", 4), read(40, "6", 4)}, true},
-		"an old value is read":         {[]porcupine.Operation{write(10, "5", 3), write(20, "6", 4), read(30, "5", 3)}, false},
-		"an index goes back":           {[]porcupine.Operation{write(10, "5", 4), write(20, "6", 3)}, false},
-		"no outcome, and done later":   {[]porcupine.Operation{lost, write(20, "5", 3), read(30, "5", 3), read(40, "7", 4)}, true},
-		"no outcome, done and undone":  {[]porcupine.Operation{lost, write(20, "5", 3), read(30, "7", 4), read(40, "5", 3)}, false},
-		"a swap":                       {[]porcupine.Operation{write(10, "5", 3), swap(20, 3, outcome{index: 4}), read(30, "9", 4)}, true},
-		"a swap of what has changed":   {[]porcupine.Operation{write(10, "5", 3), swap(20, 2, outcome{index: 4})}, false},
-		"a swap is refused":            {[]porcupine.Operation{write(10, "5", 3), swap(20, 2, outcome{refused: true})}, true},
-		"a swap is refused for nought": {[]porcupine.Operation{write(10, "5", 3), swap(20, 3, outcome{refused: true})}, false},
+		"in order": {
+			[]porcupine.Operation{write(10, "5", 3), read(20, "5", 3), write(30, "6", 4), read(40, "6", 4)},
+			true,
+		},
+		"an old value is read": {[]porcupine.Operation{write(10, "5", 3), write(20, "6", 4), read(30, "5", 3)},
+			false},
+		"an index goes back": {[]porcupine.Operation{write(10, "5", 4), write(20, "6", 3)}, false},
+		"no outcome, and done later": {
+			[]porcupine.Operation{lost, write(20, "5", 3), read(30, "5", 3), read(40, "7", 4)},
+			true,
+		},
+		"no outcome, done and undone": {
+			[]porcupine.Operation{lost, write(20, "5", 3), read(30, "7", 4), read(40, "5", 3)},
+			false,
+		},
+		"a swap": {
+			[]porcupine.Operation{write(10, "5", 3), swap(20, 3, outcome{index: 4}), read(30, "9", 4)},
+			true,
+		},
+		"a swap of what has changed": {[]porcupine.Operation{write(10, "5", 3), swap(20, 2, outcome{index: 4})},
+			false},
+		"a swap is refused": {[]porcupine.Operation{write(10, "5", 3), swap(20, 2, outcome{refused: true})},
+			true},
+		"a swap is refused for nought": {[]porcupine.Operation{write(10, "5", 3), swap(20, 3, outcome{refused: true})},
+			false},
 	} {
 		if got := porcupine.CheckOperations(linear, c.ops); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)

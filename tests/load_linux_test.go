@@ -44,7 +44,12 @@ const questionsAtOnce = 1024
 func askOn(t *testing.T, address string) *questions {
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
-	q := &questions{t: t, address: address, web: &http.Client{Transport: transport, Timeout: testkit.Patience}, ended: make(chan struct{})}
+	q := &questions{
+		t:       t,
+		address: address,
+		web:     &http.Client{Transport: transport, Timeout: testkit.Patience},
+		ended:   make(chan struct{}),
+	}
 	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		q.dials.Add(1)
 		return new(net.Dialer).DialContext(ctx, network, address)
@@ -100,7 +105,8 @@ func (q *questions) stop() {
 	if n := q.dials.Load(); n != 1 {
 		q.t.Errorf("got %d connections for questions, want 1", n)
 	}
-	q.t.Logf("meanwhile, %d times %d questions at once on one connection, all answered within %v", q.rounds, questionsAtOnce, q.slowest.Round(time.Millisecond))
+	q.t.Logf("meanwhile, %d times %d questions at once on one connection, all answered within %v",
+		q.rounds, questionsAtOnce, q.slowest.Round(time.Millisecond))
 }
 
 // TestTenThousand verifies that 10,000 connections on one node receive each publication
@@ -110,13 +116,18 @@ func TestTenThousand(t *testing.T) {
 	const connections, channels, rounds = 10_000, 100, 10
 	harness.NeedFiles(t, 20_000)
 	asked := freePort(t)
-	h := harness.Start(t, harness.Setup{Plain: true, Args: append(slices.Clone(unlimited), "--edge.balancer_listen="+asked)})
+	h := harness.Start(t, harness.Setup{
+		Plain: true,
+		Args:  append(slices.Clone(unlimited), "--edge.balancer_listen="+asked),
+	})
 	nc := harness.ConnectApp(t, h.NATS)
 	harness.First(harness.ConnectRaw(t, h, "")).Goodbye() // the first connection makes one-time allocations
 	before := h.Footprint()
 
 	balancers, began := askOn(t, asked), time.Now()
-	s := harness.NewSwarm(t, h, connections, func(i int) []string { return []string{"all", fmt.Sprintf("room.%d", i%channels)} })
+	s := harness.NewSwarm(t, h, connections, func(i int) []string {
+		return []string{"all", fmt.Sprintf("room.%d", i%channels)}
+	})
 	t.Logf("%d connections in %v", connections, harness.Since(began))
 	balancers.stop()
 	if up := h.Metric("hawser_actors_connections"); up != connections {
@@ -137,7 +148,8 @@ func TestTenThousand(t *testing.T) {
 		}
 	}
 	s.Await(connections + connections*rounds)
-	t.Logf("%d publications over %d channels, %d deliveries, in %v", rounds*channels, channels, connections*rounds, harness.Since(began))
+	t.Logf("%d publications over %d channels, %d deliveries, in %v",
+		rounds*channels, channels, connections*rounds, harness.Since(began))
 
 	// Publish a final message on each channel. Any duplicate would arrive before that
 	// message.
@@ -159,14 +171,18 @@ func TestTenThousand(t *testing.T) {
 			p.Reset()
 		}
 	})
-	testkit.Eventually(t, "all connections have ended", func() bool { return h.Metric("hawser_actors_connections") == 0 })
+	testkit.Eventually(t, "all connections have ended", func() bool {
+		return h.Metric("hawser_actors_connections") == 0
+	})
 	h.AwaitFootprint(before)
 	h.CheckAccounts()
 	all := h.Metrics()
 	if opened := all["hawser_actors_opened_total"]; opened != connections+1 {
 		t.Errorf("%v connections were opened, want %d", opened, connections+1)
 	}
-	for _, gauge := range []string{"hawser_edge_sockets", "hawser_actors_sessions", "hawser_actors_channels", "hawser_fabric_interests"} {
+	for _, gauge := range []string{
+		"hawser_edge_sockets", "hawser_actors_sessions", "hawser_actors_channels", "hawser_fabric_interests",
+	} {
 		if all[gauge] != 0 {
 			t.Errorf("%s is %v, want 0", gauge, all[gauge])
 		}
@@ -232,11 +248,14 @@ func TestSlowConsumer(t *testing.T) {
 // for example because of a cut cable.
 func TestHalfOpen(t *testing.T) {
 	t.Parallel()
-	h := harness.Start(t, harness.Setup{Args: []string{"--edge.ping_interval=2s", "--edge.pong_timeout=1500ms", // leaves time for the healthy client on a busy machine
+	// Leaves time for the healthy client on a busy machine.
+	h := harness.Start(t, harness.Setup{Args: []string{"--edge.ping_interval=2s", "--edge.pong_timeout=1500ms",
 		"--edge.close_timeout=200ms", "--nats.rpc_timeout=400ms"}})
 	healthy := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{}), "news")
 	dead, _ := harness.ConnectRaw(t, h, "")
-	testkit.Eventually(t, "the dead peer is closed", func() bool { return h.Metric(harness.ClosedBy("pong_timeout")) == 1 })
+	testkit.Eventually(t, "the dead peer is closed", func() bool {
+		return h.Metric(harness.ClosedBy("pong_timeout")) == 1
+	})
 	for { // read the frames in flight: pings and the disconnect message
 		r, code, err := dead.ReadSilently()
 		if err != nil {
@@ -288,6 +307,8 @@ func TestFlood(t *testing.T) {
 		}
 	}
 	neighbour.Alive()
-	testkit.Eventually(t, "the flood is accounted for", func() bool { return h.Metric(harness.ClosedBy("rate_limited")) == 1 })
+	testkit.Eventually(t, "the flood is accounted for", func() bool {
+		return h.Metric(harness.ClosedBy("rate_limited")) == 1
+	})
 	h.CheckAccounts()
 }

@@ -59,10 +59,12 @@ func loseNode(c *harness.Cluster, lost *harness.Node, w *harness.Crowd, p *harne
 	w.AwaitConnected()
 	w.AwaitNews(p)
 	back := time.Since(killed)
-	t.Logf("%s: kill -9 to down in the ring %v (the promise is 5 s); all %d clients back and up to date %v after it", lost.ID, down.Round(time.Millisecond), len(hit), back.Round(time.Millisecond))
+	t.Logf("%s: kill -9 to down in the ring %v (the promise is 5 s); all %d clients back and up to date %v after it",
+		lost.ID, down.Round(time.Millisecond), len(hit), back.Round(time.Millisecond))
 	for _, l := range w.Listeners {
 		if l.Disturbed() && !slices.Contains(hit, l) {
-			t.Errorf("client %d on %s saw %v; want nothing, as it was not on %s", l.Number, l.Client.Session().Node, l.Changes, lost.ID)
+			t.Errorf("client %d on %s saw %v; want nothing, as it was not on %s",
+				l.Number, l.Client.Session().Node, l.Changes, lost.ID)
 		}
 	}
 	for _, l := range hit {
@@ -82,7 +84,10 @@ func checkPlacing(c *harness.Cluster, lost *harness.Node) {
 		}
 	}
 	for range 10 {
-		conn := harness.DialSDK(c.T, nil, client.Config{URL: "ws://" + harness.FrontAddress + "/ws/demo", Dial: c.Front.Dial})
+		conn := harness.DialSDK(c.T, nil, client.Config{
+			URL:  "ws://" + harness.FrontAddress + "/ws/demo",
+			Dial: c.Front.Dial,
+		})
 		if node := conn.Session().Node; node == lost.ID {
 			c.T.Errorf("a new session was placed at %s, which is lost", node)
 		}

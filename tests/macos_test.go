@@ -36,7 +36,8 @@ func TestMacOS(t *testing.T) {
 	if err := harness.TouchSources(); err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(t.Context(), "go", "list", "-tags=slow", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly,Standard", "./...")
+	command := exec.CommandContext(t.Context(), "go", "list", "-tags=slow", "-deps", "-test",
+		"-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly,Standard", "./...")
 	command.Dir = harness.FromRoot(".")
 	command.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
 	command.Stderr = os.Stderr

@@ -42,13 +42,21 @@ func startInsidersWith(t *testing.T, nodes int, config string) *insiders {
 	for i, address := range at {
 		c.routes[fmt.Sprintf("n%d", i+1)] = address
 	}
-	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Config: config, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
+	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  nodes,
+		Config: config,
+		Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
 		Own: func(n *harness.Node) []string {
 			// Every node is configured with routes to the first three nodes, which may no
 			// longer exist when it starts.
 			routes := "nats://" + strings.Join(at[:3], ",nats://")
-			return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + c.routes[n.ID], "--nats.routes=" + routes}
-		}})
+			return []string{
+				"--nats.cluster_name=tests",
+				"--nats.cluster_listen=" + c.routes[n.ID],
+				"--nats.routes=" + routes,
+			}
+		},
+	})
 	return c
 }
 
@@ -63,7 +71,8 @@ func (c *insiders) join() *harness.Node {
 	c.Nodes = append(c.Nodes, n)
 	c.Launch(n, n.Host+":0", n.Host+":0", n.Host+":0")
 	c.Serve(n)
-	if _, err := c.Admin().PromoteRaftServer(testkit.Context(c.T), api.RaftMember{ID: n.ID}); err != nil { // autopilot would take ten seconds
+	if _, err := c.Admin().PromoteRaftServer(testkit.Context(c.T), api.RaftMember{ID: n.ID}); err != nil {
+		// Autopilot would take ten seconds.
 		c.T.Fatalf("promote %s: %v", n.ID, err)
 	}
 	return n
@@ -183,7 +192,9 @@ func (c *insiders) checkRemovedNodeStaysOut(gone *harness.Node) {
 	gone.Join = []string{"--cluster.join=http://" + c.Nodes[0].Process.Admin, "--cluster.join_token=" + token.Secret}
 	c.Launch(gone, edge, admin, gone.Peer)
 	c.Serve(gone)
-	testkit.Eventually(t, "with a new token it is back", func() bool { return c.Nodes[0].MustView().Node(gone.ID) != nil })
+	testkit.Eventually(t, "with a new token it is back", func() bool {
+		return c.Nodes[0].MustView().Node(gone.ID) != nil
+	})
 	c.remove(gone, api.RemoveNode{Force: true})
 	gone.Up = false
 	testkit.Eventually(t, "and goes again", gone.Gone)
@@ -199,7 +210,9 @@ func (c *insiders) checkWrongTokenDoesNotCount() {
 		Join: []string{"--cluster.join=http://" + c.Nodes[0].Process.Admin, "--cluster.join_token=hwj_j0_wrong"}}
 	c.Launch(stranger, stranger.Host+":0", stranger.Host+":0", stranger.Host+":0")
 	stranger.AwaitServing()
-	testkit.Eventually(t, "it is refused", func() bool { return stranger.Log.Find("not in the cluster yet; retrying") != nil })
+	testkit.Eventually(t, "it is refused", func() bool {
+		return stranger.Log.Find("not in the cluster yet; retrying") != nil
+	})
 	status, body, err := harness.Get("http://" + stranger.Process.Admin + "/readyz")
 	if err != nil || status != http.StatusServiceUnavailable {
 		t.Errorf("/readyz: got %d %s, %v", status, body, err)
@@ -219,7 +232,8 @@ func TestLostForGood(t *testing.T) {
 	before := harness.DialSDK(t, last.Process, client.Config{})
 	publish := func(text string) {
 		var err error
-		if !testkit.PollFor(healTime, func() bool { err = before.Publish(t.Context(), "news", []byte(text)); return err == nil }) {
+		if !testkit.PollFor(healTime,
+			func() bool { err = before.Publish(t.Context(), "news", []byte(text)); return err == nil }) {
 			t.Fatalf("publish %s: %v", text, err)
 		}
 	}
@@ -250,7 +264,9 @@ func TestLostForGood(t *testing.T) {
 	publish("on")
 	page, err := before.History(testkit.Context(t), "news", client.HistoryQuery{Limit: 10})
 	// A publication may appear twice if an attempt stored it but received no response.
-	if n := len(page.Publications); err != nil || n < 2 || string(page.Publications[0].Data) != "kept" || string(page.Publications[n-1].Data) != "on" {
+	n := len(page.Publications)
+	if err != nil || n < 2 || string(page.Publications[0].Data) != "kept" ||
+		string(page.Publications[n-1].Data) != "on" {
 		t.Errorf("history: got %+v, %v, want what was kept, and the new one", page, err)
 	}
 }

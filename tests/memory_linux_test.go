@@ -21,8 +21,12 @@ func TestHistoryMemory(t *testing.T) {
 		clients = 200
 	}
 	n := harness.StartNATS(t)
-	h := harness.Start(t, harness.Setup{Plain: true, Config: harness.ClusterConfig, Args: []string{"--nats.url=" + n.URL(), "--edge.accept_rate=0", "--edge.rate_messages=0",
-		"--edge.hot_bytes=64KiB", "--edge.hot_total_bytes=2MiB", "--nats.interest_linger=1s"}})
+	h := harness.Start(t, harness.Setup{
+		Plain:  true,
+		Config: harness.ClusterConfig,
+		Args: []string{"--nats.url=" + n.URL(), "--edge.accept_rate=0", "--edge.rate_messages=0",
+			"--edge.hot_bytes=64KiB", "--edge.hot_total_bytes=2MiB", "--nats.interest_linger=1s"},
+	})
 	idle := h.RSS()
 	all, channels := crowdOf(t, h, clients, each, false)
 	subscribed := h.RSS()

@@ -32,7 +32,8 @@ func TestNATSFile(t *testing.T) {
 	var nc *nats.Conn
 	testkit.Eventually(t, "the NATS servers listen", func() (connected bool) {
 		var err error
-		nc, err = nats.Connect(f.URL(), nats.UserInfo("demo-app", "app-secret"), nats.Secure(secure), nats.Timeout(testkit.Patience))
+		nc, err = nats.Connect(f.URL(), nats.UserInfo("demo-app", "app-secret"), nats.Secure(secure),
+			nats.Timeout(testkit.Patience))
 		return err == nil
 	})
 	t.Cleanup(nc.Close)
@@ -50,7 +51,9 @@ nats: {url: '%s', user: hawser, password_file: %s/secret, tls_ca_file: %[2]s/ca.
 	news := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{}), "news")
 	testkit.Eventually(t, "the client has a publication", func() bool { return publish() && len(news.All()) > 0 })
 
-	nodes, err := nats.Connect(f.URL(), nats.UserInfo("hawser", strings.TrimSpace(harness.MustRead(t, filepath.Join(f.Dir, "secret")))), nats.Secure(secure), nats.Timeout(testkit.Patience))
+	nodes, err := nats.Connect(f.URL(),
+		nats.UserInfo("hawser", strings.TrimSpace(harness.MustRead(t, filepath.Join(f.Dir, "secret")))),
+		nats.Secure(secure), nats.Timeout(testkit.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +67,8 @@ nats: {url: '%s', user: hawser, password_file: %s/secret, tls_ca_file: %[2]s/ca.
 		for info := range js.Streams() {
 			streams++
 			if info.Cluster == nil || len(info.Cluster.Replicas) != 2 ||
-				slices.ContainsFunc(info.Cluster.Replicas, func(r *nats.PeerInfo) bool { return r.Offline || !r.Current }) {
+				slices.ContainsFunc(info.Cluster.Replicas,
+					func(r *nats.PeerInfo) bool { return r.Offline || !r.Current }) {
 				return false
 			}
 		}

@@ -34,7 +34,8 @@ func TestPartition(t *testing.T) {
 	if testkit.Sampled() {
 		t.Skip("three processes for half a minute")
 	}
-	v := harness.StartMachines(t, "HAWSER_EDGE_PING_INTERVAL=2s", "HAWSER_EDGE_PONG_TIMEOUT=1s", "HAWSER_NATS_RPC_TIMEOUT=1s", "HAWSER_NODE_DRAIN_TIMEOUT=5s",
+	v := harness.StartMachines(t, "HAWSER_EDGE_PING_INTERVAL=2s", "HAWSER_EDGE_PONG_TIMEOUT=1s",
+		"HAWSER_NATS_RPC_TIMEOUT=1s", "HAWSER_NODE_DRAIN_TIMEOUT=5s",
 		`HAWSER_CHANNELS=[{pattern: ">", subscribe: token, publish: refuse, class: history, history_messages: 100000}]`)
 	lost := v.Leader()
 	press := startNumbers(v, lost)
@@ -93,7 +94,8 @@ func TestPartition(t *testing.T) {
 	t.Logf("all clients have everything %.1fs after the cut was healed", time.Since(healed).Seconds())
 	for n := 1; n <= 3; n++ {
 		want := map[bool]int{true: 1}[n == lost]
-		if got := v.Log(n).Count("evicted while running; the node keeps its connections and registers again"); got != want {
+		got := v.Log(n).Count("evicted while running; the node keeps its connections and registers again")
+		if got != want {
 			t.Errorf("node-%d was evicted %d times, want %d", n, got, want)
 		}
 	}
@@ -122,7 +124,8 @@ func startNumbers(v *harness.Machines, not int) *numbers {
 			url += fmt.Sprintf(",nats://%s.%d:4222", v.Subnet, n)
 		}
 	}
-	nc, err := nats.Connect(url[1:], nats.RootCAs(v.CAFile()), nats.UserInfo("hawser", v.Secret("nats")), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))
+	nc, err := nats.Connect(url[1:], nats.RootCAs(v.CAFile()), nats.UserInfo("hawser", v.Secret("nats")),
+		nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))
 	if err != nil {
 		v.T.Fatal(err)
 	}

@@ -21,9 +21,10 @@ import (
 // unobserved lists the source edits that remove a node's built-in instrumentation, which
 // the configuration cannot disable. Tracing is disabled through the configuration.
 var unobserved = []struct{ file, old, new string }{
-	{"actors/conn.go", "func (c *Conn) recordStateChange(before session.State) {", "$ return"},        // state metrics
-	{"edge/transport/tcp/end_linux.go", "func readKernelState(fd int) (s kernelState) {", "$ return"}, // causes reported by the kernel
-	{"edge/node/journaling/losses.go", "	w.Run(ctx)\n", "	_ = w\n"},                                   // grouping of similar connection losses
+	{"actors/conn.go", "func (c *Conn) recordStateChange(before session.State) {", "$ return"}, // state metrics
+	// Causes reported by the kernel.
+	{"edge/transport/tcp/end_linux.go", "func readKernelState(fd int) (s kernelState) {", "$ return"},
+	{"edge/node/journaling/losses.go", "	w.Run(ctx)\n", "	_ = w\n"}, // grouping of similar connection losses
 	{"edge/node/monitors/process.go", ", p.goroutines.Run)", ")"},
 }
 
@@ -51,7 +52,8 @@ func buildUnobserved(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(t.Context(), "go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", filepath.Join(dir, "hawser"), "./edge/cmd/hawser")
+	command := exec.CommandContext(t.Context(), "go", "build", "-overlay", filepath.Join(dir, "overlay.json"),
+		"-o", filepath.Join(dir, "hawser"), "./edge/cmd/hawser")
 	command.Dir = harness.FromRoot(".")
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -95,7 +97,10 @@ func TestObservationCost(t *testing.T) {
 	args := []string{"--edge.accept_rate=0", "--edge.rate_messages=0", "--admin.pprof"}
 	with := harness.Start(t, harness.Setup{Plain: true, Environ: []string{endpoint}, Args: args})
 	without := harness.Start(t, harness.Setup{Binary: buildUnobserved(t), Args: args})
-	apps := map[*harness.Process]*nats.Conn{with: harness.ConnectApp(t, with.NATS), without: harness.ConnectApp(t, without.NATS)}
+	apps := map[*harness.Process]*nats.Conn{
+		with:    harness.ConnectApp(t, with.NATS),
+		without: harness.ConnectApp(t, without.NATS),
+	}
 	var ratios []float64
 	var used, usedWithout, all, allWithout time.Duration
 	for i := range rounds {
@@ -121,7 +126,8 @@ func TestObservationCost(t *testing.T) {
 		return (h.SettledHeap() - before) / idle
 	}
 	bytes := heap(with) - heap(without)
-	t.Logf("CPU with observation, as a multiple of without: %.3f in all, %.3f in the middle round, quartiles %.3f and %.3f; heap: %.0f bytes more for a connection",
+	t.Logf("CPU with observation, as a multiple of without: %.3f in all, %.3f in the middle round, "+
+		"quartiles %.3f and %.3f; heap: %.0f bytes more for a connection",
 		float64(all)/float64(allWithout), ratios[len(ratios)/2], ratios[len(ratios)/4], ratios[len(ratios)*3/4], bytes)
 	if bytes > 50 {
 		t.Errorf("a connection takes %.0f bytes more, want 50 at most", bytes)

@@ -38,7 +38,8 @@ func TestOutages(t *testing.T) {
 		outage.run(c, w, p)
 		w.AwaitConnected()
 		w.AwaitNews(p)
-		t.Logf("%s: over after %v; sessions are on %v", outage.name, time.Since(began).Round(time.Millisecond), w.SessionsByNode())
+		t.Logf("%s: over after %v; sessions are on %v",
+			outage.name, time.Since(began).Round(time.Millisecond), w.SessionsByNode())
 	}
 	p.Stop()
 	w.AwaitLast(p)
@@ -98,21 +99,27 @@ func hangNode(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	for _, l := range cut {
 		l.Cut()
 	}
-	testkit.Within(c.T, harness.DrainTime, "clients of the frozen node that lost their network are back elsewhere", func() bool {
-		return !slices.ContainsFunc(cut, func(l *harness.Listener) bool {
-			node, _ := l.Route()
-			return !l.Connected() || node == frozen.ID
+	testkit.Within(c.T, harness.DrainTime,
+		"clients of the frozen node that lost their network are back elsewhere", func() bool {
+			return !slices.ContainsFunc(cut, func(l *harness.Listener) bool {
+				node, _ := l.Route()
+				return !l.Connected() || node == frozen.ID
+			})
 		})
-	})
-	w.AwaitNewsOf(p, slices.DeleteFunc(slices.Clone(w.Listeners), func(l *harness.Listener) bool { return slices.Contains(hit, l) }))
+	w.AwaitNewsOf(p, slices.DeleteFunc(slices.Clone(w.Listeners), func(l *harness.Listener) bool {
+		return slices.Contains(hit, l)
+	}))
 	frozen.Signal(syscall.SIGCONT)
 	frozen.Up = true
-	testkit.Eventually(c.T, frozen.ID+" is back as a new incarnation", func() bool { return c.Incarnation(frozen) == before+1 })
+	testkit.Eventually(c.T, frozen.ID+" is back as a new incarnation", func() bool {
+		return c.Incarnation(frozen) == before+1
+	})
 	c.AwaitRing()
 	c.Front.Route(frozen.ID, frozen.Edge)
 	for _, l := range w.Listeners {
 		if l.Disturbed() && !slices.Contains(hit, l) {
-			c.T.Errorf("client %d on %s saw a disconnect, and was not on %s", l.Number, l.Client.Session().Node, frozen.ID)
+			c.T.Errorf("client %d on %s saw a disconnect, and was not on %s",
+				l.Number, l.Client.Session().Node, frozen.ID)
 		}
 	}
 	w.AwaitConnected()
@@ -135,7 +142,10 @@ func loseQuorum(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	})
 	w.AwaitConnected()
 	w.AwaitNews(p)
-	fresh := harness.DialSDK(t, nil, client.Config{URL: "ws://" + harness.FrontAddress + "/ws/demo", Dial: c.Front.Dial})
+	fresh := harness.DialSDK(t, nil, client.Config{
+		URL:  "ws://" + harness.FrontAddress + "/ws/demo",
+		Dial: c.Front.Dial,
+	})
 	if node := fresh.Session().Node; !slices.Contains(harness.IDs(left), node) {
 		t.Errorf("a new session is on %s; want one of %v", node, harness.IDs(left))
 	}
@@ -145,8 +155,11 @@ func loseQuorum(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	for _, n := range left {
 		_, err := n.AdminClient().SetWeight(testkit.Context(t), n.ID, 50)
 		wantReason(t, err, api.ReasonNoLeader)
-		if got := n.MustView(); got.State.GetVersion() != before.State.GetVersion() || got.State.GetRingHash() != before.State.GetRingHash() {
-			t.Errorf("%s: ring version %d without a quorum, want %d as before", n.ID, got.State.GetVersion(), before.State.GetVersion())
+		got := n.MustView()
+		if got.State.GetVersion() != before.State.GetVersion() ||
+			got.State.GetRingHash() != before.State.GetRingHash() {
+			t.Errorf("%s: ring version %d without a quorum, want %d as before",
+				n.ID, got.State.GetVersion(), before.State.GetVersion())
 		}
 	}
 	began := time.Now()
@@ -155,10 +168,13 @@ func loseQuorum(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 		t.Errorf("with the quorum back: %v", err)
 	}
 	c.AwaitRing()
-	t.Logf("quorum: all in the ring %v after the start of those that were lost", time.Since(began).Round(time.Millisecond))
+	t.Logf("quorum: all in the ring %v after the start of those that were lost",
+		time.Since(began).Round(time.Millisecond))
 	for _, n := range c.Live() {
-		if got := n.MustView().Node(left[0].ID); got.GetWeight() != 100 || got.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
-			t.Errorf("%s has %s as %v with weight %d; want active with 100", n.ID, left[0].ID, got.GetState(), got.GetWeight())
+		got := n.MustView().Node(left[0].ID)
+		if got.GetWeight() != 100 || got.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
+			t.Errorf("%s has %s as %v with weight %d; want active with 100",
+				n.ID, left[0].ID, got.GetState(), got.GetWeight())
 		}
 	}
 }

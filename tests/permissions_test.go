@@ -24,10 +24,12 @@ import (
 func TestProtocolPermissions(t *testing.T) {
 	t.Setenv("DEMO_APP", "app-secret")
 	t.Setenv("HAWSER", "node-secret")
-	broker := startPermitted(t, strings.Join(examples(t, harness.MustRead(t, harness.FromRoot("deploy/manual/apps/nats.md")), "conf"), "\n"))
+	broker := startPermitted(t,
+		strings.Join(examples(t, harness.MustRead(t, harness.FromRoot("deploy/manual/apps/nats.md")), "conf"), "\n"))
 	url := broker.ClientURL()
 	running := startPermittedNode(t, url)
-	nc, err := nats.Connect(url, nats.UserInfo("demo-app", "app-secret"), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), nats.Timeout(testkit.Patience))
+	nc, err := nats.Connect(url, nats.UserInfo("demo-app", "app-secret"),
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), nats.Timeout(testkit.Patience))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,19 +56,26 @@ func TestProtocolPermissions(t *testing.T) {
 	if err := c.Connect(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Subscribe(ctx, "news", func(_ context.Context, p client.Publication) { got <- string(p.Data) }); err != nil {
+	if _, err := c.Subscribe(ctx, "news", func(_ context.Context, p client.Publication) {
+		got <- string(p.Data)
+	}); err != nil {
 		t.Fatal(err)
 	}
 
-	if m := harness.NextMessage(t, events); m.Subject != "hw.event.demo.session.opened" || !strings.Contains(string(m.Data), `"session":"`+c.Session().ID+`"`) {
+	m := harness.NextMessage(t, events)
+	if m.Subject != "hw.event.demo.session.opened" ||
+		!strings.Contains(string(m.Data), `"session":"`+c.Session().ID+`"`) {
 		t.Errorf("event: got %s %s, want opened of session %s", m.Subject, m.Data, c.Session().ID)
 	}
-	if m, err := nc.RequestWithContext(ctx, "hw.presence.demo.empty", nil); err != nil || string(m.Data) != `{"members":[],"total":0,"users":0}` {
+	if m, err := nc.RequestWithContext(ctx, "hw.presence.demo.empty", nil); err != nil ||
+		string(m.Data) != `{"members":[],"total":0,"users":0}` {
 		t.Errorf("presence: %v, %v", m, err)
 	}
 	harness.PublishFire(t, nc, "news", []byte(`"to all"`))
 	await(t, got, `"to all"`)
-	if _, err := c.Subscribe(ctx, "log", func(_ context.Context, p client.Publication) { got <- string(p.Data) }); err != nil {
+	if _, err := c.Subscribe(ctx, "log", func(_ context.Context, p client.Publication) {
+		got <- string(p.Data)
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if answer := harness.Request(t, nc, "hw.pub.demo.log", `"kept"`); answer != `{"stream":"HW_hw_log","seq":1}` {
@@ -77,7 +86,8 @@ func TestProtocolPermissions(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, got, `"mine"`)
-	if answer := harness.Request(t, nc, "hw.session.demo."+c.Session().ID, `"to one"`); answer != `{"status":"delivered","sessions":1}` {
+	answer := harness.Request(t, nc, "hw.session.demo."+c.Session().ID, `"to one"`)
+	if answer != `{"status":"delivered","sessions":1}` {
 		t.Errorf("session: got %s, want it delivered", answer)
 	}
 	await(t, got, `"to one"`)
@@ -90,7 +100,8 @@ func TestProtocolPermissions(t *testing.T) {
 	if err := c.Publish(ctx, "orders", []byte("1")); err != nil {
 		t.Fatal(err)
 	}
-	if m := harness.NextMessage(t, inbound); m.Subject != "hw.in.demo.orders" || m.Header.Get("Hw-Session") != c.Session().ID {
+	if m := harness.NextMessage(t, inbound); m.Subject != "hw.in.demo.orders" ||
+		m.Header.Get("Hw-Session") != c.Session().ID {
 		t.Errorf("inbound: got %s %v, want orders of session %s", m.Subject, m.Header, c.Session().ID)
 	}
 	checkForbidden(t, nc)
@@ -134,7 +145,13 @@ func startPermittedNode(t *testing.T, url string) *node.Node {
 	cfg.NATS.URL, cfg.NATS.User, cfg.NATS.Password = url, "hawser", "node-secret"
 	cfg.Channels = []config.ChannelRule{
 		{Pattern: "orders", Subscribe: config.Refuse, Publish: config.Allow, PublishTo: config.ToApp},
-		{Pattern: "log", Subscribe: config.Allow, Publish: config.Allow, PublishTo: config.ToChannel, Class: config.History},
+		{
+			Pattern:   "log",
+			Subscribe: config.Allow,
+			Publish:   config.Allow,
+			PublishTo: config.ToChannel,
+			Class:     config.History,
+		},
 		{Pattern: ">", Subscribe: config.Allow, Publish: config.Refuse, Presence: true},
 	}
 	log := new(harness.Log)
@@ -168,7 +185,9 @@ func startPermittedNode(t *testing.T, url string) *node.Node {
 // of other tenants.
 func checkForbidden(t *testing.T, nc *nats.Conn) {
 	t.Helper()
-	for _, subject := range []string{"hw.fire.other.news", "hw.pub.other.log", "hw.live.demo.log", "hw.session.other.x", "_hw.canary.x"} {
+	for _, subject := range []string{
+		"hw.fire.other.news", "hw.pub.other.log", "hw.live.demo.log", "hw.session.other.x", "_hw.canary.x",
+	} {
 		if err := errors.Join(nc.Publish(subject, nil), nc.FlushTimeout(testkit.Patience)); err != nil {
 			t.Fatal(err)
 		}

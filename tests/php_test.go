@@ -33,8 +33,14 @@ func TestPHPTutorial(t *testing.T) {
 	free := harness.FreeAddresses(t, 2)
 	shop, api := "http://"+free[0]+"/", free[1]
 	folder := harness.FromRoot("deploy/manual/examples/chat/php/")
-	h := harness.Start(t, harness.Setup{Config: strings.ReplaceAll(harness.MustRead(t, folder+"/hawser.yml"), "127.0.0.1:3000", free[0]),
-		Args: []string{"--applications.listen=" + api, "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","), "--edge.origins=" + strings.TrimSuffix(shop, "/")}})
+	h := harness.Start(t, harness.Setup{
+		Config: strings.ReplaceAll(harness.MustRead(t, folder+"/hawser.yml"), "127.0.0.1:3000", free[0]),
+		Args: []string{
+			"--applications.listen=" + api,
+			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+			"--edge.origins=" + strings.TrimSuffix(shop, "/"),
+		},
+	})
 	site := exec.Command(php, "-S", free[0], folder+"/index.php")
 	site.Env = []string{"HAWSER=" + h.Edge, "HAWSER_API=" + api}
 	log := new(harness.Log)
@@ -53,10 +59,13 @@ func TestPHPTutorial(t *testing.T) {
 
 	ann, bob := newCustomer(t, h, shop, "ann@example.org"), newCustomer(t, h, shop, "bob")
 	sold, private := follow(t, bob.client, "shop.sold"), make(chan string, 1)
-	if _, err := ann.client.Subscribe(testkit.Context(t), ann.channel, func(_ context.Context, p client.Publication) { private <- string(p.Data) }); err != nil {
+	if _, err := ann.client.Subscribe(testkit.Context(t), ann.channel, func(_ context.Context, p client.Publication) {
+		private <- string(p.Data)
+	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := bob.client.Subscribe(testkit.Context(t), ann.channel, func(context.Context, client.Publication) {}); err == nil {
+	if _, err := bob.client.Subscribe(testkit.Context(t), ann.channel,
+		func(context.Context, client.Publication) {}); err == nil {
 		t.Error("bob may read what is for ann")
 	}
 	answer, err := ann.browser.PostForm(shop+"buy", url.Values{"what": {"tea & <b>milk</b>"}})
@@ -64,10 +73,14 @@ func TestPHPTutorial(t *testing.T) {
 		t.Fatal(err)
 	}
 	body, _ := io.ReadAll(answer.Body)
-	if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK || len(body) > 0 {
+	_ = answer.Body.Close()
+	if answer.StatusCode != http.StatusOK || len(body) > 0 {
 		t.Fatalf("buy: %s: %s", answer.Status, body)
 	}
-	for from, want := range map[string]string{string((<-sold).Data): "tea & <b>milk</b>", <-private: "Your tea & <b>milk</b> is on its way"} {
+	for from, want := range map[string]string{
+		string((<-sold).Data): "tea & <b>milk</b>",
+		<-private:             "Your tea & <b>milk</b> is on its way",
+	} {
 		var got string
 		if err := json.Unmarshal([]byte(from), &got); err != nil || got != want {
 			t.Errorf("got %s, want %s", from, want)
@@ -113,5 +126,9 @@ func newCustomer(t *testing.T, h *harness.Process, shop, user string) customer {
 	for _, c := range jar.Cookies(address) {
 		cookies = append(cookies, c.String())
 	}
-	return customer{browser, harness.DialSDK(t, h, client.Config{Header: http.Header{"Cookie": {strings.Join(cookies, "; ")}}}), channel}
+	return customer{
+		browser,
+		harness.DialSDK(t, h, client.Config{Header: http.Header{"Cookie": {strings.Join(cookies, "; ")}}}),
+		channel,
+	}
 }

@@ -41,7 +41,8 @@ channels:
 
 	watcher.Refused(403, `"subscribe":{"channel":"doc.1"}`)
 	watcher.Refused(403, fmt.Sprintf(`"subscribe":{"channel":"doc.2","token":%q}`, token))
-	watcher.Refused(403, fmt.Sprintf(`"subscribe":{"channel":"closed","token":%q}`, harness.MintToken(t, "--user=ann", "--channel=closed")))
+	watcher.Refused(403, fmt.Sprintf(`"subscribe":{"channel":"closed","token":%q}`,
+		harness.MintToken(t, "--user=ann", "--channel=closed")))
 	watcher.Refused(401, fmt.Sprintf(`"refresh":{"token":%q}`, token))
 	anonymous.Refused(403, fmt.Sprintf(`"subscribe":{"channel":"doc.1","token":%q}`, token))
 	anonymous.Refused(404, `"member":{"channel":"doc.1","data":1}`)
@@ -62,7 +63,8 @@ channels:
 	awaitText(member, `{"id":3,"member":`+who+`,"data":{"page":2}}}}`)
 	awaitText(watcher, `{"member":`+who+`,"data":{"page":2}}}}`)
 	watcher.Send(`{"id":4,"presence":{"channel":"doc.1"}}`)
-	if got := watcher.Next().Text; !strings.Contains(got, `"data":{"page":2}`) || !strings.Contains(got, `"total":2,"users":1`) {
+	got := watcher.Next().Text
+	if !strings.Contains(got, `"data":{"page":2}`) || !strings.Contains(got, `"total":2,"users":1`) {
 		t.Errorf("got %s, want two sessions of one user, and the member's data", got)
 	}
 	member.Send(`{"member":{"channel":"doc.1","data":null}}`)
@@ -70,7 +72,9 @@ channels:
 	member.Alive() // a command without an id has no response
 
 	// The member command overrides the data of a subscription that has not started yet.
-	anonymous.Send(`[{"id":4,"subscribe":{"channel":"doc.1","token":%q,"data":1}},{"member":{"channel":"doc.1","data":2}}]`, harness.MintToken(t, "--channel=doc.1"))
+	anonymous.Send(
+		`[{"id":4,"subscribe":{"channel":"doc.1","token":%q,"data":1}},{"member":{"channel":"doc.1","data":2}}]`,
+		harness.MintToken(t, "--channel=doc.1"))
 	if got := watcher.Next().Text; !strings.Contains(got, `{"join":`) || !strings.Contains(got, `"data":2`) {
 		t.Errorf("got %s, want a join with the data of the member command", got)
 	}
@@ -123,10 +127,18 @@ func TestMemberWebhooks(t *testing.T) {
 	server := httptest.NewServer(h)
 	defer server.Close()
 	args := append([]string{harness.NoRelays}, attending...)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors, Args: args, Config: harness.ClusterConfig +
-		fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], channels: [fire.room], events: [member.joined, member.left]}]\n", server.URL, webhook.NewSecret())})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Errors: harness.EvictionErrors,
+		Args:   args,
+		Config: harness.ClusterConfig +
+			fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], channels: [fire.room], events: "+
+				"[member.joined, member.left]}]\n", server.URL, webhook.NewSecret()),
+	})
 	testkit.Eventually(t, "the webhook begins", func() bool {
-		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return n.Log.Find(harness.WebhookBegins) != nil })
+		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool {
+			return n.Log.Find(harness.WebhookBegins) != nil
+		})
 	})
 	const staying = 9
 	attend(c, staying, "fire.room")
@@ -147,7 +159,13 @@ func TestMemberWebhooks(t *testing.T) {
 	last, lastConnected := harness.ConnectRaw(t, c.Live()[0].Process, "")
 	last.Subscribe("fire.room")
 	id := connected.Connected.Session
-	want := []string{"member.joined " + id + "[1]", "member.left " + id + "[2]", "member.joined " + id + "[3]", "member.left " + id + "[3]", "member.joined " + lastConnected.Connected.Session}
+	want := []string{
+		"member.joined " + id + "[1]",
+		"member.left " + id + "[2]",
+		"member.joined " + id + "[3]",
+		"member.left " + id + "[3]",
+		"member.joined " + lastConnected.Connected.Session,
+	}
 	if got := h.await(t, staying+len(want))[staying:]; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

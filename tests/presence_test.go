@@ -19,8 +19,11 @@ import (
 )
 
 // attending holds the flags that enable presence on every channel.
-var attending = []string{`--channels=[{pattern: "fire.>", subscribe: allow, presence: true}, {pattern: ">", subscribe: allow, presence: true, class: history}]`,
-	"--node.drain_rate=100", "--cluster.move_within=20s"}
+var attending = []string{
+	`--channels=[{pattern: "fire.>", subscribe: allow, presence: true}, {pattern: ">", subscribe: allow, presence: true, class: history}]`,
+	"--node.drain_rate=100",
+	"--cluster.move_within=20s",
+}
 
 // attendee is a subscribed client and its view of the channel's members.
 type attendee struct {
@@ -54,13 +57,21 @@ func attend(c *harness.Cluster, n int, channel string) (all []*attendee) {
 	c.T.Helper()
 	for i := range n {
 		a := &attendee{present: make(map[string]bool)}
-		a.client = harness.NewSDK(c.T, nil, client.Config{URL: "ws://" + harness.FrontAddress + "/ws/demo", Protocol: harness.Protocols[i%2], Dial: c.Front.Dial})
+		a.client = harness.NewSDK(c.T, nil, client.Config{
+			URL:      "ws://" + harness.FrontAddress + "/ws/demo",
+			Protocol: harness.Protocols[i%2],
+			Dial:     c.Front.Dial,
+		})
 		all = append(all, a)
 		if err := a.client.Connect(testkit.Context(c.T)); err != nil {
 			c.T.Fatal(err)
 		}
-		_, err := a.client.SubscribeWith(testkit.Context(c.T), client.SubscriptionConfig{Channel: channel, Handler: func(context.Context, client.Publication) {},
-			OnJoin: a.joined, OnLeave: a.gone})
+		_, err := a.client.SubscribeWith(testkit.Context(c.T), client.SubscriptionConfig{
+			Channel: channel,
+			Handler: func(context.Context, client.Publication) {},
+			OnJoin:  a.joined,
+			OnLeave: a.gone,
+		})
 		if err != nil {
 			c.T.Fatal(err)
 		}
@@ -180,7 +191,8 @@ func checkRollCall(c *harness.Cluster, channel string, all []*attendee) {
 		Members []struct{ Session string }
 		Total   int
 	}
-	if err := json.Unmarshal(answer.Data, &call); err != nil || call.Total != len(all) || len(call.Members) != len(all) {
+	if err := json.Unmarshal(answer.Data, &call); err != nil || call.Total != len(all) ||
+		len(call.Members) != len(all) {
 		c.T.Errorf("an application is answered %s, %v: want %d members", answer.Data, err, len(all))
 	}
 }
@@ -189,7 +201,10 @@ func checkRollCall(c *harness.Cluster, channel string, all []*attendee) {
 // allows, spread over three nodes. It verifies that the newest sessions are kept.
 func TestSessionsPerUser(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: []string{"--auth.max_sessions_per_user=2", "--auth.hmac_secret=" + harness.Secret}})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes: 3,
+		Args:  []string{"--auth.max_sessions_per_user=2", "--auth.hmac_secret=" + harness.Secret},
+	})
 	token := harness.MintToken(t, "--user=ann")
 	var all []*client.Client
 	for i := range 6 {
@@ -198,8 +213,11 @@ func TestSessionsPerUser(t *testing.T) {
 		}
 		n := c.Nodes[i%3]
 		c.Front.Route(n.ID, n.Edge)
-		sdk := harness.NewSDK(c.T, nil, client.Config{URL: "ws://" + harness.FrontAddress + "/ws/demo", Dial: c.Front.Dial,
-			Token: harness.TokenFunc(token)})
+		sdk := harness.NewSDK(c.T, nil, client.Config{
+			URL:   "ws://" + harness.FrontAddress + "/ws/demo",
+			Dial:  c.Front.Dial,
+			Token: harness.TokenFunc(token),
+		})
 		if err := sdk.Connect(testkit.Context(t)); err != nil {
 			t.Fatal(err)
 		}

@@ -19,7 +19,8 @@ import (
 func TestPublications(t *testing.T) {
 	t.Parallel()
 	random := testkit.Random(t)
-	h := harness.Start(t, harness.Setup{Args: []string{"--edge.outbox_bytes=16MiB"}}) // the test is not about slow readers
+	// The test is not about slow readers.
+	h := harness.Start(t, harness.Setup{Args: []string{"--edge.outbox_bytes=16MiB"}})
 	var sinks []*harness.Sink
 	for _, p := range harness.Protocols {
 		sinks = append(sinks, harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{Protocol: p}), "news"))
@@ -53,7 +54,8 @@ func TestOtherChannelsAndTenants(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{})
 	mine := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{}), "news.de")
-	other := harness.SubscribeSDK(t, harness.DialSDK(t, h, client.Config{URL: "ws://" + h.Edge + "/ws/other"}), "news.de")
+	other := harness.SubscribeSDK(t,
+		harness.DialSDK(t, h, client.Config{URL: "ws://" + h.Edge + "/ws/other"}), "news.de")
 	nc := harness.ConnectApp(t, h.NATS)
 	harness.PublishFire(t, nc, "news", []byte(`"parent"`))
 	harness.PublishFire(t, nc, "news.de.berlin", []byte(`"child"`))
@@ -124,7 +126,10 @@ func TestClientPublish(t *testing.T) {
 	toApp, toChannel := harness.SubscribeApp(t, nc, "hw.in.>"), harness.SubscribeApp(t, nc, "hw.fire.>")
 	for _, p := range harness.Protocols {
 		ctx := testkit.Context(t)
-		c := harness.DialSDK(t, h, client.Config{Protocol: p, Token: harness.TokenFunc(harness.MintToken(t, "--user=ann b@example.org"))})
+		c := harness.DialSDK(t, h, client.Config{
+			Protocol: p,
+			Token:    harness.TokenFunc(harness.MintToken(t, "--user=ann b@example.org")),
+		})
 		harness.WantSDKError(t, c.Publish(ctx, "read.a", []byte(`1`)), 403)
 		harness.WantSDKError(t, c.Publish(ctx, "nowhere", []byte(`1`)), 404)
 		_, err := c.Subscribe(ctx, "closed", func(context.Context, client.Publication) {})

@@ -67,7 +67,8 @@ func TestRecipes(t *testing.T) {
 				return
 			}
 			for _, file := range []string{"kit.mjs", name + ".mjs"} {
-				writeRecipeFile(t, dir, file, strings.ReplaceAll(harness.MustRead(t, "testdata/recipes/"+file), "127.0.0.1:8080", h.Edge))
+				writeRecipeFile(t, dir, file,
+					strings.ReplaceAll(harness.MustRead(t, "testdata/recipes/"+file), "127.0.0.1:8080", h.Edge))
 			}
 			if beyond, log := recipeCommand(t.Context(), dir, name+".mjs"); beyond.Run() != nil {
 				t.Errorf("beyond the example:\n%s", log)
@@ -86,7 +87,8 @@ func TestExpressRecipe(t *testing.T) {
 	}
 	const hookToken = "example-hook-token"
 	h, dir, address := startRecipe(t, "express", "HAWSER_HOOKS_TOKEN="+hookToken)
-	install := exec.CommandContext(t.Context(), "npm", "install", "--prefix", dir, "--no-audit", "--no-fund", "express@5", "express-session")
+	install := exec.CommandContext(t.Context(), "npm", "install", "--prefix", dir, "--no-audit",
+		"--no-fund", "express@5", "express-session")
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm install: %v\n%s", err, out)
 	}
@@ -148,7 +150,8 @@ func TestExpressRecipe(t *testing.T) {
 		return state == client.Failed && tabState == client.Failed
 	})
 	var end *client.DisconnectError
-	if err := harness.NewSDK(t, h, withCookie).Connect(testkit.Context(t)); !errors.As(err, &end) || end.Code != cause.BadToken {
+	if err := harness.NewSDK(t, h, withCookie).Connect(testkit.Context(t)); !errors.As(err, &end) ||
+		end.Code != cause.BadToken {
 		t.Errorf("connecting after the logout: got %v, want close code %d", err, cause.BadToken)
 	}
 }
@@ -174,10 +177,12 @@ func TestManualChannelRules(t *testing.T) {
 // installSDK copies the JavaScript SDK into the node_modules directory of a recipe.
 func installSDK(t *testing.T, dir string) {
 	t.Helper()
-	if err := os.CopyFS(filepath.Join(dir, "node_modules/hawser/dist"), os.DirFS(harness.FromRoot("edge/client/js/dist"))); err != nil {
+	err := os.CopyFS(filepath.Join(dir, "node_modules/hawser/dist"), os.DirFS(harness.FromRoot("edge/client/js/dist")))
+	if err != nil {
 		t.Fatal(err)
 	}
-	writeRecipeFile(t, dir, "node_modules/hawser/package.json", harness.MustRead(t, harness.FromRoot("edge/client/js/package.json")))
+	writeRecipeFile(t, dir, "node_modules/hawser/package.json",
+		harness.MustRead(t, harness.FromRoot("edge/client/js/package.json")))
 }
 
 func requireNode(t *testing.T) {
@@ -198,17 +203,31 @@ func readAppsPage(t *testing.T, name string) string {
 func startRecipe(t *testing.T, name string, environ ...string) (h *harness.Process, dir, site string) {
 	t.Helper()
 	files := map[string]string{}
-	for _, block := range recipeFile.FindAllStringSubmatch(readAppsPage(t, "recipes/README")+readAppsPage(t, "recipes/"+name), -1) {
+	for _, block := range recipeFile.FindAllStringSubmatch(readAppsPage(t, "recipes/README")+
+		readAppsPage(t, "recipes/"+name),
+		-1) {
 		files[block[1]] = block[2]
 	}
 	free := harness.FreeAddresses(t, 2)
 	dir, api, site := t.TempDir(), free[0], free[1]
 	secret := writeRecipeFile(t, dir, "secret", harness.Secret+"\n")
-	settings := strings.NewReplacer("hmac_secret_file: secret", "hmac_secret_file: '"+secret+"'", "127.0.0.1:3000", site).Replace(files["hawser.yml"])
-	h = harness.Start(t, harness.Setup{Command: "dev", Config: settings, Environ: environ, Args: []string{"--nodes=1", "--applications.listen=" + api, "--node.log_format=json"}})
+	settings := strings.NewReplacer(
+		"hmac_secret_file: secret", "hmac_secret_file: '"+secret+"'",
+		"127.0.0.1:3000", site,
+	).Replace(files["hawser.yml"])
+	h = harness.Start(t, harness.Setup{
+		Command: "dev",
+		Config:  settings,
+		Environ: environ,
+		Args:    []string{"--nodes=1", "--applications.listen=" + api, "--node.log_format=json"},
+	})
 
 	host, port, _ := strings.Cut(site, ":")
-	addresses := strings.NewReplacer("127.0.0.1:8080", h.Edge, "127.0.0.1:8060", api, `3000, "127.0.0.1"`, port+`, "`+host+`"`)
+	addresses := strings.NewReplacer(
+		"127.0.0.1:8080", h.Edge,
+		"127.0.0.1:8060", api,
+		`3000, "127.0.0.1"`, port+`, "`+host+`"`,
+	)
 	for file, text := range files {
 		writeRecipeFile(t, dir, file, addresses.Replace(text))
 	}

@@ -20,7 +20,8 @@ import (
 
 // refusalErrors lists the ERROR log messages that these tests expect.
 var refusalErrors = append([]string{
-	"another process is using this node ID; give each node a unique ID, or wait for the old process to stop"}, harness.EvictionErrors...)
+	"another process is using this node ID; give each node a unique ID, or wait for the old process to stop"},
+	harness.EvictionErrors...)
 
 // TestRefusals makes the mistakes that operators and nodes can make, on a cluster of three
 // nodes. It verifies that each mistake gets the documented response and leaves the cluster
@@ -53,7 +54,8 @@ func checkMembers(c *harness.Cluster, t *testing.T, before *clusterv1.State) {
 	}
 	for _, was := range before.GetNodes() {
 		is := after.Node(was.GetId())
-		if is.GetIncarnation() != was.GetIncarnation() || is.GetPeerAddr() != was.GetPeerAddr() || is.GetState() != was.GetState() {
+		if is.GetIncarnation() != was.GetIncarnation() || is.GetPeerAddr() != was.GetPeerAddr() ||
+			is.GetState() != was.GetState() {
 			t.Errorf("%s is %v now; want it as it was, %v", was.GetId(), is, was)
 		}
 	}
@@ -63,8 +65,12 @@ func checkMembers(c *harness.Cluster, t *testing.T, before *clusterv1.State) {
 // reason.
 func refuseNode(c *harness.Cluster, t *testing.T, why string, args ...string) {
 	t.Helper()
-	h := harness.Launch(t, harness.Setup{Config: harness.ClusterConfig, Errors: refusalErrors, Args: append([]string{"--nats.url=" + c.NATS.URL(),
-		"--cluster.join=http://" + c.Nodes[0].Process.Admin}, args...)})
+	h := harness.Launch(t, harness.Setup{
+		Config: harness.ClusterConfig,
+		Errors: refusalErrors,
+		Args: append([]string{"--nats.url=" + c.NATS.URL(),
+			"--cluster.join=http://" + c.Nodes[0].Process.Admin}, args...),
+	})
 	h.AwaitServing()
 	var said string
 	if !testkit.Poll(func() bool {
@@ -88,8 +94,13 @@ func refuseTwin(t *testing.T, c *harness.Cluster) {
 // refuseStranger verifies that the cluster rejects a node with a different cluster name,
 // and an admin request with a different cluster ID.
 func refuseStranger(t *testing.T, c *harness.Cluster) {
-	refuseNode(c, t, `configured for cluster "other"`, "--node.id=n9", "--cluster.name=other", "--cluster.join_token="+c.Secret)
-	a := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + c.Nodes[0].Process.Admin}, HTTP: harness.Web, ClusterID: "0123456789abcdef"})
+	refuseNode(c, t, `configured for cluster "other"`, "--node.id=n9", "--cluster.name=other",
+		"--cluster.join_token="+c.Secret)
+	a := harness.NewAdmin(t, adminclient.Config{
+		URLs:      []string{"http://" + c.Nodes[0].Process.Admin},
+		HTTP:      harness.Web,
+		ClusterID: "0123456789abcdef",
+	})
 	_, err := a.SetWeight(testkit.Context(t), "n1", 50)
 	wantReason(t, err, api.ReasonRefused)
 }
@@ -159,7 +170,8 @@ func forwardWrites(t *testing.T, c *harness.Cluster) {
 	}
 	c.WantWeight(t, "n3", 120)
 
-	request, err := http.NewRequestWithContext(testkit.Context(t), http.MethodPut, "http://"+follower.Process.Admin+"/v1/nodes/n3/weight", strings.NewReader(`{"weight":130}`))
+	request, err := http.NewRequestWithContext(testkit.Context(t), http.MethodPut,
+		"http://"+follower.Process.Admin+"/v1/nodes/n3/weight", strings.NewReader(`{"weight":130}`))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,13 +21,17 @@ import (
 func TestReleaseJitter(t *testing.T) {
 	t.Parallel()
 	nats := harness.StartNATS(t)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, URL: nats.URL(), Args: []string{"--edge.ping_interval=2s", "--edge.pong_timeout=1500ms", "--nats.rpc_timeout=2s"},
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes: 3,
+		URL:   nats.URL(),
+		Args:  []string{"--edge.ping_interval=2s", "--edge.pong_timeout=1500ms", "--nats.rpc_timeout=2s"},
 		Own: func(n *harness.Node) []string {
 			if n.ID == "n3" {
 				return []string{"--node.release=next"}
 			}
 			return []string{"--node.release=stable"}
-		}})
+		},
+	})
 	// The harness disables jitter detection by default, because busy machines cause jitter.
 	if _, err := c.Admin().SetHealthPolicy(testkit.Context(t), api.HealthPolicy{Jitter: true}); err != nil {
 		t.Fatal(err)
@@ -44,7 +48,9 @@ func TestReleaseJitter(t *testing.T) {
 		}
 	}
 	const trips = `hawser_edge_round_trip_seconds_count{network="127.0.0.0/16",release="next",tenant="demo"}`
-	testkit.Within(t, 2*testkit.Patience, "enough round trips to compare", func() bool { return c.Node("n3").Metric(trips) > 1000 })
+	testkit.Within(t, 2*testkit.Patience, "enough round trips to compare", func() bool {
+		return c.Node("n3").Metric(trips) > 1000
+	})
 	doctor := func() string {
 		out, _, _ := harness.Run(t, nil, "doctor", "--admin=http://"+c.Leader().Process.Admin)
 		return out
@@ -69,10 +75,13 @@ func TestReleaseJitter(t *testing.T) {
 	if out, _, _ := harness.Run(t, nil, "why", admin); !strings.HasPrefix(out, what) {
 		t.Errorf("hawser why: got %q", out)
 	}
-	if _, complaint, code := harness.Run(t, nil, "cluster", "restart", "n1", "--dry-run", admin); code != 1 || !strings.Contains(complaint, what) {
+	_, complaint, code := harness.Run(t, nil, "cluster", "restart", "n1", "--dry-run", admin)
+	if code != 1 || !strings.Contains(complaint, what) {
 		t.Errorf("hawser cluster restart goes on: %q, code %d", complaint, code)
 	}
-	testkit.Eventually(t, "n3 loses weight", func() bool { return c.Node("n1").MustView().Node("n3").GetHealthPermille() < 1000 })
+	testkit.Eventually(t, "n3 loses weight", func() bool {
+		return c.Node("n1").MustView().Node("n3").GetHealthPermille() < 1000
+	})
 
 	late.Store(false)
 	testkit.Within(t, 3*testkit.Patience, "it is over", func() bool {
@@ -82,7 +91,8 @@ func TestReleaseJitter(t *testing.T) {
 		if event == "steady" && terms() != led {
 			break // the end is not logged if it happens during a leader change
 		}
-		if !slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return strings.Contains(n.Log.String(), `"event":"`+event+`"`) }) {
+		if !slices.ContainsFunc(c.Nodes,
+			func(n *harness.Node) bool { return strings.Contains(n.Log.String(), `"event":"`+event+`"`) }) {
 			t.Errorf("no node has logged %s", event)
 		}
 	}

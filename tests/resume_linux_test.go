@@ -97,7 +97,8 @@ func (r *returner) comeBack(h *harness.Process, missed int) error {
 	}
 	commands := fmt.Appendf(nil, `[{"id":1,"connect":{"resume_token":%q}}`, r.token)
 	for i, channel := range r.peer.Channels {
-		commands = fmt.Appendf(commands, `,{"id":%d,"subscribe":{"channel":%q,"since":%s}}`, i+2, channel, r.stands[channel])
+		commands = fmt.Appendf(commands, `,{"id":%d,"subscribe":{"channel":%q,"since":%s}}`,
+			i+2, channel, r.stands[channel])
 	}
 	if err := r.peer.WriteFrame(frame.Text, append(commands, ']')); err != nil {
 		return err
@@ -123,7 +124,8 @@ func fill(t *testing.T, url string, channels []string, each int) {
 	}
 	for range each {
 		for _, channel := range channels {
-			if _, err := js.PublishAsync("hw.pub.demo."+channel, payload, nats.StallWait(testkit.Patience)); err != nil {
+			_, err := js.PublishAsync("hw.pub.demo."+channel, payload, nats.StallWait(testkit.Patience))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -159,7 +161,15 @@ func TestResumeStorm(t *testing.T) {
 				n /= 10
 			}
 			harness.NeedFiles(t, 2*n+1000)
-			h := harness.Start(t, harness.Setup{Plain: true, Config: harness.ClusterConfig, Args: []string{"--edge.accept_rate=0", "--edge.rate_messages=0", "--nats.interest_linger=" + c.linger}})
+			h := harness.Start(t, harness.Setup{
+				Plain:  true,
+				Config: harness.ClusterConfig,
+				Args: []string{
+					"--edge.accept_rate=0",
+					"--edge.rate_messages=0",
+					"--nats.interest_linger=" + c.linger,
+				},
+			})
 			all, channels := crowdOf(t, h, n, c.each, c.shared)
 			fill(t, h.NATS, channels, 1) // the channels must not be empty when the clients leave
 			for _, r := range all {
@@ -176,7 +186,9 @@ func TestResumeStorm(t *testing.T) {
 			took, used := time.Since(began), h.CPU()-used
 			recovered := h.Metric(`hawser_actors_recoveries_total{kind="` + c.from + `"}`)
 			resumes := float64(n * c.each)
-			t.Logf("| %s | %d × %d | %.0f | %.0f | %.2f | %.0f |", c.name, n, c.each, float64(n)/took.Seconds(), resumes/took.Seconds(), used.Seconds()/resumes*1000, recovered)
+			t.Logf("| %s | %d × %d | %.0f | %.0f | %.2f | %.0f |",
+				c.name, n, c.each, float64(n)/took.Seconds(), resumes/took.Seconds(),
+				used.Seconds()/resumes*1000, recovered)
 			if least := resumes * 0.9; recovered < least {
 				t.Errorf("%v recoveries are counted as %s, want %v", recovered, c.from, resumes)
 			}

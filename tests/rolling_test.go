@@ -13,14 +13,17 @@ import (
 // gently holds the flags for a drain that is slow enough for a machine with few cores that
 // also runs the clients. The short resume window makes sessions older than the window when
 // they move, like most real sessions.
-var gently = []string{"--node.drain_rate=150", "--node.drain_timeout=2m", "--cluster.move_within=1m", "--auth.resume_window=5s"}
+var gently = []string{
+	"--node.drain_rate=150", "--node.drain_timeout=2m", "--cluster.move_within=1m", "--auth.resume_window=5s",
+}
 
 // TestRollingRestart restarts three nodes one at a time under steady traffic and verifies
 // that no client application notices. Half of the clients are on a network that blocks
 // WebSockets. These clients must also use HTTP when they move to another node.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	named := "--edge.origins=http://balancer" // with anonymous access, plain HTTP otherwise accepts only local host names
+	// With anonymous access, plain HTTP otherwise accepts only local host names.
+	named := "--edge.origins=http://balancer"
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: append(slices.Clone(gently), named)})
 	harness.NeedFiles(t, 20_000)
 	channels := harness.ChannelNames(30)
@@ -44,7 +47,8 @@ func TestRollingRestart(t *testing.T) {
 		c.Restart(n)
 		c.AwaitRing()
 		everyone.AwaitNews(p)
-		t.Logf("%s was restarted in %v; sessions are on %v", n.ID, time.Since(began).Round(time.Millisecond), everyone.SessionsByNode())
+		t.Logf("%s was restarted in %v; sessions are on %v",
+			n.ID, time.Since(began).Round(time.Millisecond), everyone.SessionsByNode())
 	}
 	p.Stop()
 	for _, w := range []*harness.Crowd{sockets, blocked} {
@@ -59,6 +63,7 @@ func TestRollingRestart(t *testing.T) {
 		n.CheckAccounts()
 	}
 	if refused := f.refused.Load(); refused < int64(len(blocked.Listeners)) {
-		t.Errorf("%d WebSockets were refused to %d clients, want each client to have tried", refused, len(blocked.Listeners))
+		t.Errorf("%d WebSockets were refused to %d clients, want each client to have tried",
+			refused, len(blocked.Listeners))
 	}
 }

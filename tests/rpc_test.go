@@ -50,7 +50,10 @@ func TestRPC(t *testing.T) {
 	respond(t, nc, "fail.odd", failing("none", ""))
 	respond(t, nc, "slow.poke", func(*nats.Msg) *nats.Msg { return nil })
 	for _, p := range harness.Protocols {
-		c := harness.DialSDK(t, h, client.Config{Protocol: p, Token: harness.TokenFunc(harness.MintToken(t, "--user=ann"))})
+		c := harness.DialSDK(t, h, client.Config{
+			Protocol: p,
+			Token:    harness.TokenFunc(harness.MintToken(t, "--user=ann")),
+		})
 		call := func(method, data string) (string, error) {
 			answer, err := c.RPC(testkit.Context(t), method, []byte(data))
 			return string(answer), err

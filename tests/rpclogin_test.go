@@ -39,8 +39,14 @@ func TestLoginOptionSurvivesADrain(t *testing.T) {
 	}
 	var moves atomic.Int32
 	connect := func(password string) (*client.Client, error) {
-		hw, err := client.New(client.Config{URL: "ws://" + c.Node("n2").Edge + "/ws/demo", OnMove: func(context.Context, client.Session) { moves.Add(1) },
-			Login: &client.Login{Method: "auth.login", Data: func(context.Context) ([]byte, error) { return []byte(password), nil }}})
+		hw, err := client.New(client.Config{
+			URL:    "ws://" + c.Node("n2").Edge + "/ws/demo",
+			OnMove: func(context.Context, client.Session) { moves.Add(1) },
+			Login: &client.Login{
+				Method: "auth.login",
+				Data:   func(context.Context) ([]byte, error) { return []byte(password), nil },
+			},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -56,7 +56,8 @@ func planRebalance(c *harness.Cluster, w *harness.Crowd) (plan *api.RebalancePla
 	testkit.Eventually(c.T, "the leader knows how many sessions each node has", func() bool {
 		var err error
 		plan, err = c.Admin().PlanRebalance(c.T.Context(), 0)
-		return err == nil && !slices.ContainsFunc(plan.Nodes, func(n api.PlanNode) bool { return int(n.Before) != where[n.Node] })
+		return err == nil &&
+			!slices.ContainsFunc(plan.Nodes, func(n api.PlanNode) bool { return int(n.Before) != where[n.Node] })
 	})
 	return plan
 }
@@ -71,12 +72,20 @@ func playRebalance(c *harness.Cluster, w *harness.Crowd, midway func(id string))
 	for _, n := range plan.Nodes {
 		least += max(0, float64(n.Before)-float64(n.Share))
 	}
-	if _, err := c.Admin().StartRebalance(testkit.Context(t), api.StartRebalance{Rate: uint32(max(5, plan.Sessions/5)), Transfers: plan.Transfers}); err != nil {
+	_, err := c.Admin().StartRebalance(testkit.Context(t), api.StartRebalance{
+		Rate:      uint32(max(5, plan.Sessions/5)),
+		Transfers: plan.Transfers,
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	midway(rebalanceStatus(c).ID)
-	testkit.Within(t, harness.DrainTime, "the rebalance is done", func() bool { return rebalanceStatus(c).State == "done" })
-	testkit.Within(t, harness.DrainTime, "all that were asked to have moved", func() bool { return w.CountMoves()-moved >= plan.Sessions })
+	testkit.Within(t, harness.DrainTime, "the rebalance is done", func() bool {
+		return rebalanceStatus(c).State == "done"
+	})
+	testkit.Within(t, harness.DrainTime, "all that were asked to have moved", func() bool {
+		return w.CountMoves()-moved >= plan.Sessions
+	})
 	testkit.Within(t, harness.DrainTime, "each node has its share", func() bool {
 		where := w.SessionsByNode()
 		return !slices.ContainsFunc(plan.Nodes, func(n api.PlanNode) bool {
@@ -84,7 +93,8 @@ func playRebalance(c *harness.Cluster, w *harness.Crowd, midway func(id string))
 		})
 	})
 	moved = w.CountMoves() - moved
-	t.Logf("rebalance to %d nodes: %d moves, the least for exact shares is %.0f; sessions were on %v, are on %v", len(c.Live()), moved, least, was, w.SessionsByNode())
+	t.Logf("rebalance to %d nodes: %d moves, the least for exact shares is %.0f; sessions were on %v, are on %v",
+		len(c.Live()), moved, least, was, w.SessionsByNode())
 	if most := 1.05*least + 1; float64(moved) > most { // allows for rounding to whole sessions
 		t.Errorf("%d moves; want at most %.1f", moved, most)
 	}
@@ -107,7 +117,9 @@ func rebalanceStatus(c *harness.Cluster) api.Rebalance {
 // awaitMoves waits until the clients have made the given total number of moves.
 func awaitMoves(c *harness.Cluster, w *harness.Crowd, moves uint64) {
 	c.T.Helper()
-	testkit.Within(c.T, harness.DrainTime, fmt.Sprintf("%d moves", moves), func() bool { return w.CountMoves() >= moves })
+	testkit.Within(c.T, harness.DrainTime, fmt.Sprintf("%d moves", moves), func() bool {
+		return w.CountMoves() >= moves
+	})
 }
 
 // calm is how long a test waits to confirm that no session is moving.
@@ -139,7 +151,9 @@ func pauseRebalance(c *harness.Cluster, w *harness.Crowd, id string) {
 		t.Errorf("the rebalance is %s, want paused", s.State)
 	}
 	moves := awaitNoMoves(w)
-	testkit.Stays(t, calm, "no session moves while the rebalance is paused", func() bool { return w.CountMoves() == moves })
+	testkit.Stays(t, calm, "no session moves while the rebalance is paused", func() bool {
+		return w.CountMoves() == moves
+	})
 	if _, err := c.Admin().ResumeRebalance(testkit.Context(t), id); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +166,8 @@ func cancelRebalance(c *harness.Cluster, w *harness.Crowd) {
 	t.Helper()
 	plan := planRebalance(c, w)
 	before := w.CountMoves()
-	if _, err := c.Admin().StartRebalance(testkit.Context(t), api.StartRebalance{Rate: 2, Transfers: plan.Transfers}); err != nil {
+	_, err := c.Admin().StartRebalance(testkit.Context(t), api.StartRebalance{Rate: 2, Transfers: plan.Transfers})
+	if err != nil {
 		t.Fatal(err)
 	}
 	awaitMoves(c, w, before+1)
@@ -161,7 +176,8 @@ func cancelRebalance(c *harness.Cluster, w *harness.Crowd) {
 	}
 	moves := awaitNoMoves(w)
 	if s := rebalanceStatus(c); s.State != "cancelled" || moves-before >= plan.Sessions {
-		t.Errorf("the rebalance is %s after %d of %d moves, want cancelled in the middle", s.State, moves-before, plan.Sessions)
+		t.Errorf("the rebalance is %s after %d of %d moves, want cancelled in the middle",
+			s.State, moves-before, plan.Sessions)
 	}
 	t.Logf("rebalance cancelled after %d of %d moves", moves-before, plan.Sessions)
 	c.CheckOneHome(w)
@@ -177,15 +193,21 @@ func drainWithoutLeader(c *harness.Cluster, w *harness.Crowd, p *harness.Publish
 	w.ResetEvents()
 	moves := w.CountMoves()
 	sessions := w.SessionsByNode()[drained.ID]
-	if _, err := c.Admin().StartDrain(testkit.Context(t), drained.ID, api.StartDrain{Rate: new(uint32(max(5, sessions/8)))}); err != nil {
+	_, err := c.Admin().StartDrain(testkit.Context(t), drained.ID, api.StartDrain{
+		Rate: new(uint32(max(5, sessions/8))),
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	awaitMoves(c, w, moves+1)
 	hit := w.ListenersOn(leader)
 	c.Crash(leader)
 	left := w.SessionsByNode()[drained.ID]
-	testkit.Within(t, harness.DrainTime, drained.ID+" is empty", func() bool { return drained.Metric("hawser_actors_sessions") == 0 })
-	t.Logf("drain of %s: %d sessions, %d of them left when the leader %s was killed", drained.ID, sessions, left, leader.ID)
+	testkit.Within(t, harness.DrainTime, drained.ID+" is empty", func() bool {
+		return drained.Metric("hawser_actors_sessions") == 0
+	})
+	t.Logf("drain of %s: %d sessions, %d of them left when the leader %s was killed",
+		drained.ID, sessions, left, leader.ID)
 	if left == 0 {
 		t.Errorf("%s was empty before the leader was killed: want it in the middle of its drain", drained.ID)
 	}

@@ -54,11 +54,17 @@ type sdkRig struct {
 
 func startSDKRig(t *testing.T, nodes int) sdkRig {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Voters: 1, Config: sdkChannels, Args: []string{
-		"--applications.listen=127.0.0.1:0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
-		harness.NoRelays, "--auth.hmac_secret=" + harness.Secret, "--auth.resume_secret=" + strings.Repeat("resume-", 6)}})
+		"--applications.listen=127.0.0.1:0",
+		"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+		harness.NoRelays,
+		"--auth.hmac_secret=" + harness.Secret,
+		"--auth.resume_secret=" + strings.Repeat("resume-", 6),
+	}})
 	cfg := app.Config{Key: "dev", Tenant: "demo", Transport: &http.Transport{DisableKeepAlives: true}}
 	for _, n := range c.Nodes {
-		testkit.Eventually(t, "the API to listen", func() bool { return n.Log.Find("application API listening") != nil })
+		testkit.Eventually(t, "the API to listen", func() bool {
+			return n.Log.Find("application API listening") != nil
+		})
 		cfg.URLs = append(cfg.URLs, fmt.Sprint("http://", n.Log.Find("application API listening")["app"]))
 	}
 	backend, err := app.New(cfg)
@@ -125,15 +131,23 @@ func (r sdkRig) await(state *client.SharedState, condition func(map[string]clien
 
 func (r sdkRig) awaitText(state *client.SharedState, text string, status client.Status) {
 	r.t.Helper()
-	r.await(state, func(m map[string]client.Entry) bool { return m["text"].Text() == text && m["text"].Status == status })
+	r.await(state, func(m map[string]client.Entry) bool {
+		return m["text"].Text() == text && m["text"].Status == status
+	})
 }
 
 func TestGoSDKChannels(t *testing.T) {
 	t.Parallel()
 	rig := startSDKRig(t, 1)
 	for _, transport := range sdkTransports {
-		for name, story := range map[string]func(sdkRig){"board": sdkBoardStory, "answer": sdkAnswerStory, "server-side": sdkServerSideStory,
-			"history": sdkHistoryStory, "members": sdkMemberStory, "tokens": sdkTokenStory} {
+		for name, story := range map[string]func(sdkRig){
+			"board":       sdkBoardStory,
+			"answer":      sdkAnswerStory,
+			"server-side": sdkServerSideStory,
+			"history":     sdkHistoryStory,
+			"members":     sdkMemberStory,
+			"tokens":      sdkTokenStory,
+		} {
 			t.Run(transport+"/"+name, func(t *testing.T) { story(sdkRig{t, rig.cluster, rig.api, transport}) })
 		}
 	}
@@ -149,7 +163,8 @@ func sdkBoardStory(r sdkRig) {
 		}
 		r.must(ann.Update(ctx, channel, ops...))
 	}
-	if _, err := ann.Subscribe(ctx, channel, func(context.Context, client.Publication) {}); !errors.Is(err, client.ErrStateChannel) {
+	if _, err := ann.Subscribe(ctx, channel,
+		func(context.Context, client.Publication) {}); !errors.Is(err, client.ErrStateChannel) {
 		t.Errorf("Subscribe: got %v, want ErrStateChannel", err)
 	}
 	if _, err := ann.Watch(ctx, r.channel("chat")); !errors.Is(err, client.ErrNotStateChannel) {
@@ -160,11 +175,15 @@ func sdkBoardStory(r sdkRig) {
 	if len(cards) != 5000 {
 		t.Fatalf("got %d keys, want 5000", len(cards))
 	}
-	r.must(anns.UpdateIf(ctx, at, client.Patch("card-1", []byte(`{"x":null,"z":12345678901234567890}`)), client.Delete("card-2"),
-		client.Set("cursor", []byte("null")).Ephemeral(), client.Append("note", "é").At(0), client.Append("note", "é\n").At(0), client.End("note")))
+	r.must(anns.UpdateIf(ctx, at, client.Patch("card-1", []byte(`{"x":null,"z":12345678901234567890}`)),
+		client.Delete("card-2"),
+		client.Set("cursor", []byte("null")).Ephemeral(), client.Append("note", "é").At(0),
+		client.Append("note", "é\n").At(0), client.End("note")))
 	r.await(bobs, func(m map[string]client.Entry) bool {
-		return len(m) == 5001 && string(m["card-1"].Data()) == `{"y":2,"z":12345678901234567890}` && string(m["note"].Data()) == `"é\n"` &&
-			m["note"].Status == client.StatusDone && m["cursor"].Session == ann.Session().ID && string(m["cursor"].Data()) == "null"
+		return len(m) == 5001 && string(m["card-1"].Data()) == `{"y":2,"z":12345678901234567890}` &&
+			string(m["note"].Data()) == `"é\n"` &&
+			m["note"].Status == client.StatusDone && m["cursor"].Session == ann.Session().ID &&
+			string(m["cursor"].Data()) == "null"
 	})
 	_, err := bobs.UpdateIf(ctx, at, client.Delete("card-3"))
 	harness.WantSDKError(t, err, 409)
@@ -172,8 +191,13 @@ func sdkBoardStory(r sdkRig) {
 		code uint32
 		op   client.Operation
 	}{
-		{400, client.Set("a", []byte("not JSON"))}, {400, client.Append("a", "\xff")}, {400, client.Delete("")}, {400, client.Operation{}},
-		{403, client.Delete("cursor")}, {409, client.Patch("missing", []byte("{}"))}, {410, client.Append("note", "more")},
+		{400, client.Set("a", []byte("not JSON"))},
+		{400, client.Append("a", "\xff")},
+		{400, client.Delete("")},
+		{400, client.Operation{}},
+		{403, client.Delete("cursor")},
+		{409, client.Patch("missing", []byte("{}"))},
+		{410, client.Append("note", "more")},
 	} {
 		_, err := bobs.Update(ctx, c.op)
 		harness.WantSDKError(t, err, c.code)
@@ -220,19 +244,23 @@ func sdkAnswerStory(r sdkRig) {
 		r.awaitText(r.watch(reader, channel), text, client.StatusDone)
 	}
 	var rejected *app.Error
-	if err := say(r.channel("chat"), "Hello"); !errors.As(err, &rejected) || rejected.Code != 400 || !strings.Contains(rejected.Message, "state") {
+	if err := say(r.channel("chat"), "Hello"); !errors.As(err, &rejected) || rejected.Code != 400 ||
+		!strings.Contains(rejected.Message, "state") {
 		t.Errorf("wrong class: got %v, want code 400", err)
 	}
 }
 
 func sdkServerSideStory(r sdkRig) {
 	offered := make(chan *client.SharedState, 1)
-	c := r.dial(client.Config{AcceptState: func(_ context.Context, s *client.SharedState) bool { offered <- s; return true }})
+	c := r.dial(client.Config{
+		AcceptState: func(_ context.Context, s *client.SharedState) bool { offered <- s; return true },
+	})
 	channels := []string{r.channel("inbox")}
 	r.call("subscribe", &appv1.SubscribeRequest{Session: c.Session().ID, Channels: channels})
 	testkit.Eventually(r.t, "AcceptState to be called", func() bool { return len(offered) > 0 })
 	state := <-offered
-	r.must(nil, r.api.Stream(testkit.Context(r.t), app.Answer{Channel: state.Channel(), Key: "text"}, func(context.Context, io.Writer) error { return nil }))
+	r.must(nil, r.api.Stream(testkit.Context(r.t), app.Answer{Channel: state.Channel(), Key: "text"},
+		func(context.Context, io.Writer) error { return nil }))
 	r.awaitText(state, "", client.StatusDone)
 	r.call("unsubscribe", &appv1.UnsubscribeRequest{Session: c.Session().ID, Channels: channels})
 	var last error
@@ -280,7 +308,11 @@ func sdkMemberStory(r sdkRig) {
 	t, ctx, channel := r.t, testkit.Context(r.t), r.channel("board.members")
 	cfg := client.Config{Token: harness.TokenFunc(harness.MintToken(t, "--user=ann"))}
 	phone, laptop, members := r.dial(cfg), r.dial(cfg), new(roster)
-	r.must(laptop.WatchWith(ctx, client.WatchConfig{Channel: channel, OnJoin: members.store, OnMemberChange: members.store}))
+	r.must(laptop.WatchWith(ctx, client.WatchConfig{
+		Channel:        channel,
+		OnJoin:         members.store,
+		OnMemberChange: members.store,
+	}))
 	state, err := phone.WatchWith(ctx, client.WatchConfig{Channel: channel, MemberData: []byte(`{"away": false}`)})
 	r.must(state, err)
 	members.await(t, phone, `{"away":false}`)
@@ -300,8 +332,11 @@ func sdkTokenStory(r sdkRig) {
 	t, ctx, channel := r.t, testkit.Context(r.t), r.channel("doc")
 	c := r.dial(client.Config{})
 	sign := func(channel string, life time.Duration) string {
-		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"aud": "hawser:demo", "exp": time.Now().Add(life).Unix(),
-			"hw": map[string]string{"channel": channel}}).SignedString([]byte(harness.Secret))
+		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+			"aud": "hawser:demo",
+			"exp": time.Now().Add(life).Unix(),
+			"hw":  map[string]string{"channel": channel},
+		}).SignedString([]byte(harness.Secret))
 		if err != nil {
 			t.Error(err)
 		}
@@ -323,7 +358,8 @@ func sdkTokenStory(r sdkRig) {
 			}
 			return sign(channel, time.Hour), nil
 		}}))
-	if got.Want(t, []byte("1")); calls.Load() != 2 {
+	got.Want(t, []byte("1"))
+	if calls.Load() != 2 {
 		t.Errorf("TokenFunc was called %d times, want 2", calls.Load())
 	}
 }
@@ -341,8 +377,15 @@ func TestGoSDKMoveInMidStream(t *testing.T) {
 	defer readers.Wait()
 	for _, r.transport = range sdkTransports {
 		var c *client.Client
-		testkit.Eventually(t, "a session on n2", func() bool { c = r.dial(client.Config{}); return c.Session().Node == "n2" })
-		state, err := c.WatchWith(ctx, client.WatchConfig{Channel: "board.1", OnJoin: members.store, OnMemberChange: members.store})
+		testkit.Eventually(t, "a session on n2", func() bool {
+			c = r.dial(client.Config{})
+			return c.Session().Node == "n2"
+		})
+		state, err := c.WatchWith(ctx, client.WatchConfig{
+			Channel:        "board.1",
+			OnJoin:         members.store,
+			OnMemberChange: members.store,
+		})
 		r.must(state, err)
 		r.must(state.Update(ctx, client.Set(r.transport, []byte("1")).Ephemeral()))
 		r.must(nil, state.SetMemberData([]byte(`"typing"`)))
@@ -365,28 +408,33 @@ func TestGoSDKMoveInMidStream(t *testing.T) {
 		})
 	}
 	var want strings.Builder
-	r.must(nil, r.api.Stream(ctx, app.Answer{Channel: "board.1", Key: "text"}, func(_ context.Context, w io.Writer) error {
-		w = io.MultiWriter(w, &want)
-		r.must(io.WriteString(w, piece(0)))
-		r.awaitText(states[0], piece(0), client.StatusStreaming)
-		r.must(r.cluster.Admin().StartDrain(ctx, "n2", api.StartDrain{}))
-		testkit.Eventually(t, "all clients to move", func() bool {
-			r.must(io.WriteString(w, piece(want.Len())))
-			return !slices.ContainsFunc(clients, func(c *client.Client) bool { return c.Stats().Moves == 0 })
-		})
-		_, err := io.WriteString(w, "end")
-		return err
-	}))
+	r.must(nil, r.api.Stream(ctx, app.Answer{Channel: "board.1", Key: "text"},
+		func(_ context.Context, w io.Writer) error {
+			w = io.MultiWriter(w, &want)
+			r.must(io.WriteString(w, piece(0)))
+			r.awaitText(states[0], piece(0), client.StatusStreaming)
+			r.must(r.cluster.Admin().StartDrain(ctx, "n2", api.StartDrain{}))
+			testkit.Eventually(t, "all clients to move", func() bool {
+				r.must(io.WriteString(w, piece(want.Len())))
+				return !slices.ContainsFunc(clients, func(c *client.Client) bool { return c.Stats().Moves == 0 })
+			})
+			_, err := io.WriteString(w, "end")
+			return err
+		}))
 	for i, state := range states {
 		r.awaitText(state, want.String(), client.StatusDone)
-		if entries, _ := state.Snapshot(); len(entries) != 4 || entries[sdkTransports[i]].Session != clients[i].Session().ID || !state.Current() {
+		entries, _ := state.Snapshot()
+		if len(entries) != 4 || entries[sdkTransports[i]].Session != clients[i].Session().ID || !state.Current() {
 			t.Errorf("%s: got %v, want the answer and three ephemeral keys", sdkTransports[i], entries)
 		}
 		members.await(t, clients[i], `"typing"`)
 	}
 	var p client.Presence
 	var err error
-	testkit.Eventually(t, "presence to be available", func() bool { p, err = clients[0].Presence(ctx, "board.1"); return err == nil && p.Total == 3 })
+	testkit.Eventually(t, "presence to be available", func() bool {
+		p, err = clients[0].Presence(ctx, "board.1")
+		return err == nil && p.Total == 3
+	})
 	if slices.ContainsFunc(p.Members, func(m client.Member) bool { return m.Data != `"typing"` }) {
 		t.Errorf("got the members %+v after the move", p.Members)
 	}

@@ -25,7 +25,8 @@ func TestResume(t *testing.T) {
 	if code, last := older.Closed(); code != cause.Replaced || last.Disconnect == nil || last.Disconnect.Reconnect {
 		t.Errorf("the older socket got close %d after %s, want %d without reconnect", code, last.Text, cause.Replaced)
 	}
-	if got := harness.Request(t, nc, "hw.session.demo."+second.Connected.Session, `1`); got != `{"status":"delivered","sessions":1}` {
+	got := harness.Request(t, nc, "hw.session.demo."+second.Connected.Session, `1`)
+	if got != `{"status":"delivered","sessions":1}` {
 		t.Errorf("got %s, want the session once", got)
 	}
 	if r := newer.Next(); r.Direct == nil {
@@ -40,11 +41,13 @@ func TestResume(t *testing.T) {
 	last.Alive()
 
 	for name, body := range map[string]string{
-		"forged":       `"resume_token":"` + first.Connected.ResumeToken[:len(first.Connected.ResumeToken)-4] + `AAAA"`,
-		"garbage":      `"resume_token":"hello"`,
-		"another user": `"token":"` + harness.MintToken(t, "--user=mallory") + `","resume_token":"` + third.Connected.ResumeToken + `"`,
+		"forged":  `"resume_token":"` + first.Connected.ResumeToken[:len(first.Connected.ResumeToken)-4] + `AAAA"`,
+		"garbage": `"resume_token":"hello"`,
+		"another user": `"token":"` + harness.MintToken(t, "--user=mallory") + `","resume_token":"` +
+			third.Connected.ResumeToken + `"`,
 	} {
-		if _, r := harness.ConnectRaw(t, h, body); r.Connected.Resumed || r.Connected.Session == first.Connected.Session {
+		_, r := harness.ConnectRaw(t, h, body)
+		if r.Connected.Resumed || r.Connected.Session == first.Connected.Session {
 			t.Errorf("%s: got %s, want a new session", name, r.Text)
 		}
 	}
@@ -72,7 +75,8 @@ func TestCaps(t *testing.T) {
 		b, _ := harness.ConnectRaw(t, h, "")
 		r := harness.DialRefused(t, h)
 		if r.StatusCode != c.status || r.Header.Get("Retry-After") == "" {
-			t.Errorf("%s: got %s, Retry-After %q; want %d and a time", c.reason, r.Status, r.Header.Get("Retry-After"), c.status)
+			t.Errorf("%s: got %s, Retry-After %q; want %d and a time",
+				c.reason, r.Status, r.Header.Get("Retry-After"), c.status)
 		}
 		a.Goodbye()
 		testkit.Eventually(t, "there is room again", func() bool { return h.Metric("hawser_edge_sockets") == 1 })
@@ -92,7 +96,8 @@ func TestAcceptRate(t *testing.T) {
 	h := harness.Start(t, harness.Setup{Args: []string{"--edge.accept_rate=1", "--edge.accept_burst=5"}})
 	refused := 0
 	for range 40 {
-		if r := harness.DialRefused(t, h); r.StatusCode == http.StatusServiceUnavailable && r.Header.Get("Retry-After") != "" {
+		r := harness.DialRefused(t, h)
+		if r.StatusCode == http.StatusServiceUnavailable && r.Header.Get("Retry-After") != "" {
 			refused++
 		}
 	}

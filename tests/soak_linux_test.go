@@ -60,8 +60,13 @@ func TestNothingLeaks(t *testing.T) {
 	random := testkit.Random(t)
 	// The journal is disabled, because the embedded NATS server keeps 4 MB blocks for each
 	// stream that is being written. That memory does not belong to any connection.
-	h := harness.Start(t, harness.Setup{Plain: true, Args: append([]string{"--admin.pprof", "--journal.mode=off", "--auth.resume_window=0s", "--nats.rpc_timeout=200ms",
-		"--edge.close_timeout=1s"}, unlimited...)}) // a node may retain a closed connection for this long
+	h := harness.Start(t, harness.Setup{
+		Plain: true,
+		Args: append([]string{
+			"--admin.pprof", "--journal.mode=off", "--auth.resume_window=0s", "--nats.rpc_timeout=200ms",
+			"--edge.close_timeout=1s",
+		}, unlimited...),
+	}) // a node may retain a closed connection for this long
 	nc := harness.ConnectApp(t, h.NATS)
 	respond(t, nc, "no.answer", func(*nats.Msg) *nats.Msg { return nil })
 	round := func() {

@@ -25,7 +25,8 @@ func TestStarter(t *testing.T) {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}
 	token := func(options ...string) string {
-		stdout, stderr, code := harness.Run(t, nil, append([]string{"token", "gen", "--config", file, "--tenant", "demo"}, options...)...)
+		stdout, stderr, code := harness.Run(t, nil,
+			append([]string{"token", "gen", "--config", file, "--tenant", "demo"}, options...)...)
 		if code != 0 {
 			t.Fatalf("token gen: exit code %d: %s", code, stderr)
 		}
@@ -39,7 +40,9 @@ func TestStarter(t *testing.T) {
 	if refused := anonymous.Next(); refused.Error == nil || refused.Error.Code != 401 {
 		t.Errorf("without a token: got %s, want 401", refused.Text)
 	}
-	ann := harness.DialSDK(t, h, client.Config{Token: harness.TokenFunc(token("--user=ann", "--sub=private.*", "--pub=private.*"))})
+	ann := harness.DialSDK(t, h, client.Config{
+		Token: harness.TokenFunc(token("--user=ann", "--sub=private.*", "--pub=private.*")),
+	})
 	bob := harness.DialSDK(t, h, client.Config{Token: harness.TokenFunc(token("--user=bob"))})
 
 	heard := make(chan client.Publication, 8)
@@ -79,11 +82,16 @@ func TestStarter(t *testing.T) {
 			t.Errorf("history of %s: got %+v, %v", channel, page, err)
 		}
 	}
-	for _, channel := range []string{"private.ann", "private-App.Models.User.17", "presence-room", "user.17", "admin", "chat.staff", "fire.user.17", "publicity"} {
-		if _, err := bob.Subscribe(testkit.Context(t), channel, hear); err == nil || !strings.Contains(err.Error(), "403") {
+	for _, channel := range []string{
+		"private.ann", "private-App.Models.User.17", "presence-room", "user.17", "admin", "chat.staff",
+		"fire.user.17", "publicity",
+	} {
+		_, err := bob.Subscribe(testkit.Context(t), channel, hear)
+		if err == nil || !strings.Contains(err.Error(), "403") {
 			t.Errorf("subscribe to %s without a grant: got %v, want error 403", channel, err)
 		}
-		if err := bob.Publish(testkit.Context(t), channel, []byte(`1`)); err == nil || !strings.Contains(err.Error(), "403") {
+		if err := bob.Publish(testkit.Context(t), channel,
+			[]byte(`1`)); err == nil || !strings.Contains(err.Error(), "403") {
 			t.Errorf("publish to %s without a grant: got %v, want error 403", channel, err)
 		}
 	}
@@ -93,7 +101,8 @@ func TestStarter(t *testing.T) {
 // the HTTP status.
 func publishWithKey(t *testing.T, api, key string) int {
 	t.Helper()
-	r, err := http.NewRequestWithContext(testkit.Context(t), http.MethodPost, "http://"+api+"/v1/publish", strings.NewReader(`{"tenant":"demo","channel":"chat","data":"by HTTP"}`))
+	r, err := http.NewRequestWithContext(testkit.Context(t), http.MethodPost, "http://"+api+"/v1/publish",
+		strings.NewReader(`{"tenant":"demo","channel":"chat","data":"by HTTP"}`))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,15 +27,22 @@ func startStateNode(t *testing.T, plain bool, args ...string) *stateNode {
 	t.Helper()
 	output, _, _ := harness.Run(t, nil, "token", "app", "backend", "--tenant=demo", "--scope=publish,read")
 	key := strings.Fields(output) // key K applications.keys ENTRY
-	h := harness.Start(t, harness.Setup{Plain: plain, Args: append(args, "--applications.listen="+harness.Loopback()+":0"), Config: `
+	h := harness.Start(t, harness.Setup{
+		Plain: plain,
+		Args:  append(args, "--applications.listen="+harness.Loopback()+":0"),
+		Config: `
 auth: {allow_anonymous: true}
 applications: {keys: ["` + key[3] + `"]}
 channels:
   - {pattern: 'board.>', class: state, subscribe: allow, publish: allow, presence: true}
   - {pattern: 'answer.>', class: state, subscribe: allow, state_lease: 2s}
-`})
+`,
+	})
 	var line map[string]any
-	testkit.Eventually(t, "the API to listen", func() bool { line = h.Log.Find("application API listening"); return line != nil })
+	testkit.Eventually(t, "the API to listen", func() bool {
+		line = h.Log.Find("application API listening")
+		return line != nil
+	})
 	return &stateNode{h, fmt.Sprint("http://", line["app"], "/v1/"), key[1]}
 }
 
@@ -106,7 +113,8 @@ func (s *stateCopy) apply(t *testing.T, text string) bool {
 	if err := json.Unmarshal([]byte(text), &push); err != nil {
 		t.Fatal(err)
 	}
-	if s.bytes += len(text) + 2; len(text) > 125 {
+	s.bytes += len(text) + 2
+	if len(text) > 125 {
 		s.bytes += 2
 	}
 	m := push.State
@@ -114,7 +122,10 @@ func (s *stateCopy) apply(t *testing.T, text string) bool {
 		return false
 	}
 	if m.Snapshot {
-		s.values, s.statuses, s.sessions, s.epoch = map[string]any{}, map[string]string{}, map[string]string{}, m.Incarnation
+		s.values = map[string]any{}
+		s.statuses = map[string]string{}
+		s.sessions = map[string]string{}
+		s.epoch = m.Incarnation
 		s.snapshots++
 	}
 	for _, op := range m.Ops {
@@ -131,7 +142,8 @@ func (s *stateCopy) apply(t *testing.T, text string) bool {
 			t.Fatalf("unexpected operation %q", op.Op)
 		}
 	}
-	if s.partial = m.More; !m.More {
+	s.partial = m.More
+	if !m.More {
 		s.seq = m.Seq
 		s.messages++
 	}

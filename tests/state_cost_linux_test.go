@@ -19,7 +19,8 @@ func TestMeasureBoardSubscription(t *testing.T) {
 	measure := func(channel string) (took time.Duration, bytes int) {
 		c := &stateClient{RawClient: harness.First(harness.ConnectRaw(t, n.Process, "")), t: t}
 		began := time.Now()
-		if c.subscribe(channel); len(c.values) != 5000 {
+		c.subscribe(channel)
+		if len(c.values) != 5000 {
 			t.Fatalf("got %d keys, want 5000", len(c.values))
 		}
 		return time.Since(began), c.bytes

@@ -25,7 +25,9 @@ func (n *stateNode) fillBoard(channel string) {
 	n.T.Helper()
 	ops := make([]string, 5000)
 	for i := range ops {
-		ops[i] = fmt.Sprintf(`{"op":"set","key":"card-%d","data":{"title":"Card number %d","x":%d,"y":%d,"done":false}}`, i, i, i%97, i%89)
+		ops[i] = fmt.Sprintf(
+			`{"op":"set","key":"card-%d","data":{"title":"Card number %d","x":%d,"y":%d,"done":false}}`,
+			i, i, i%97, i%89)
 	}
 	n.update(channel, ops...)
 }
@@ -47,8 +49,15 @@ func TestStateOverTheWire(t *testing.T) {
 	t.Parallel()
 	node := startStateNode(t, false)
 	for name, story := range map[string]func(*testing.T, *stateNode){
-		"board": boardStory, "cursor": cursorStory, "slow reader": slowStateReaderStory, "answer": answerStory, "cancellation": cancellationStory,
-		"vanished writer": vanishedWriterStory, "event stream": stateEventStreamStory, "curl": curlAppendStory, "NATS": stateOverNATSStory,
+		"board":           boardStory,
+		"cursor":          cursorStory,
+		"slow reader":     slowStateReaderStory,
+		"answer":          answerStory,
+		"cancellation":    cancellationStory,
+		"vanished writer": vanishedWriterStory,
+		"event stream":    stateEventStreamStory,
+		"curl":            curlAppendStory,
+		"NATS":            stateOverNATSStory,
 	} {
 		t.Run(name, func(t *testing.T) {
 			process := *node.Process
@@ -73,15 +82,19 @@ func boardStory(t *testing.T, n *stateNode) {
 	bytes := ann.bytes
 	ann = n.follow("board.big", ann.stateCopy)
 	if !reflect.DeepEqual(ann.values, bob.values) || ann.bytes-bytes > 500 {
-		t.Errorf("after a reconnect: %d keys from %d bytes, want the other client's 4999 keys from two operations", len(ann.values), ann.bytes-bytes)
+		t.Errorf("after a reconnect: %d keys from %d bytes, want the other client's 4999 keys from two operations",
+			len(ann.values), ann.bytes-bytes)
 	}
-	ann.Refused(409, fmt.Sprintf(`"update":{"channel":"board.big","ops":[{"op":"delete","key":"card-3"}],"if_position":{"incarnation":%q,"seq":%d}}`, ann.epoch, ann.seq-1))
+	ann.Refused(409, fmt.Sprintf(`"update":{"channel":"board.big","ops":[{"op":"delete","key":"card-3"}],"if_position":{"incarnation":%q,"seq":%d}}`,
+		ann.epoch, ann.seq-1))
 }
 
 func cursorStory(t *testing.T, n *stateNode) {
 	watcher, owner := n.follow("board.cursors", nil), n.follow("board.cursors", nil)
 	for x := range 120 {
-		owner.Send(`{"update":{"channel":"board.cursors","ops":[{"op":"set","key":"cursor","data":"%d","ephemeral":true}]}}`, x)
+		owner.Send(
+			`{"update":{"channel":"board.cursors","ops":[{"op":"set","key":"cursor","data":"%d","ephemeral":true}]}}`,
+			x)
 	}
 	watcher.until(func() bool { return watcher.text("cursor") == "119" })
 	if watcher.sessions["cursor"] == "" {
@@ -110,7 +123,8 @@ func slowStateReaderStory(t *testing.T, n *stateNode) {
 	}
 	slow.until(func() bool { return slow.text("k1") == fmt.Sprint(padding, last-1) })
 	if slow.text("k0") != fmt.Sprint(padding, last-2) || slow.messages >= last {
-		t.Errorf("got %d messages for %d changes, want fewer messages and the last value of both keys", slow.messages, last)
+		t.Errorf("got %d messages for %d changes, want fewer messages and the last value of both keys",
+			slow.messages, last)
 	}
 	slow.Alive()
 }
@@ -123,7 +137,8 @@ func answerStory(t *testing.T, n *stateNode) {
 	io.WriteString(body, "\xbcße, ")
 	first.untilText("Grüße, ", "streaming")
 	second := n.follow("answer.whole", nil)
-	testkit.Stays(t, 3*time.Second, "the request stays open while its body is silent for longer than the lease", func() bool { return len(result) == 0 })
+	testkit.Stays(t, 3*time.Second, "the request stays open while its body is silent for longer than the lease",
+		func() bool { return len(result) == 0 })
 	io.WriteString(body, "world")
 	body.Close()
 	wantResponse(t, result, "200", `"length":14`)
@@ -156,7 +171,8 @@ func stateEventStreamStory(t *testing.T, n *stateNode) {
 	n.fillBoard("board.events")
 	var state stateCopy
 	readFirstMessage := func(lastID string) (id string) {
-		r, err := http.NewRequestWithContext(testkit.Context(t), http.MethodGet, "http://"+n.Edge+"/ws/demo?channel=board.events", nil)
+		r, err := http.NewRequestWithContext(testkit.Context(t), http.MethodGet,
+			"http://"+n.Edge+"/ws/demo?channel=board.events", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -183,8 +199,10 @@ func stateEventStreamStory(t *testing.T, n *stateNode) {
 	}
 	id := readFirstMessage("")
 	n.update("board.events", `{"op":"delete","key":"card-7"}`)
-	if readFirstMessage(id); len(state.values) != 4999 || state.snapshots != 1 {
-		t.Errorf("after a reconnect: %d keys from %d snapshots, want 4999 keys and no second snapshot", len(state.values), state.snapshots)
+	readFirstMessage(id)
+	if len(state.values) != 4999 || state.snapshots != 1 {
+		t.Errorf("after a reconnect: %d keys from %d snapshots, want 4999 keys and no second snapshot",
+			len(state.values), state.snapshots)
 	}
 }
 
@@ -193,7 +211,8 @@ func curlAppendStory(t *testing.T, n *stateNode) {
 		t.Skip("curl is not installed")
 	}
 	reader := n.follow("answer.curl", nil)
-	curl := exec.CommandContext(testkit.Context(t), "curl", "-sS", "--noproxy", "*", "-T", "-", "-X", "POST", "-H", "Authorization: Bearer "+n.key, n.api+"append?tenant=demo&channel=answer.curl&key=text")
+	curl := exec.CommandContext(testkit.Context(t), "curl", "-sS", "--noproxy", "*", "-T", "-", "-X", "POST",
+		"-H", "Authorization: Bearer "+n.key, n.api+"append?tenant=demo&channel=answer.curl&key=text")
 	var output strings.Builder
 	curl.Stdout, curl.Stderr = &output, &output
 	input, err := curl.StdinPipe()
@@ -215,8 +234,11 @@ func curlAppendStory(t *testing.T, n *stateNode) {
 
 func stateOverNATSStory(t *testing.T, n *stateNode) {
 	nc := harness.ConnectApp(t, n.NATS)
-	harness.Request(t, nc, "hw.app.demo.update", `{"channel":"board.nats","ops":[{"op":"set","key":"a","data":{"x":1}},{"op":"patch","key":"a","data":{"y":2}}]}`)
-	if got, want := harness.Request(t, nc, "hw.app.demo.state", `{"channel":"board.nats"}`), `^{"entries":\[{"key":"a","data":{"x":1,"y":2},"version":\d+,"failed":false}],"position":`; !regexp.MustCompile(want).MatchString(got) {
+	harness.Request(t, nc, "hw.app.demo.update",
+		`{"channel":"board.nats","ops":[{"op":"set","key":"a","data":{"x":1}},{"op":"patch","key":"a","data":{"y":2}}]}`)
+	got := harness.Request(t, nc, "hw.app.demo.state", `{"channel":"board.nats"}`)
+	want := `^{"entries":\[{"key":"a","data":{"x":1,"y":2},"version":\d+,"failed":false}],"position":`
+	if !regexp.MustCompile(want).MatchString(got) {
 		t.Errorf("got %s, want %s…", got, want)
 	}
 }

@@ -51,7 +51,8 @@ func (c faultyConn) Read(p []byte) (int, error) {
 func (r sdkRig) wantValue(channel, key, want string) {
 	r.t.Helper()
 	var state appv1.StateResponse
-	r.must(nil, r.api.Call(testkit.Context(r.t), "state", &appv1.StateRequest{Channel: channel, Keys: []string{key}}, &state))
+	r.must(nil,
+		r.api.Call(testkit.Context(r.t), "state", &appv1.StateRequest{Channel: channel, Keys: []string{key}}, &state))
 	if len(state.Entries) != 1 || string(state.Entries[0].Data) != want {
 		r.t.Fatalf("got %v, want %s=%s", &state, key, want)
 	}
@@ -72,7 +73,10 @@ func TestLostResponseAndLostNode(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	testkit.Eventually(t, "the connection to break", func() bool { state, _ := c.State(); return state != client.Connected })
+	testkit.Eventually(t, "the connection to break", func() bool {
+		state, _ := c.State()
+		return state != client.Connected
+	})
 	r.wantValue("board.1", "n", "11")
 	brief, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
@@ -88,7 +92,12 @@ func TestLostResponseAndLostNode(t *testing.T) {
 func TestGoSDKWrites(t *testing.T) {
 	t.Parallel()
 	rig := startSDKRig(t, 1)
-	for name, story := range map[string]func(sdkRig){"versions": editOwnKeys, "cursor": moveCursorFast, "failure": failAnswer, "batch": incrementInBatch} {
+	for name, story := range map[string]func(sdkRig){
+		"versions": editOwnKeys,
+		"cursor":   moveCursorFast,
+		"failure":  failAnswer,
+		"batch":    incrementInBatch,
+	} {
 		for _, transport := range sdkTransports[:2] {
 			t.Run(name+"/"+transport, func(t *testing.T) { story(sdkRig{t, rig.cluster, rig.api, transport}) })
 		}
@@ -133,7 +142,8 @@ func moveCursorFast(r sdkRig) {
 func failAnswer(r sdkRig) {
 	answer, failure := app.Answer{Channel: r.channel("answer.failed"), Key: "text"}, errors.New("the model failed")
 	state := r.watch(r.dial(client.Config{}), answer.Channel)
-	if err := r.api.Stream(testkit.Context(r.t), answer, func(context.Context, io.Writer) error { return failure }); err != failure {
+	err := r.api.Stream(testkit.Context(r.t), answer, func(context.Context, io.Writer) error { return failure })
+	if err != failure {
 		r.t.Fatalf("got %v, want %v", err, failure)
 	}
 	r.await(state, func(m map[string]client.Entry) bool {
@@ -142,7 +152,10 @@ func failAnswer(r sdkRig) {
 }
 
 func incrementInBatch(r sdkRig) {
-	update := &appv1.UpdateRequest{Channel: r.channel("board.batch"), Ops: []*clientv1.Operation{{Op: "increment", Key: "n", Data: []byte("2")}}}
+	update := &appv1.UpdateRequest{
+		Channel: r.channel("board.batch"),
+		Ops:     []*clientv1.Operation{{Op: "increment", Key: "n", Data: []byte("2")}},
+	}
 	command := &appv1.BatchRequest_Command{Body: &appv1.BatchRequest_Command_Update{Update: update}}
 	r.call("batch", &appv1.BatchRequest{Commands: []*appv1.BatchRequest_Command{command, command}})
 	r.wantValue(update.Channel, "n", "4")

@@ -72,7 +72,9 @@ func (c *collector) span(t *testing.T, name, text string) *otlpv1.Span {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		i := slices.IndexFunc(c.spans, func(s *otlpv1.Span) bool {
-			return s.Name == name && (text == "" || string(s.ParentSpanId) == string(above.Span[:]) && string(s.TraceId) == string(above.Trace[:]))
+			return s.Name == name &&
+				(text == "" ||
+					string(s.ParentSpanId) == string(above.Span[:]) && string(s.TraceId) == string(above.Trace[:]))
 		})
 		if i >= 0 {
 			found = c.spans[i]
@@ -87,32 +89,45 @@ func (c *collector) span(t *testing.T, name, text string) *otlpv1.Span {
 func TestTelemetry(t *testing.T) {
 	t.Parallel()
 	c, endpoint := startCollector(t)
-	h := harness.Start(t, harness.Setup{Config: classes, Environ: []string{endpoint, "OTEL_BSP_SCHEDULE_DELAY=10", "OTEL_METRIC_EXPORT_INTERVAL=100"}})
+	h := harness.Start(t, harness.Setup{
+		Config:  classes,
+		Environ: []string{endpoint, "OTEL_BSP_SCHEDULE_DELAY=10", "OTEL_METRIC_EXPORT_INTERVAL=100"},
+	})
 	nc := harness.ConnectApp(t, h.NATS)
 	const connected, application, published, asked = "00-0af7651916cd43dd8448eb211c80319c-000000000000000a-01", "00-0af7651916cd43dd8448eb211c80319c-000000000000000b-01",
 		"00-0af7651916cd43dd8448eb211c80319c-000000000000000c-01", "00-0af7651916cd43dd8448eb211c80319c-000000000000000d-01"
 
 	client, _ := harness.ConnectRaw(t, h, "", "Traceparent: "+connected)
 	client.Subscribe("read.news")
-	if err := nc.PublishMsg(&nats.Msg{Subject: "hw.fire.demo.read.news", Header: nats.Header{"traceparent": {application}}, Data: []byte(`1`)}); err != nil {
+	err := nc.PublishMsg(&nats.Msg{
+		Subject: "hw.fire.demo.read.news",
+		Header:  nats.Header{"traceparent": {application}},
+		Data:    []byte(`1`),
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	got := client.Next()
 	if got.Publication == nil {
 		t.Fatalf("got %s, want the publication", got.Text)
 	}
-	if delivered := c.span(t, "deliver", application); string(delivered.SpanId) != string(spanOf(got.Publication.Traceparent)) {
+	delivered := c.span(t, "deliver", application)
+	if string(delivered.SpanId) != string(spanOf(got.Publication.Traceparent)) {
 		t.Errorf("got %s, want the span that delivered it", got.Text)
 	}
 
-	respond(t, nc, "echo.trace", func(m *nats.Msg) *nats.Msg { return &nats.Msg{Data: []byte(m.Header.Get("traceparent"))} })
+	respond(t, nc, "echo.trace", func(m *nats.Msg) *nats.Msg {
+		return &nats.Msg{Data: []byte(m.Header.Get("traceparent"))}
+	})
 	client.Send(`{"id":3,"traceparent":%q,"rpc":{"method":"echo.trace"}}`, asked)
-	if answer, call := client.Next(), c.span(t, "rpc", asked); answer.RPC == nil || string(call.SpanId) != string(spanOf(strings.Trim(string(answer.RPC.Data), `"`))) {
+	answer, call := client.Next(), c.span(t, "rpc", asked)
+	if answer.RPC == nil || string(call.SpanId) != string(spanOf(strings.Trim(string(answer.RPC.Data), `"`))) {
 		t.Errorf("got %s, want the service to see the span of the call", answer.Text)
 	}
 	orders := harness.SubscribeApp(t, nc, "hw.in.>")
 	client.Send(`{"traceparent":%q,"publish":{"channel":"app.orders","data":1}}`, published)
-	if m, publish := harness.NextMessage(t, orders), c.span(t, "publish", published); string(publish.SpanId) != string(spanOf(m.Header.Get("traceparent"))) {
+	m, publish := harness.NextMessage(t, orders), c.span(t, "publish", published)
+	if string(publish.SpanId) != string(spanOf(m.Header.Get("traceparent"))) {
 		t.Errorf("got header %v, want the span of the publication", m.Header)
 	}
 
@@ -122,9 +137,14 @@ func TestTelemetry(t *testing.T) {
 	}
 	testkit.Eventually(t, "an exemplar of the lost connection for Prometheus", func() bool {
 		text := openMetrics(t, "http://"+h.Admin+"/metrics")
-		return regexp.MustCompile(`(?m)^hawser_actors_lifetime_seconds_bucket.* # {.*trace_id="0af7651916cd43dd8448eb211c80319c"`).MatchString(text)
+		return regexp.MustCompile(
+			`(?m)^hawser_actors_lifetime_seconds_bucket.* # {.*trace_id="0af7651916cd43dd8448eb211c80319c"`,
+		).MatchString(text)
 	})
-	for _, name := range []string{"hawser_actors_closed_total", "conn_state_transition_total", "conn_state_duration_seconds", "conn_active_count", "conn_topology_edges", "go_goroutines"} {
+	for _, name := range []string{
+		"hawser_actors_closed_total", "conn_state_transition_total", "conn_state_duration_seconds", "conn_active_count",
+		"conn_topology_edges", "go_goroutines",
+	} {
 		testkit.Eventually(t, name, func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.metrics[name] })
 	}
 }
@@ -159,12 +179,16 @@ func spanOf(traceparent string) []byte {
 func TestTelemetry_Lost(t *testing.T) {
 	t.Parallel()
 	c, endpoint := startCollector(t)
-	h := harness.Start(t, harness.Setup{Config: classes, Environ: []string{endpoint, "OTEL_BSP_SCHEDULE_DELAY=10", "OTEL_TRACES_SAMPLER=always_off"}})
+	h := harness.Start(t, harness.Setup{
+		Config:  classes,
+		Environ: []string{endpoint, "OTEL_BSP_SCHEDULE_DELAY=10", "OTEL_TRACES_SAMPLER=always_off"},
+	})
 	harness.First(harness.ConnectRaw(t, h, "")).Goodbye()
 	lost, connected := harness.ConnectRaw(t, h, "")
 	lost.Conn.Close()
 	span := c.span(t, "connection", "")
-	if !slices.ContainsFunc(span.Attributes, func(a *otlpv1.KeyValue) bool { return a.Value.GetStringValue() == connected.Connected.Session }) {
+	if !slices.ContainsFunc(span.Attributes,
+		func(a *otlpv1.KeyValue) bool { return a.Value.GetStringValue() == connected.Connected.Session }) {
 		t.Errorf("got %v, want the span of session %s first", span, connected.Connected.Session)
 	}
 }

@@ -25,7 +25,14 @@ type visitor struct {
 }
 
 func newVisitor(t *testing.T) visitor {
-	return visitor{t, &tls.Config{InsecureSkipVerify: true, ServerName: "hawser.test", ClientSessionCache: tls.NewLRUClientSessionCache(1)}}
+	return visitor{
+		t,
+		&tls.Config{
+			InsecureSkipVerify: true,
+			ServerName:         "hawser.test",
+			ClientSessionCache: tls.NewLRUClientSessionCache(1),
+		},
+	}
 }
 
 // visit sends a request to a node and reports whether the TLS session was resumed.
@@ -54,7 +61,10 @@ func (v visitor) visitByQUIC(n *harness.Node) (resumed bool) {
 		v.t.Fatal(err)
 	}
 	defer conn.CloseWithError(0, "")
-	testkit.Eventually(v.t, "the client has a ticket", func() bool { _, has := config.ClientSessionCache.Get(config.ServerName); return has })
+	testkit.Eventually(v.t, "the client has a ticket", func() bool {
+		_, has := config.ClientSessionCache.Get(config.ServerName)
+		return has
+	})
 	return conn.ConnectionState().TLS.DidResume
 }
 
@@ -65,7 +75,8 @@ func resumesEverywhere(t *testing.T, nodes []*harness.Node) bool {
 	for _, from := range nodes {
 		for _, to := range nodes {
 			v := newVisitor(t)
-			if v.visit(from); !v.visit(to) {
+			v.visit(from)
+			if !v.visit(to) {
 				return false
 			}
 		}
@@ -88,8 +99,15 @@ func ticketKeys(t *testing.T, c *harness.Cluster) *api.TicketKeys {
 func TestTickets(t *testing.T) {
 	t.Parallel()
 	files := peertest.NewCA(t).Files(t, "edge")
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3,
-		Args: []string{"--edge.tls_cert_file=" + files.Cert, "--edge.tls_key_file=" + files.Key, "--edge.tls_tickets=cluster", "--edge.http3=on"}})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes: 3,
+		Args: []string{
+			"--edge.tls_cert_file=" + files.Cert,
+			"--edge.tls_key_file=" + files.Key,
+			"--edge.tls_tickets=cluster",
+			"--edge.http3=on",
+		},
+	})
 	testkit.Eventually(t, "sessions are resumed at every node", func() bool { return resumesEverywhere(t, c.Nodes) })
 	if v := newVisitor(t); v.visitByQUIC(c.Nodes[0]) || !v.visitByQUIC(c.Nodes[1]) {
 		t.Error("a session over QUIC is not resumed at another node")
@@ -97,7 +115,9 @@ func TestTickets(t *testing.T) {
 	early := newVisitor(t)
 	early.visit(c.Nodes[0])
 	change := func(what string) {
-		if out, errs, code := harness.Run(t, []string{"HAWSER_ADMIN=http://" + c.Nodes[0].Admin}, "tickets", what, "--reason", "test"); code != 0 {
+		out, errs, code := harness.Run(t, []string{"HAWSER_ADMIN=http://" + c.Nodes[0].Admin}, "tickets",
+			what, "--reason", "test")
+		if code != 0 {
 			t.Fatalf("tickets %s: %s%s", what, out, errs)
 		}
 	}

@@ -26,8 +26,13 @@ func TestPermissionsChange(t *testing.T) {
 	var current atomic.Value
 	var fetches atomic.Int64
 	issue := func(iat any, sub, pub string) string {
-		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "aud": "hawser:demo", "iat": iat,
-			"exp": time.Now().Add(time.Hour).Unix(), "hw": map[string]string{"sub": sub, "pub": pub}}).SignedString([]byte(harness.Secret))
+		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+			"sub": "ann",
+			"aud": "hawser:demo",
+			"iat": iat,
+			"exp": time.Now().Add(time.Hour).Unix(),
+			"hw":  map[string]string{"sub": sub, "pub": pub},
+		}).SignedString([]byte(harness.Secret))
 		r.must(nil, err)
 		current.Store(token)
 		return token
@@ -59,7 +64,9 @@ func TestPermissionsChange(t *testing.T) {
 	}
 	_, err = board.Update(ctx, client.Increment("n", 1))
 	harness.WantSDKError(t, err, 403)
-	testkit.Eventually(t, "the viewer to follow the board in the same session", func() bool { return board.Current() && c.Session().ID == session })
+	testkit.Eventually(t, "the viewer to follow the board in the same session", func() bool {
+		return board.Current() && c.Session().ID == session
+	})
 	r.wantValue("team.1", "n", "1")
 
 	for range 3 { // repeated demands do not count as rejections of the token
@@ -104,7 +111,8 @@ func TestDemandWithoutIssueTime(t *testing.T) {
 	}
 	demand := func(user string) string {
 		var response appv1.RefreshResponse
-		r.must(nil, r.api.Call(testkit.Context(t), "refresh", &appv1.RefreshRequest{Tenant: "demo", User: user, NewToken: true}, &response))
+		r.must(nil, r.api.Call(testkit.Context(t), "refresh",
+			&appv1.RefreshRequest{Tenant: "demo", User: user, NewToken: true}, &response))
 		return response.GetWarning()
 	}
 	wantRejected := func(n *harness.Node) {
@@ -136,7 +144,8 @@ func TestDemandWithoutIssueTime(t *testing.T) {
 		t.Error("a revoked token has ended the warning")
 	}
 	testkit.Eventually(t, "the log and doctor name the user", func() bool {
-		return strings.Contains(first.Log.String()+second.Log.String(), "no iat claim") && strings.Contains(run("doctor"), `"ann" of tenant "demo"`)
+		return strings.Contains(first.Log.String()+second.Log.String(), "no iat claim") &&
+			strings.Contains(run("doctor"), `"ann" of tenant "demo"`)
 	})
 
 	for _, want := range []string{"is lifted", "no token demand"} {

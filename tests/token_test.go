@@ -46,7 +46,8 @@ func TestTokens(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: locked})
 	good := harness.MintToken(t, "--user=ann")
-	long := craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { // 11 KB, like the token of a user in 200 groups
+	// 11 KB, like the token of a user in 200 groups.
+	long := craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) {
 		c["groups"] = slices.Repeat([]string{"0f8fad5b-d9cb-469f-a165-70867728950e"}, 200)
 	})
 	for _, c := range []*harness.RawClient{
@@ -57,7 +58,8 @@ func TestTokens(t *testing.T) {
 	} {
 		c.Alive()
 	}
-	if _, connected := harness.ConnectRaw(t, h, `"token":"`+good+`"`); connected.Connected.User != "ann" || connected.Connected.ExpiresMs == 0 {
+	_, connected := harness.ConnectRaw(t, h, `"token":"`+good+`"`)
+	if connected.Connected.User != "ann" || connected.Connected.ExpiresMs == 0 {
 		t.Errorf("got %s, want user ann and an expiry", connected.Text)
 	}
 
@@ -71,9 +73,22 @@ func TestTokens(t *testing.T) {
 		"tampered":     {good[:len(good)-6] + "AAAAAA", "bad_signature"},
 		"alg none":     {craft(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, same), "bad_signature"},
 		"other alg":    {craft(t, jwt.SigningMethodHS512, []byte(harness.Secret), same), "bad_signature"},
-		"expired":      {craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { c["exp"] = time.Now().Add(-hour).Unix() }), "expired"},
-		"no exp":       {craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { delete(c, "exp") }), "bad_claims"},
-		"future":       {craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { c["nbf"] = time.Now().Add(hour).Unix() }), "not_yet"},
+		"expired": {
+			craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) {
+				c["exp"] = time.Now().Add(-hour).Unix()
+			}),
+			"expired",
+		},
+		"no exp": {
+			craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { delete(c, "exp") }),
+			"bad_claims",
+		},
+		"future": {
+			craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) {
+				c["nbf"] = time.Now().Add(hour).Unix()
+			}),
+			"not_yet",
+		},
 	}
 	want := map[string]float64{}
 	for name, b := range bad {
@@ -83,7 +98,8 @@ func TestTokens(t *testing.T) {
 		if r := c.Next(); r.ID != 1 || r.Error == nil || r.Error.Code != 401 || r.Error.Temporary {
 			t.Errorf("%s: got %s, want error 401", name, r.Text)
 		}
-		if code, last := c.Closed(); code != cause.BadToken || last.Disconnect == nil || last.Disconnect.Code != int(cause.BadToken) {
+		code, last := c.Closed()
+		if code != cause.BadToken || last.Disconnect == nil || last.Disconnect.Code != int(cause.BadToken) {
 			t.Errorf("%s: got close %d after %s, want %d", name, code, last.Text, cause.BadToken)
 		}
 	}
@@ -106,10 +122,14 @@ func TestTokenExpires(t *testing.T) {
 		if reason == client.TokenRefresh {
 			refreshes.Add(1)
 		}
-		return craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) { c["exp"] = time.Now().Add(3 * time.Second).Unix() }), nil
+		return craft(t, jwt.SigningMethodHS256, []byte(harness.Secret), func(c jwt.MapClaims) {
+			c["exp"] = time.Now().Add(3 * time.Second).Unix()
+		}), nil
 	}})
 	session := c.Session()
-	other, forged, long := harness.MintToken(t, "--user=bob"), harness.MintTokenWith(t, forgery, "--user=ann"), harness.MintToken(t, "--user=ann")
+	other := harness.MintToken(t, "--user=bob")
+	forged := harness.MintTokenWith(t, forgery, "--user=ann")
+	long := harness.MintToken(t, "--user=ann")
 	short := harness.MintToken(t, "--user=ann", "--ttl=4s") // created last, because it expires soon
 	lazy, _ := harness.ConnectRaw(t, h, `"token":"`+short+`"`)
 	careful, _ := harness.ConnectRaw(t, h, `"token":"`+short+`"`)
@@ -128,7 +148,9 @@ func TestTokenExpires(t *testing.T) {
 	if state, err := c.State(); state != client.Connected || c.Session() != session {
 		t.Errorf("the SDK is %v after %v, want connected in one session", state, err)
 	}
-	testkit.Eventually(t, "one connection counts as closed for its token", func() bool { return h.Metric(harness.ClosedBy("token_expired")) == 1 })
+	testkit.Eventually(t, "one connection counts as closed for its token", func() bool {
+		return h.Metric(harness.ClosedBy("token_expired")) == 1
+	})
 }
 
 // TestTokenGrants verifies that a "token" rule admits only clients whose token grants the

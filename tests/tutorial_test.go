@@ -29,7 +29,10 @@ func TestTutorial(t *testing.T) {
 	if err := os.WriteFile(secret, []byte(strings.Repeat("tutorial", 5)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h := harness.Start(t, harness.Setup{Config: config.Starter, Args: []string{"--auth.hmac_secret_file=" + secret, "--applications.listen=" + harness.Loopback() + ":0"}})
+	h := harness.Start(t, harness.Setup{
+		Config: config.Starter,
+		Args:   []string{"--auth.hmac_secret_file=" + secret, "--applications.listen=" + harness.Loopback() + ":0"},
+	})
 	page := startTutorial(t, h, secret)
 
 	ann, _ := enterChat(t, h, page, "ann")
@@ -56,11 +59,13 @@ func TestTutorial(t *testing.T) {
 	if p := <-private; string(p.Data) != `"tea"` {
 		t.Errorf("got %s, want the reminder", p.Data)
 	}
-	if _, err := bob.Subscribe(testkit.Context(t), "user:ann", func(context.Context, client.Publication) {}); err == nil {
+	_, err := bob.Subscribe(testkit.Context(t), "user:ann", func(context.Context, client.Publication) {})
+	if err == nil {
 		t.Error("bob may read ann's reminders")
 	}
 	checkReminders(t, h, page, bob)
-	if _, err := ann.RPC(testkit.Context(t), "chat.remind", []byte(`{"seconds":-1}`)); err == nil || !strings.Contains(err.Error(), "seconds from 0") {
+	if _, err := ann.RPC(testkit.Context(t), "chat.remind",
+		[]byte(`{"seconds":-1}`)); err == nil || !strings.Contains(err.Error(), "seconds from 0") {
 		t.Errorf("got %v, want the application's refusal", err)
 	}
 }
@@ -121,7 +126,8 @@ func enterChat(t *testing.T, h *harness.Process, page, user string) (c *client.C
 	t.Helper()
 	status, text, err := harness.Get(page + "login?user=" + url.QueryEscape(user))
 	var answer struct{ Hawser, Token, Channel string }
-	if err != nil || status != http.StatusOK || json.Unmarshal([]byte(text), &answer) != nil || answer.Hawser != h.Edge {
+	if err != nil || status != http.StatusOK || json.Unmarshal([]byte(text), &answer) != nil ||
+		answer.Hawser != h.Edge {
 		t.Fatalf("login: status %d, %v: %s", status, err, text)
 	}
 	c, err = client.New(client.Config{URL: "ws://" + answer.Hawser + "/ws/demo",
@@ -130,7 +136,8 @@ func enterChat(t *testing.T, h *harness.Process, page, user string) (c *client.C
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience) // the test's context is already canceled
+		// The test's context is already canceled.
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		if err := c.Close(ctx); err != nil {
 			t.Error(err)

@@ -15,12 +15,21 @@ import (
 // their node is killed, without missing a publication.
 func TestURLs(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  2,
+		Voters: 1,
+		Args:   []string{harness.NoRelays},
+		Errors: harness.EvictionErrors,
+	})
 	lives, dies := c.Nodes[0], c.Nodes[1]
 	var clients []*client.Client
 	var sinks []*harness.Sink
 	for _, p := range harness.Protocols {
-		sdk := harness.DialSDK(t, nil, client.Config{URL: "ws://" + dies.Edge + "/ws/demo", MoreURLs: []string{"ws://" + lives.Edge + "/ws/demo"}, Protocol: p})
+		sdk := harness.DialSDK(t, nil, client.Config{
+			URL:      "ws://" + dies.Edge + "/ws/demo",
+			MoreURLs: []string{"ws://" + lives.Edge + "/ws/demo"},
+			Protocol: p,
+		})
 		clients, sinks = append(clients, sdk), append(sinks, harness.SubscribeSDK(t, sdk, "news"))
 	}
 	nc := harness.ConnectApp(t, c.NATS.URL())
@@ -40,8 +49,10 @@ func TestURLs(t *testing.T) {
 	publish()
 	for i, s := range sinks {
 		s.Want(t, sent...)
-		if session, stats := clients[i].Session(), clients[i].Stats(); session.Node != lives.ID || !session.Resumed || stats.Gaps != 0 {
-			t.Errorf("%s: got %+v and %+v, want the session on %s, and no gap", harness.Protocols[i], session, stats, lives.ID)
+		session, stats := clients[i].Session(), clients[i].Stats()
+		if session.Node != lives.ID || !session.Resumed || stats.Gaps != 0 {
+			t.Errorf("%s: got %+v and %+v, want the session on %s, and no gap",
+				harness.Protocols[i], session, stats, lives.ID)
 		}
 	}
 }

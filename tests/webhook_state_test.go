@@ -38,8 +38,14 @@ func TestStateWebhook(t *testing.T) {
 		told.Store(e.Data.Position, true)
 	}))
 	t.Cleanup(receiver.Close)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors, Args: []string{harness.NoRelays, "--auth.resume_secret=" + harness.Secret}, Config: sdkChannels +
-		fmt.Sprintf("webhooks: [{name: app, url: '%s', secrets: [%s], events: [state.changed], channels: ['board.saved.*']}]\n", receiver.URL, webhook.NewSecret())})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Errors: harness.EvictionErrors,
+		Args:   []string{harness.NoRelays, "--auth.resume_secret=" + harness.Secret},
+		Config: sdkChannels +
+			fmt.Sprintf("webhooks: [{name: app, url: '%s', secrets: [%s], events: [state.changed], channels: "+
+				"['board.saved.*']}]\n", receiver.URL, webhook.NewSecret()),
+	})
 	leader := c.Leader()
 	writer := harness.DialSDK(t, leader.Process, client.Config{})
 	write := func(channel string) client.Position {

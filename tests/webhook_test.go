@@ -44,7 +44,11 @@ func TestWebhookReceiver(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = command.Process.Kill(); _ = command.Wait() }()
-	n := harness.Start(t, harness.Setup{Config: harness.OpenConfig + fmt.Sprintf("webhooks: [{name: app, url: 'http://%s/', secrets: [%s, %s]}]\n", address, webhook.NewSecret(), secret)})
+	n := harness.Start(t, harness.Setup{
+		Config: harness.OpenConfig +
+			fmt.Sprintf("webhooks: [{name: app, url: 'http://%s/', secrets: [%s, %s]}]\n",
+				address, webhook.NewSecret(), secret),
+	})
 	testkit.Eventually(t, "the webhook begins", func() bool { return n.Log.Find(harness.WebhookBegins) != nil })
 	c := harness.NewSDK(t, n, client.Config{})
 	if err := c.Connect(testkit.Context(t)); err != nil {
@@ -57,7 +61,9 @@ func TestWebhookReceiver(t *testing.T) {
 	if !testkit.Poll(func() bool { return strings.Contains(printed.String(), "'session.closed'") }) {
 		t.Fatalf("the receiver has not printed that the session was closed, but\n%s%s", printed, told)
 	}
-	if text := printed.String(); strings.Count(text, id) != 2 || !strings.Contains(text, "'session.opened'") || !strings.Contains(text, "'cause': 'client_closed'") {
+	text := printed.String()
+	if strings.Count(text, id) != 2 || !strings.Contains(text, "'session.opened'") ||
+		!strings.Contains(text, "'cause': 'client_closed'") {
 		t.Errorf("the receiver printed\n%s\nwant session %s opened and closed", text, id)
 	}
 }
@@ -72,7 +78,9 @@ func TestWebhooksAreExact(t *testing.T) {
 	h := harness.NewWebhookReceiver()
 	server := httptest.NewServer(h)
 	defer server.Close()
-	config := harness.ClusterConfig + fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n", server.URL, webhook.NewSecret())
+	config := harness.ClusterConfig +
+		fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n",
+			server.URL, webhook.NewSecret())
 	c := startInsidersWith(t, 3, config).Cluster
 	testkit.Eventually(t, "the webhook begins", func() bool {
 		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool {
@@ -87,7 +95,10 @@ func TestWebhooksAreExact(t *testing.T) {
 			next := time.NewTicker(20 * time.Millisecond)
 			defer next.Stop()
 			for ; ctx.Err() == nil; <-next.C {
-				guest := harness.NewSDK(t, nil, client.Config{URL: "ws://" + harness.FrontAddress + "/ws/demo", Dial: c.Front.Dial})
+				guest := harness.NewSDK(t, nil, client.Config{
+					URL:  "ws://" + harness.FrontAddress + "/ws/demo",
+					Dial: c.Front.Dial,
+				})
 				_ = guest.Connect(ctx) // may fail if the node is being killed
 				_ = guest.Close(context.Background())
 			}

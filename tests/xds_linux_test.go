@@ -35,12 +35,17 @@ func followRing(t *testing.T, address, endpoints string) *xdsClient {
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	t.Cleanup(transport.CloseIdleConnections)
-	client := connect.NewClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse](&http.Client{Transport: transport}, "http://"+address+xds.Path, connect.WithGRPC())
+	client := connect.NewClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse](&http.Client{Transport: transport},
+		"http://"+address+xds.Path, connect.WithGRPC())
 	c := &xdsClient{t: t}
 	c.open = func() {
 		stream := client.CallBidiStream(testkit.Context(t))
 		t.Cleanup(func() { _, _ = stream.CloseRequest(), stream.CloseResponse() })
-		c.stream, c.next = stream, &xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment", ResourceNames: []string{endpoints}}
+		c.stream = stream
+		c.next = &xdsv1.DiscoveryRequest{
+			TypeUrl:       "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
+			ResourceNames: []string{endpoints},
+		}
 	}
 	c.open()
 	return c
@@ -54,7 +59,8 @@ func (c *xdsClient) exchange() (answer *xdsv1.DiscoveryResponse) {
 	var err error
 	testkit.Poll(func() bool {
 		_ = c.stream.Send(c.next) // Receive returns the cause of a failure
-		if answer, err = c.stream.Receive(); err == nil || c.next.GetResponseNonce() != "" && connect.CodeOf(err) != connect.CodeUnavailable {
+		answer, err = c.stream.Receive()
+		if err == nil || c.next.GetResponseNonce() != "" && connect.CodeOf(err) != connect.CodeUnavailable {
 			return true
 		}
 		c.open()
@@ -106,14 +112,16 @@ func at(e *xdsv1.LbEndpoint) string {
 func TestDevXDS(t *testing.T) {
 	t.Parallel()
 	asked := threePorts(t)
-	d := startDev(t, "--edge.balancer_listen="+asked[0], "--edge.listen="+harness.Loopback()+":0", "--applications.listen="+harness.Loopback()+":0")
+	d := startDev(t, "--edge.balancer_listen="+asked[0], "--edge.listen="+harness.Loopback()+":0",
+		"--applications.listen="+harness.Loopback()+":0")
 	for _, address := range asked {
 		clients, apps := followRing(t, address, "clients"), followRing(t, address, "applications")
 		for _, n := range d.nodes {
 			clients.await(n.ID, func(e *xdsv1.LbEndpoint) bool { return "ws://"+at(e) == n.URL })
 			api := ""
 			apps.await(n.ID, func(e *xdsv1.LbEndpoint) bool { api = at(e); return api != "" })
-			if status, _, err := harness.Get("http://" + api + "/v1/openapi.json"); err != nil || status != http.StatusOK {
+			status, _, err := harness.Get("http://" + api + "/v1/openapi.json")
+			if err != nil || status != http.StatusOK {
 				t.Errorf("%s has no API at %s: %d, %v", n.ID, api, status, err)
 			}
 		}
@@ -125,8 +133,16 @@ func TestDevXDS_OneNode(t *testing.T) {
 	t.Parallel()
 	free := threePorts(t)
 	asked, clients, apps := free[0], free[1], free[2]
-	harness.Start(t, harness.Setup{Command: "dev", Config: "node: {log_format: json, id: alone}\n",
-		Args: []string{"--nodes=1", "--edge.balancer_listen=" + asked, "--edge.listen=" + clients, "--applications.listen=" + apps}})
+	harness.Start(t, harness.Setup{
+		Command: "dev",
+		Config:  "node: {log_format: json, id: alone}\n",
+		Args: []string{
+			"--nodes=1",
+			"--edge.balancer_listen=" + asked,
+			"--edge.listen=" + clients,
+			"--applications.listen=" + apps,
+		},
+	})
 	for endpoints, want := range map[string]string{"clients": clients, "applications": apps} {
 		c := followRing(t, asked, endpoints)
 		c.await("alone", func(e *xdsv1.LbEndpoint) bool { return e != nil })
@@ -166,15 +182,20 @@ func threePorts(t *testing.T) (all []string) {
 func TestXDS(t *testing.T) {
 	nats := harness.StartNATS(t)
 	asked := map[*harness.Node]string{}
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, URL: nats.URL(), Errors: harness.EvictionErrors, Own: func(n *harness.Node) []string {
-		held, err := freeport.Hold(n.Host)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer held.Close()
-		asked[n] = held.Addr().String()
-		return []string{"--edge.balancer_listen=" + asked[n]}
-	}})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		URL:    nats.URL(),
+		Errors: harness.EvictionErrors,
+		Own: func(n *harness.Node) []string {
+			held, err := freeport.Hold(n.Host)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer held.Close()
+			asked[n] = held.Addr().String()
+			return []string{"--edge.balancer_listen=" + asked[n]}
+		},
+	})
 	last := c.Nodes[2]
 	client := followRing(t, asked[last], "clients")
 	client.await(last.ID, func(e *xdsv1.LbEndpoint) bool {

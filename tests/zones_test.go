@@ -29,7 +29,12 @@ func startZones(t *testing.T, zones, config string) *harness.Cluster {
 		Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
 		Own: func(n *harness.Node) []string {
 			i := int(n.ID[1] - '1')
-			return []string{"--cluster.zone=" + zones[i:i+1], "--nats.cluster_name=tests", "--nats.cluster_listen=" + at[i], "--nats.routes=nats://" + strings.Join(at[:3], ",nats://")}
+			return []string{
+				"--cluster.zone=" + zones[i:i+1],
+				"--nats.cluster_name=tests",
+				"--nats.cluster_listen=" + at[i],
+				"--nats.routes=nats://" + strings.Join(at[:3], ",nats://"),
+			}
 		},
 	})
 }
@@ -42,7 +47,9 @@ func awaitZoneLoss(c *harness.Cluster, want string) (status *api.Cluster) {
 	if !testkit.PollFor(healTime, func() bool {
 		status, err = c.Admin().Cluster(c.T.Context())
 		return err == nil && checkup.ZoneLoss(status.Zones) == want && status.NATS != nil &&
-			!slices.ContainsFunc(status.NATS.Streams, func(s api.NATSStream) bool { return s.Missing > 0 || s.Reason != "" })
+			!slices.ContainsFunc(status.NATS.Streams, func(s api.NATSStream) bool {
+				return s.Missing > 0 || s.Reason != ""
+			})
 	}) {
 		c.T.Fatalf("got %+v, %v; want the zone loss %q", status, err, want)
 	}
@@ -59,11 +66,15 @@ func TestZoneLoss(t *testing.T) {
 	awaitZoneLoss(c, "would not survive the loss of zone a")
 	testkit.Eventually(t, "doctor names zone a", func() bool {
 		report, err := c.Admin().Checkup(t.Context())
-		return err == nil && slices.ContainsFunc(report.Findings, func(f api.Finding) bool { return strings.Contains(f.What, "loss of zone a") })
+		return err == nil &&
+			slices.ContainsFunc(report.Findings, func(f api.Finding) bool {
+				return strings.Contains(f.What, "loss of zone a")
+			})
 	})
 	channels := harness.ChannelNames(2)
 	w := c.Gather(10, channels)
-	p := harness.StartPublisher(t, c.Nodes[0].NATS+","+c.Nodes[1].NATS+","+c.Nodes[2].NATS, channels, 100*time.Millisecond)
+	p := harness.StartPublisher(t, c.Nodes[0].NATS+","+c.Nodes[1].NATS+","+c.Nodes[2].NATS,
+		channels, 100*time.Millisecond)
 	w.AwaitNews(p)
 
 	c.Add(2)
@@ -86,7 +97,8 @@ func TestZoneLoss(t *testing.T) {
 		for _, n := range harness.Without(c.Live(), lost...) {
 			awaitHistory(t, n, "probe."+zone.Name+n.ID)
 		}
-		t.Logf("history worked on all nodes %v after the loss of zone %s; the promise is 15s", time.Since(began).Round(100*time.Millisecond), zone.Name)
+		t.Logf("history worked on all nodes %v after the loss of zone %s; the promise is 15s",
+			time.Since(began).Round(100*time.Millisecond), zone.Name)
 		c.Crash(lost...)
 		w.AwaitConnected()
 		w.AwaitNews(p)
@@ -123,9 +135,13 @@ func TestHistoryOutageKeepsNodesReady(t *testing.T) {
 	l := listen(t, others[0].Process, client.Proto, "news")
 	began := time.Now()
 	c.Crash(holder)
-	testkit.Eventually(t, "the client is told", func() bool { return l.last() == client.Degraded{On: true, Reason: "history"} })
+	testkit.Eventually(t, "the client is told", func() bool {
+		return l.last() == client.Degraded{On: true, Reason: "history"}
+	})
 	t.Logf("the client was told after %v", time.Since(began).Round(100*time.Millisecond))
-	testkit.Stays(t, 7*time.Second, "the other nodes are ready", func() bool { return others[0].Ready() && others[1].Ready() })
+	testkit.Stays(t, 7*time.Second, "the other nodes are ready", func() bool {
+		return others[0].Ready() && others[1].Ready()
+	})
 
 	sender := harness.DialSDK(t, others[1].Process, client.Config{})
 	for _, channel := range []string{"fire.x", "strict.x"} {

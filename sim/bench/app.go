@@ -41,7 +41,8 @@ func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
 			"Measure the connects and the steady traffic, and then kill the node that leads the stream of the personal channels.\n" +
 			"--window limits the concurrent connection attempts, also after the crash.\n\n" +
 			"With --centrifugo and --redis, repeat the benchmark on three Centrifugo nodes that share one Redis server, whose CPU\n" +
-			"and memory are included. The command requires Linux, uses only loopback addresses, and stops every process that it starts.",
+			"and memory are included. The command requires Linux, uses only loopback addresses, " +
+			"and stops every process that it starts.",
 		Example: "  hawser bench app\n" +
 			"  hawser bench app --centrifugo $HOME/bin/centrifugo --redis redis-server",
 		Args: cobra.NoArgs,
@@ -63,7 +64,8 @@ func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f.Float64Var(&o.roomRate, "room-rate", 25, "total publications per second to rooms")
 	f.StringVar(&o.centrifugo, "centrifugo", "", "path of a Centrifugo binary to compare with; requires --redis")
 	f.StringVar(&o.redis, "redis", "", "path of the redis-server binary for --centrifugo")
-	f.StringVar(&o.profiles, "cpu-profiles", "", "write CPU profiles of the hawser nodes to this `directory`; profiling adds to their CPU time")
+	f.StringVar(&o.profiles, "cpu-profiles", "",
+		"write CPU profiles of the hawser nodes to this `directory`; profiling adds to their CPU time")
 	return cmd
 }
 
@@ -86,11 +88,15 @@ func (o appOptions) validate() error {
 	case o.afterCrash <= 0 || o.afterCrash > maxDuration:
 		return fmt.Errorf("--after-crash %v: must be greater than 0 and at most %v", o.afterCrash, maxDuration)
 	case o.protocol != "proto" || o.other != "":
-		return errors.New("--protocol and --compare are not supported by the app command; to compare, use --centrifugo and --redis")
+		return errors.New(
+			"--protocol and --compare are not supported by the app command; to compare, use --centrifugo and --redis",
+		)
 	case (o.centrifugo == "") != (o.redis == ""):
 		return errors.New("--centrifugo and --redis must be used together")
 	case runtime.GOOS != "linux":
-		return errors.New("the app command requires Linux, because it reads the servers' CPU and memory usage from /proc")
+		return errors.New(
+			"the app command requires Linux, because it reads the servers' CPU and memory usage from /proc",
+		)
 	}
 	for flag, path := range map[string]string{"centrifugo": o.centrifugo, "redis": o.redis} {
 		if _, err := exec.LookPath(path); path != "" && err != nil {
@@ -113,11 +119,14 @@ func runApp(ctx context.Context, out, progress io.Writer, o appOptions, launch s
 		}
 	}
 	report := newReport(o.options)
-	report.addNote("hawser: the killed node leads the stream of the personal channels, which has three replicas on disk")
+	report.addNote(
+		"hawser: the killed node leads the stream of the personal channels, which has three replicas on disk",
+	)
 	hawser := &appRun{name: "hawser", options: o, launch: launch, progress: progress, report: report}
 	err := hawser.run(ctx, hawser.startHawser)
 	if err == nil && o.centrifugo != "" {
-		report.addNote("centrifugo: CPU and memory include one Redis server, which has no replica, writes nothing to disk and is not killed")
+		report.addNote("centrifugo: CPU and memory include one Redis server, which has no replica, " +
+			"writes nothing to disk and is not killed")
 		o.profiles = ""
 		centrifugo := &appRun{name: "centrifugo", options: o, progress: progress, report: report}
 		err = centrifugo.run(ctx, centrifugo.startCentrifugo)

@@ -28,7 +28,8 @@ type appPlan struct {
 }
 
 const (
-	// The channels have Centrifugo's syntax in both products: a namespace, and "#" before the only user who may subscribe.
+	// The channels have Centrifugo's syntax in both products: a namespace, and "#" before the only user who
+	// may subscribe.
 	appPersonalPrefix = "user:#"
 	appRoomPrefix     = "room:"
 
@@ -45,7 +46,10 @@ func (a *audit) requestMembers(p *peer) {
 		return
 	}
 	request := &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: room}}
-	p.loop.send(p, p.loop.opcode, codec.AppendClient(nil, codec.Proto, &clientv1.ClientMessage{Id: memberListID, Body: request}))
+	p.loop.send(p, p.loop.opcode, codec.AppendClient(nil, codec.Proto, &clientv1.ClientMessage{
+		Id:   memberListID,
+		Body: request,
+	}))
 }
 
 // retryMembers repeats a request for the member list that has failed, unless the connection ends first.
@@ -63,7 +67,9 @@ func (a *audit) retryMembers(p *peer) {
 func (a *audit) handleMembers(p *peer) {
 	own := &p.visit.subscriptions
 	own.hasMembers = true
-	a.population.count(func(c *scaleCounts) { c.LongestMemberList = max(c.LongestMemberList, time.Since(own.askedMembers)) })
+	a.population.count(func(c *scaleCounts) {
+		c.LongestMemberList = max(c.LongestMemberList, time.Since(own.askedMembers))
+	})
 }
 
 func (a *audit) countPresenceEvent() { a.population.count(func(c *scaleCounts) { c.PresenceEvents++ }) }
@@ -144,7 +150,8 @@ func (t *scaleTraffic) post(ctx context.Context, node int, request *appv1.Publis
 	if body, err = io.ReadAll(response.Body); err != nil {
 		return err
 	}
-	if response.StatusCode != http.StatusOK || bytes.Contains(body, []byte(`"error":`)) { // Centrifugo's errors have the status 200
+	if response.StatusCode != http.StatusOK || bytes.Contains(body, []byte(`"error":`)) {
+		// Centrifugo's errors have the status 200.
 		return fmt.Errorf("the server responded with %s: %.200s", response.Status, bytes.TrimSpace(body))
 	}
 	return nil

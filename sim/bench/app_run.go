@@ -112,7 +112,8 @@ func (a *appRun) connect(ctx context.Context, r *Run) (err error) {
 	return nil
 }
 
-// steady measures the traffic without a fault. It forces no garbage collection, so the memory is what an operator would see.
+// steady measures the traffic without a fault. It forces no garbage collection, so the memory is what an
+// operator would see.
 func (a *appRun) steady(ctx context.Context, r *Run) error {
 	o, meters := a.options, a.meters()
 	before, err := meters.Read(ctx)
@@ -160,8 +161,12 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
-	// Neither product stores the rooms' publications, so the ledger must count their losses instead of waiting for them.
-	defer p.ledger.Except(ledger.Exception{Loss: func(ledger.Client, *ledger.Feed, string) bool { return true }, Lead: time.Second})()
+	// Neither product stores the rooms' publications, so the ledger must count their losses instead of
+	// waiting for them.
+	defer p.ledger.Except(ledger.Exception{
+		Loss: func(ledger.Client, *ledger.Feed, string) bool { return true },
+		Lead: time.Second,
+	})()
 	victim.Kill()
 	if err := pause(ctx, a.options.afterCrash); err != nil {
 		return err
@@ -185,7 +190,8 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 	return context.Cause(ctx)
 }
 
-// awaitClients waits until all clients have their subscriptions and member lists, and none has changed for the given period.
+// awaitClients waits until all clients have their subscriptions and member lists, and none has changed for
+// the given period.
 func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("timed out after %v", clusterWait))
 	defer cancel()

@@ -24,7 +24,8 @@ func TestAppRefusals(t *testing.T) {
 		cases["--redis: "] = []string{"--centrifugo", "sh", "--redis", t.TempDir() + "/missing"}
 	}
 	for want, args := range cases {
-		if _, err := runBench(t, append([]string{"app", "--conns", "30"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := runBench(t, append([]string{"app", "--conns", "30"}, args...)...)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want an error about %s", args, err, want)
 		}
 	}

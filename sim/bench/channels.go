@@ -18,8 +18,10 @@ type channelOptions struct {
 }
 
 func (c *channelOptions) addFlags(cmd *cobra.Command) {
-	cmd.Flags().IntVar(&c.private, "channels", 0, "number of additional channels that each client subscribes to and that no other client uses")
-	cmd.Flags().StringVar(&c.history, "history", "", "enable history for all channels, with this storage: file or memory; Centrifugo always uses memory")
+	cmd.Flags().IntVar(&c.private, "channels", 0,
+		"number of additional channels that each client subscribes to and that no other client uses")
+	cmd.Flags().StringVar(&c.history, "history", "",
+		"enable history for all channels, with this storage: file or memory; Centrifugo always uses memory")
 }
 
 func (o options) validateChannels() error {
@@ -31,7 +33,8 @@ func (o options) validateChannels() error {
 	case c.history != "" && !o.spawn:
 		return errors.New("--history requires --spawn; a running server uses its own channel rules")
 	case c != channelOptions{} && (o.other != "" || o.products.bun != ""):
-		return errors.New("--channels and --history cannot be used with --compare or --bun, because those servers do not support them")
+		return errors.New("--channels and --history cannot be used with --compare or --bun, " +
+			"because those servers do not support them")
 	}
 	return nil
 }
@@ -41,7 +44,10 @@ func (c channelOptions) hawserFlags() []string {
 	if c.history == "" {
 		return nil
 	}
-	return []string{"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel, class: history, storage: " + c.history + "}]"}
+	return []string{
+		"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel, class: " +
+			"history, storage: " + c.history + "}]",
+	}
 }
 
 // centrifugoRule returns Centrifugo's channel options, with hawser's default retention.

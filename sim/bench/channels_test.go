@@ -9,7 +9,8 @@ import (
 
 func TestHistoryAndPrivateChannels(t *testing.T) {
 	t.Parallel()
-	r, err := runBench(t, "echo", "--spawn", "--history", "memory", "--channels", "3", "--conns", "5", "--duration", "1s", "--rate", "10")
+	r, err := runBench(t, "echo", "--spawn", "--history", "memory", "--channels", "3", "--conns", "5",
+		"--duration", "1s", "--rate", "10")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +25,8 @@ func TestInvalidChannelFlags(t *testing.T) {
 		"--history requires --spawn": {"--history", "file"},
 		"cannot be used with":        {"--spawn", "--channels", "1", "--compare", "bare-gws"},
 	} {
-		if _, err := runBench(t, append([]string{"idle"}, flags...)...); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := runBench(t, append([]string{"idle"}, flags...)...)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error that contains %q", flags, err, want)
 		}
 	}

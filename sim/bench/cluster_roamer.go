@@ -150,7 +150,8 @@ func (r *roamer) reconnect(err error) {
 	wait := r.retryAfter
 	r.retryAfter = 0
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		if r.refusals++; r.refusals%len(r.all.nodes) != 0 {
+		r.refusals++
+		if r.refusals%len(r.all.nodes) != 0 {
 			r.all.scheduleDial(r, 0)
 			return
 		}
@@ -178,7 +179,13 @@ func (r *roamer) dial() {
 	if !to.IsValid() {
 		to = r.all.nextNode(r.refusals)
 	}
-	r.next = &peer{loop: l, index: r.all.nextDialIndex(), channel: r.channel, began: l.swarm.now(), visit: &visit{client: r, to: to}}
+	r.next = &peer{
+		loop:    l,
+		index:   r.all.nextDialIndex(),
+		channel: r.channel,
+		began:   l.swarm.now(),
+		visit:   &visit{client: r, to: to},
+	}
 	l.open(r.next)
 }
 

@@ -64,7 +64,10 @@ func (r *roaming) accept(p *peer, token string) {
 	defer r.loop.mu.Unlock()
 	r.loop.handleOpened(p)
 	r.loop.handleData(p, []byte(upgraded))
-	connected := &clientv1.ServerMessage{Id: 1, Body: &clientv1.ServerMessage_Connected{Connected: &clientv1.Connected{ResumeToken: token}}}
+	connected := &clientv1.ServerMessage{
+		Id:   1,
+		Body: &clientv1.ServerMessage_Connected{Connected: &clientv1.Connected{ResumeToken: token}},
+	}
 	r.loop.handleData(p, messages(codec.Proto, connected, subscribed()))
 }
 

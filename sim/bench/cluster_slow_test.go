@@ -14,7 +14,8 @@ import (
 
 // clusterArgs returns the arguments for a small cluster benchmark with minimal idle time.
 func clusterArgs(more ...string) []string {
-	return append([]string{"cluster", "--conns", "30", "--channels", "10", "--duration", "50ms", "--rest", "1ms"}, more...)
+	return append([]string{"cluster", "--conns", "30", "--channels", "10", "--duration", "50ms", "--rest", "1ms"},
+		more...)
 }
 
 func percent(v float64) bool { return v >= 0 && v <= 100 }
@@ -30,8 +31,15 @@ func TestCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	type figures map[string]func(float64) bool
-	places := figures{"relayed_percent": percent, "node_1_sessions_percent": percent, "node_2_sessions_percent": percent,
-		"node_3_sessions_percent": percent, "off_weight_percent": known, "least_health_percent": percent, "relayed_after_rest_percent": percent}
+	places := figures{
+		"relayed_percent":            percent,
+		"node_1_sessions_percent":    percent,
+		"node_2_sessions_percent":    percent,
+		"node_3_sessions_percent":    percent,
+		"off_weight_percent":         known,
+		"least_health_percent":       percent,
+		"relayed_after_rest_percent": percent,
+	}
 	deliveries := figures{"deliveries_count": above, "duplicated_count": zero, "server_cpu_ns_per_delivery": known,
 		"rss_bytes_per_connection": known, "descriptors_per_connection": known}
 	back := figures{"back_p50_ms": above, "back_p99_ms": above, "back_last_ms": above}
@@ -46,7 +54,8 @@ func TestCluster(t *testing.T) {
 		scenario string
 		figures  []figures
 	}{
-		{"cluster connect", []figures{places, {"connections_per_second": above, "server_cpu_us_per_connection": known}}},
+		{"cluster connect",
+			[]figures{places, {"connections_per_second": above, "server_cpu_us_per_connection": known}}},
 		{"cluster deliver", []figures{deliveries, {"lost_count": lostInMoves}}},
 		{"cluster reconnect", []figures{places, deliveries, {"lost_count": known}}}, // see lateMessage
 		{"cluster drop", []figures{back, {"dropped_count": func(v float64) bool { return v == 30 }}}},
@@ -107,14 +116,15 @@ func TestClusterRefusals(t *testing.T) {
 		args []string
 		want string
 	}{
-		"two clients":      {[]string{"--conns", "2"}, "--conns 2"},
-		"no channels":      {[]string{"--channels", "0"}, "--channels"},
-		"two weights":      {[]string{"--weights", "100,50"}, "--weights"},
-		"weight 0":         {[]string{"--weights", "100,100,0"}, "--weights"},
-		"no placement":     {[]string{"--placement", "nearest"}, "--placement"},
-		"another server":   {[]string{"--compare", "bare-gws"}, "--compare"},
-		"no program":       {[]string{"--compare", "centrifugo"}, "go install"},
-		"JSON":             {[]string{"--compare", "centrifugo", "--centrifugo", "c", "--protocol", "json"}, "must be proto"},
+		"two clients":    {[]string{"--conns", "2"}, "--conns 2"},
+		"no channels":    {[]string{"--channels", "0"}, "--channels"},
+		"two weights":    {[]string{"--weights", "100,50"}, "--weights"},
+		"weight 0":       {[]string{"--weights", "100,100,0"}, "--weights"},
+		"no placement":   {[]string{"--placement", "nearest"}, "--placement"},
+		"another server": {[]string{"--compare", "bare-gws"}, "--compare"},
+		"no program":     {[]string{"--compare", "centrifugo"}, "go install"},
+		"JSON": {[]string{"--compare", "centrifugo", "--centrifugo", "c", "--protocol", "json"},
+			"must be proto"},
 		"no rest":          {[]string{"--rest", "0s"}, "--rest"},
 		"no phase":         {[]string{"--phases", "connect,soak"}, "soak"},
 		"shared flags too": {[]string{"--payload", "1"}, "--payload"},

@@ -41,7 +41,9 @@ func newCommand(launch server.Launcher) *cobra.Command {
 		o.tls.addFlags(cmd)
 		o.products.addFlags(cmd)
 		o.channels.addFlags(cmd)
-		cmd.Flags().StringSliceVar(&o.dialects, "dialects", nil, "repeat the benchmark on hawser with the client protocols of other products: centrifugo (in the wire format of --protocol), pusher or both")
+		cmd.Flags().StringSliceVar(&o.dialects, "dialects", nil,
+			"repeat the benchmark on hawser with the client protocols of other products: "+
+				"centrifugo (in the wire format of --protocol), pusher or both")
 		parent.AddCommand(cmd)
 	}
 	for _, s := range scenarios {
@@ -69,24 +71,34 @@ func newBareCommand(name string, serve func(context.Context, io.Writer) error) *
 
 func addFlags(cmd *cobra.Command, o *options) {
 	f := cmd.PersistentFlags()
-	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "WebSocket URL of the server: ws://host:port/ws/<tenant>, or the same with wss://")
+	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo",
+		"WebSocket URL of the server: ws://host:port/ws/<tenant>, or the same with wss://")
 	f.StringVar(&o.nats, "nats", "nats://127.0.0.1:4222", "NATS URL to publish to; if empty, publish over a WebSocket")
 	f.StringVar(&o.prefix, "prefix", "hw", "NATS subject prefix")
-	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "URL of the admin endpoint that reports the server's CPU and memory usage; if empty, the endpoint is not used")
-	f.IntVar(&o.pid, "pid", 0, "process ID of a local server; if set, CPU and memory usage are read from /proc instead of the admin endpoint")
+	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090",
+		"URL of the admin endpoint that reports the server's CPU and memory usage; if empty, the endpoint is not used")
+	f.IntVar(&o.pid, "pid", 0,
+		"process ID of a local server; if set, CPU and memory usage are read from /proc instead of the admin endpoint")
 	f.StringVar(&o.token, "token", "", "token that every client sends in its connect command")
 	f.BoolVar(&o.own, "i-own-this-target", false, "allow a target that is not on a loopback address")
-	f.BoolVar(&o.spawn, "spawn", false, "start a temporary server on free ports; --url, --admin and a non-empty --nats are then ignored")
-	f.StringVar(&o.other, "compare", "", "repeat the benchmark on a minimal server: bare-gws, or bare-epoll (Linux only)")
+	f.BoolVar(&o.spawn, "spawn", false,
+		"start a temporary server on free ports; --url, --admin and a non-empty --nats are then ignored")
+	f.StringVar(&o.other, "compare", "",
+		"repeat the benchmark on a minimal server: bare-gws, or bare-epoll (Linux only)")
 	f.IntVar(&o.conns, "conns", 1000, "number of connections (per server for the crowd command)")
-	f.DurationVar(&o.duration, "duration", 3*time.Second, "duration of each measurement (for the crowd command, how long to keep the connections open)")
-	f.StringVar(&o.stall, "stall", "", "in the fanout scenario, repeat each measurement while this percentage of clients (such as 1%) stops reading")
-	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64}, "burst sizes to test in the fanout scenario; a burst is a group of messages published back to back")
+	f.DurationVar(&o.duration, "duration", 3*time.Second,
+		"duration of each measurement (for the crowd command, how long to keep the connections open)")
+	f.StringVar(&o.stall, "stall", "",
+		"in the fanout scenario, repeat each measurement while this percentage of clients (such as 1%) stops reading")
+	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64},
+		"burst sizes to test in the fanout scenario; a burst is a group of messages published back to back")
 	f.IntVar(&o.payload, "payload", 128, "payload size in bytes")
-	f.IntVar(&o.rate, "rate", 0, "connections per second in the connect and storm scenarios, or total messages per second in the echo scenario; if 0, the benchmark runs as fast as the server can respond")
+	f.IntVar(&o.rate, "rate", 0, "connections per second in the connect and storm scenarios, "+
+		"or total messages per second in the echo scenario; if 0, the benchmark runs as fast as the server can respond")
 	f.IntVar(&o.window, "window", 128, "maximum number of concurrent connection attempts")
 	f.StringVar(&o.protocol, "protocol", "proto", "wire format: proto or json")
-	f.StringVar(&o.engine, "engine", "auto", "client I/O engine: \"poll\" (Linux only), \"goroutine\", or \"auto\" (uses \"poll\" if available)")
+	f.StringVar(&o.engine, "engine", "auto",
+		"client I/O engine: \"poll\" (Linux only), \"goroutine\", or \"auto\" (uses \"poll\" if available)")
 	f.DurationVar(&o.tolerance, "loss-timeout", 10*time.Second, "time to wait for a message before counting it as lost")
 	f.StringVarP(&o.format, "output", "o", "table", "output format: table or json")
 }
@@ -98,7 +110,13 @@ func withInterrupt(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // runCommand runs the scenarios on all targets and prints the report. If a scenario fails,
 // it prints the results collected so far.
-func runCommand(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher, which []scenario) error {
+func runCommand(
+	ctx context.Context,
+	out, progress io.Writer,
+	o options,
+	launch server.Launcher,
+	which []scenario,
+) error {
 	ctx, stop := withInterrupt(ctx)
 	defer stop()
 	remove, err := o.tls.createCertificate()

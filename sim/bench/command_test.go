@@ -48,7 +48,9 @@ func spawned(t *testing.T) *server.Process {
 }
 
 func urls(c *server.Process) []string {
-	return []string{"--url", "ws://" + c.Addrs.Edge + "/ws/demo", "--nats", c.Addrs.NATS, "--admin", "http://" + c.Addrs.Admin}
+	return []string{
+		"--url", "ws://" + c.Addrs.Edge + "/ws/demo", "--nats", c.Addrs.NATS, "--admin", "http://" + c.Addrs.Admin,
+	}
 }
 
 // wantValue checks that the named measurement exists and satisfies the ok predicate.
@@ -75,7 +77,8 @@ func startsMany(t *testing.T) {
 func TestSpawnedAgainstBareServer(t *testing.T) {
 	startsMany(t)
 	t.Parallel()
-	r, err := runBench(t, "fanout", "--spawn", "--compare", "bare-gws", "--conns", "50", "--duration", "100ms", "--bursts", "1,16")
+	r, err := runBench(t, "fanout", "--spawn", "--compare", "bare-gws", "--conns", "50",
+		"--duration", "100ms", "--bursts", "1,16")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +111,8 @@ func allScenarios(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Stop)
-	r, err := runBench(t, append([]string{"all", "--conns", "20", "--duration", "50ms", "--bursts", "4"}, urls(c)...)...)
+	r, err := runBench(t,
+		append([]string{"all", "--conns", "20", "--duration", "50ms", "--bursts", "4"}, urls(c)...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +122,8 @@ func allScenarios(t *testing.T, name string) {
 		if name := figures[run.Scenario]; name != "user_bytes_per_connection" {
 			wantValue(t, run, name, above)
 		} else {
-			wantValue(t, run, name, func(float64) bool { return true }) // with only 20 connections, noise can make the value negative
+			// With only 20 connections, noise can make the value negative.
+			wantValue(t, run, name, func(float64) bool { return true })
 		}
 		delete(figures, run.Scenario)
 	}
@@ -157,13 +162,16 @@ func TestAgainstARunningServer(t *testing.T) {
 		"no meter":            {"fanout", "--admin", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			full := append(append([]string{args[0]}, urls(c)...), "--conns", "20", "--duration", "50ms", "--bursts", "1,8")
+			full := append(append([]string{args[0]}, urls(c)...), "--conns", "20",
+				"--duration", "50ms", "--bursts", "1,8")
 			r, err := runBench(t, append(full, args[1:]...)...)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, run := range r.Runs {
-				for _, figure := range []string{"lost_count", "duplicated_count", "reordered_count", "failed_count", "refused_count"} {
+				for _, figure := range []string{
+					"lost_count", "duplicated_count", "reordered_count", "failed_count", "refused_count",
+				} {
 					if v, ok := run.value(figure); ok && v != 0 {
 						t.Errorf("%s %s: %s is %v", run.Scenario, run.Case, figure, v)
 					}
@@ -188,10 +196,12 @@ func TestRefusals(t *testing.T) {
 		args []string // appended after the node's addresses
 		want string
 	}{
-		"nobody there":      {[]string{"connect", "--url", "ws://" + refusing + "/ws/demo", "--admin", ""}, "connection refused"},
-		"not a tenant":      {[]string{"connect", "--url", "ws://" + c.Addrs.Edge + "/ws/a.b"}, "tenant"},
-		"bad token":         {[]string{"connect", "--token", "forged"}, errNoneJoined.Error()},
-		"not on loopback":   {[]string{"connect", "--url", "ws://0.0.0.0:" + port + "/ws/demo"}, "--i-own-this-target"}, // 0.0.0.0 reaches the same local node
+		"nobody there": {[]string{"connect", "--url", "ws://" + refusing + "/ws/demo", "--admin", ""},
+			"connection refused"},
+		"not a tenant": {[]string{"connect", "--url", "ws://" + c.Addrs.Edge + "/ws/a.b"}, "tenant"},
+		"bad token":    {[]string{"connect", "--token", "forged"}, errNoneJoined.Error()},
+		// 0.0.0.0 reaches the same local node.
+		"not on loopback":   {[]string{"connect", "--url", "ws://0.0.0.0:" + port + "/ws/demo"}, "--i-own-this-target"},
 		"no admin there":    {[]string{"idle", "--admin", "http://" + refusing}, "connection refused"},
 		"no memory figures": {[]string{"idle", "--admin", ""}, "--admin or --pid"},
 		"no NATS there":     {[]string{"fanout", "--nats", "nats://" + refusing}, "connect publisher"},

@@ -63,12 +63,21 @@ func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o option
 	if err != nil {
 		return err
 	}
-	s, err := newSwarm(swarmConfig{url: u, addr: addr, codec: o.codec(), engine: o.engine, window: o.window, source: o.source, tls: secure})
+	s, err := newSwarm(swarmConfig{
+		url:    u,
+		addr:   addr,
+		codec:  o.codec(),
+		engine: o.engine,
+		window: o.window,
+		source: o.source,
+		tls:    secure,
+	})
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	joining, cancel := context.WithTimeoutCause(ctx, crowdJoining, fmt.Errorf("connections were not established within %v", crowdJoining))
+	joining, cancel := context.WithTimeoutCause(ctx, crowdJoining,
+		fmt.Errorf("connections were not established within %v", crowdJoining))
 	defer cancel()
 	if err := s.connect(joining, o.conns, 0, sameChannel("bench.crowd")); err != nil {
 		return err

@@ -126,7 +126,8 @@ func TestCrowdClientCountsTheSilent(t *testing.T) {
 		}
 		answers.add(r)
 	}
-	if ask(); answers.Answered != 10 {
+	ask()
+	if answers.Answered != 10 {
 		t.Errorf("got %+v, want 10 answers", answers)
 	}
 	c.Stop()
@@ -155,9 +156,12 @@ func TestCrowdFailures(t *testing.T) {
 		launch server.Launcher
 		want   string
 	}{
-		"no server":       {broken("serve", "echo no port >&2; exit 3"), "no port"},
-		"client ends":     {broken("crowd-client", "echo no memory >&2; exit 3"), "no memory"},
-		"some not joined": {broken("crowd-client", `echo '{"crowd":true,"joined":4,"failed":1,"error":"refused"}'; read order`), "1 of 5 connections failed; first error: refused"},
+		"no server":   {broken("serve", "echo no port >&2; exit 3"), "no port"},
+		"client ends": {broken("crowd-client", "echo no memory >&2; exit 3"), "no memory"},
+		"some not joined": {
+			broken("crowd-client", `echo '{"crowd":true,"joined":4,"failed":1,"error":"refused"}'; read order`),
+			"1 of 5 connections failed; first error: refused",
+		},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		err := runCrowd(ctx, new(bytes.Buffer), io.Discard, o, c.launch)
@@ -167,10 +171,13 @@ func TestCrowdFailures(t *testing.T) {
 		cancel()
 	}
 	// Missing responses are an error, but the partial results are still printed.
-	silent := broken("crowd-client", `echo '{"crowd":true,"joined":5}'; read order; echo '{"crowd":true,"answered":3,"failed":2,"error":"reset"}'; read order`)
+	silent := broken("crowd-client",
+		`echo '{"crowd":true,"joined":5}'; read order; echo '{"crowd":true,"answered":3,"failed":2,"error":"reset"}'; read order`)
 	var out bytes.Buffer
 	err := runCrowd(t.Context(), &out, io.Discard, o, silent)
-	if err == nil || !strings.Contains(err.Error(), "3 of 5 connections responded and 2 were closed; first error: reset") || !strings.Contains(out.String(), "answered_count") {
+	if err == nil ||
+		!strings.Contains(err.Error(), "3 of 5 connections responded and 2 were closed; first error: reset") ||
+		!strings.Contains(out.String(), "answered_count") {
 		t.Errorf("some silent: got %v and %q", err, out.String())
 	}
 	o.conns = 15_000

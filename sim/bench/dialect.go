@@ -73,7 +73,8 @@ func findField(b []byte, number protowire.Number) ([]byte, bool) {
 			v, n := protowire.ConsumeBytes(b)
 			return v, n >= 0
 		}
-		if n = protowire.ConsumeFieldValue(num, kind, b); n < 0 {
+		n = protowire.ConsumeFieldValue(num, kind, b)
+		if n < 0 {
 			return nil, false
 		}
 		b = b[n:]

@@ -141,7 +141,8 @@ func (p *peer) handleFrame(h frame.Header, payload []byte) error {
 	case h.FIN && h.Op != frame.Continuation:
 		return p.dialect().handleMessage(p, payload)
 	}
-	if p.text = append(p.text, payload...); len(p.text) > maxMessage {
+	p.text = append(p.text, payload...)
+	if len(p.text) > maxMessage {
 		return fmt.Errorf("message exceeds %d bytes", maxMessage)
 	}
 	if !h.FIN {

@@ -46,7 +46,12 @@ func newScripted(t *testing.T, p codec.Protocol) (*swarm, *loop, *peer, *scripte
 		t.Fatal(err)
 	}
 	e := new(scripted)
-	s := &swarm{request: upgradeRequest(u, p.Subprotocol()), epoch: time.Now(), slots: make(chan struct{}, 1), engine: e}
+	s := &swarm{
+		request: upgradeRequest(u, p.Subprotocol()),
+		epoch:   time.Now(),
+		slots:   make(chan struct{}, 1),
+		engine:  e,
+	}
 	s.dialect = native{p}
 	op := frame.Binary
 	if p.Text() {
@@ -73,17 +78,25 @@ func messages(p codec.Protocol, list ...*clientv1.ServerMessage) []byte {
 }
 
 func connected() *clientv1.ServerMessage {
-	return &clientv1.ServerMessage{Id: 1, Body: &clientv1.ServerMessage_Connected{Connected: &clientv1.Connected{Session: "s"}}}
+	return &clientv1.ServerMessage{
+		Id:   1,
+		Body: &clientv1.ServerMessage_Connected{Connected: &clientv1.Connected{Session: "s"}},
+	}
 }
 
 func subscribed() *clientv1.ServerMessage {
-	return &clientv1.ServerMessage{Id: 2, Body: &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{Channel: "c"}}}
+	return &clientv1.ServerMessage{
+		Id:   2,
+		Body: &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{Channel: "c"}},
+	}
 }
 
 func publication(number uint32) *clientv1.ServerMessage {
 	data := newStampedPayload(64)
 	putStamp(data, number, 0)
-	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: &clientv1.Publication{Channel: "c", Seq: 7, Data: data}}}
+	return &clientv1.ServerMessage{
+		Body: &clientv1.ServerMessage_Publication{Publication: &clientv1.Publication{Channel: "c", Seq: 7, Data: data}},
+	}
 }
 
 func TestPeerCountsWhatItGets(t *testing.T) {
@@ -92,7 +105,10 @@ func TestPeerCountsWhatItGets(t *testing.T) {
 			string(frame.Append(nil, frame.Ping, []byte("x"))) +
 			string(messages(p, publication(2), publication(1), publication(1))) +
 			fragmented(p, publication(5)) +
-			string(messages(p, &clientv1.ServerMessage{Id: 9, Body: &clientv1.ServerMessage_Error{Error: &clientv1.Error{Code: 429}}}))
+			string(messages(p, &clientv1.ServerMessage{
+				Id:   9,
+				Body: &clientv1.ServerMessage_Error{Error: &clientv1.Error{Code: 429}},
+			}))
 		for _, size := range []int{1, 2, 3, 7, 64, 1 << 20} {
 			s, l, peer, socket := newScripted(t, p)
 			s.setScript(func(l *loop) script { return counter{l} })
@@ -104,8 +120,10 @@ func TestPeerCountsWhatItGets(t *testing.T) {
 			got := s.takeCounts()
 			if got.firstError != nil || got.joined != 1 || got.received != 5 || got.reordered != 1 ||
 				got.duplicated != 1 || got.refused != 1 || got.deliveries.Total() != 4 || s.lostCount(6) != 2 {
-				t.Errorf("%s in pieces of %d: got %d joined, %d received, %d reordered, %d duplicated, %d refused, %d lost, %v",
-					p.Subprotocol(), size, got.joined, got.received, got.reordered, got.duplicated, got.refused, s.lostCount(6), got.firstError)
+				t.Errorf("%s in pieces of %d: got %d joined, %d received, %d reordered, %d duplicated, "+
+					"%d refused, %d lost, %v",
+					p.Subprotocol(), size, got.joined, got.received, got.reordered, got.duplicated, got.refused,
+					s.lostCount(6), got.firstError)
 			}
 			if peer.in != nil || peer.text != nil {
 				t.Errorf("%s in pieces of %d: buffers are kept", p.Subprotocol(), size)
@@ -137,17 +155,26 @@ func checkSent(t *testing.T, p codec.Protocol, b []byte) {
 	payload := bytes.Clone(frames[h.Offset:size])
 	frame.Mask(payload, h.Key)
 	commands, err := codec.DecodeClient(p, payload)
-	if err != nil || len(commands) != 2 || commands[0].GetConnect() == nil || commands[1].GetSubscribe().GetChannel() != "c" {
+	if err != nil || len(commands) != 2 || commands[0].GetConnect() == nil ||
+		commands[1].GetSubscribe().GetChannel() != "c" {
 		t.Errorf("sent: %v, %v", commands, err)
 	}
-	if h, _ = frame.Next(frames[size:]); h.Op != frame.Pong {
+	h, _ = frame.Next(frames[size:])
+	if h.Op != frame.Pong {
 		t.Errorf("sent: got opcode %d, want a pong", h.Op)
 	}
 }
 
 func TestPeerFailures(t *testing.T) {
-	refused := &clientv1.ServerMessage{Id: 1, Body: &clientv1.ServerMessage_Error{Error: &clientv1.Error{Code: 403, Message: "no"}}}
-	ended := &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{Channel: "c", Error: &clientv1.Error{Message: "over"}}}}
+	refused := &clientv1.ServerMessage{
+		Id:   1,
+		Body: &clientv1.ServerMessage_Error{Error: &clientv1.Error{Code: 403, Message: "no"}},
+	}
+	ended := &clientv1.ServerMessage{
+		Body: &clientv1.ServerMessage_Unsubscribed{
+			Unsubscribed: &clientv1.Unsubscribed{Channel: "c", Error: &clientv1.Error{Message: "over"}},
+		},
+	}
 	for name, c := range map[string]struct{ sent, want string }{
 		"status":       {"HTTP/1.1 503 Service Unavailable\r\n\r\n", "503"},
 		"accept":       {"HTTP/1.1 101 Switching Protocols\r\n\r\n", "Accept"},
@@ -158,14 +185,18 @@ func TestPeerFailures(t *testing.T) {
 		"masked":       {upgraded + string(frame.AppendMasked(nil, frame.Binary, nil, [4]byte{})), "masked"},
 		"top bit":      {upgraded + "\x82\x7f\xff\xff\xff\xff\xff\xff\xff\xff", "frame of"},
 		"garbage":      {upgraded + string(frame.Append(nil, frame.Binary, []byte{0xff, 0xff})), "malformed"},
-		"endless text": {upgraded + strings.Repeat("\x00\x7f\x00\x00\x00\x00\x00\x40\x00\x00"+strings.Repeat("x", 1<<22), 3), "message exceeds"},
+		"endless text": {
+			upgraded + strings.Repeat("\x00\x7f\x00\x00\x00\x00\x00\x40\x00\x00"+strings.Repeat("x", 1<<22), 3),
+			"message exceeds",
+		},
 		"unsubscribed": {upgraded + string(messages(codec.Proto, connected(), subscribed(), ended)), "over"},
 	} {
 		s, l, peer, socket := newScripted(t, codec.Proto)
 		l.handleData(peer, []byte(c.sent))
 		l.handleData(peer, []byte("more")) // input is ignored after the peer has closed
 		got := s.takeCounts()
-		if got.failed != 1 || got.ready != 0 || got.firstError == nil || !strings.Contains(got.firstError.Error(), c.want) || !socket.closed {
+		if got.failed != 1 || got.ready != 0 || got.firstError == nil ||
+			!strings.Contains(got.firstError.Error(), c.want) || !socket.closed {
 			t.Errorf("%s: got %d failed, %v, want %q", name, got.failed, got.firstError, c.want)
 		}
 		if len(s.slots) != 0 {

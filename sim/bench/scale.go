@@ -79,7 +79,8 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&o.nodes, "nodes", 5, "number of nodes")
 	f.IntVar(&o.conns, "conns", 5000, "total number of clients")
-	f.Float64Var(&o.centrifugoShare, "centrifugo-share", 0, "share of the clients that use the Centrifugo protocol, from 0 to 1")
+	f.Float64Var(&o.centrifugoShare, "centrifugo-share", 0,
+		"share of the clients that use the Centrifugo protocol, from 0 to 1")
 	f.IntVar(&o.channels, "channels", 0, "number of additional idle channels with history for each client")
 	f.IntVar(&o.roomSize, "room-size", 100, "number of clients that share a room")
 	f.IntVar(&o.workerConns, "worker-conns", 16_000, "maximum number of clients in one worker process")
@@ -87,7 +88,8 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f.Float64Var(&o.roomRate, "room-rate", 10, "total publications per second to rooms")
 	f.DurationVar(&o.duration, "duration", 10*time.Second, "minimum duration of each step")
 	f.DurationVar(&o.timeout, "timeout", time.Hour, "time limit for the whole command")
-	f.StringSliceVar(&o.phases, "phases", scalePhases, "phases to run in addition to connecting and steady traffic; the order of the list is ignored")
+	f.StringSliceVar(&o.phases, "phases", scalePhases,
+		"phases to run in addition to connecting and steady traffic; the order of the list is ignored")
 	f.StringArrayVar(&o.nodeSettings, "set", nil, "setting for every node, in the form `KEY=VALUE` (repeatable)")
 	f.StringVar(&o.log, "log", "", "write the output of all nodes to this `file`")
 	return cmd
@@ -116,7 +118,8 @@ func (o scaleOptions) validate() error {
 	case o.timeout <= 0:
 		return fmt.Errorf("--timeout %v: must be greater than 0", o.timeout)
 	case o.protocol != "proto" || o.other != "":
-		return errors.New("--protocol and --compare are not supported by the scale command; for Centrifugo clients, use --centrifugo-share")
+		return errors.New("--protocol and --compare are not supported by the scale command; for Centrifugo clients, " +
+			"use --centrifugo-share")
 	}
 	for _, name := range o.phases {
 		if !slices.Contains(scalePhases, name) {

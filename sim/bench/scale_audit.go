@@ -109,7 +109,8 @@ func (a *audit) handleSubscribed(p *peer, s *clientv1.Subscribed, isResponse boo
 	case p.phase == ready:
 		p.loop.tally.answered++
 	default:
-		if own.confirmed++; own.confirmed == 2+a.population.plan.Channels {
+		own.confirmed++
+		if own.confirmed == 2+a.population.plan.Channels {
 			a.activate(p)
 		}
 	}
@@ -162,7 +163,8 @@ func (a *audit) handlePublication(p *peer, m *clientv1.Publication) {
 		}
 	case p.channel:
 		isNewOnConnection := m.Seq > own.seq
-		if own.seq = m.Seq; isNewOnConnection && m.Seq <= a.position.GetSeq() {
+		own.seq = m.Seq
+		if isNewOnConnection && m.Seq <= a.position.GetSeq() {
 			return
 		}
 		a.position = &clientv1.Position{Incarnation: a.position.GetIncarnation(), Seq: m.Seq}

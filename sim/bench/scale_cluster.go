@@ -71,21 +71,25 @@ func (s *scaleRun) form(ctx context.Context) (err error) {
 		return testbed.DisableJitterDetector(ctx, testbed.Admin(cores...))
 	}
 	s.plan.NoticeWithin = crowdedNoticeWithin
-	s.report.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats, and the notice of a loss may take %v", crowdedSuspectAfter, crowdedNoticeWithin))
-	_, err = testbed.Admin(cores...).SetHealthPolicy(ctx, api.HealthPolicy{SuspectAfter: crowdedSuspectAfter}) // also disables that detection
+	s.report.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats, and the notice of a loss may take %v",
+		crowdedSuspectAfter, crowdedNoticeWithin))
+	// Also disables that detection.
+	_, err = testbed.Admin(cores...).SetHealthPolicy(ctx, api.HealthPolicy{SuspectAfter: crowdedSuspectAfter})
 	return err
 }
 
 // clusterConfig returns the settings in which the nodes differ from those of "hawser cluster init".
 func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	cfg = testbed.Config{Name: "node", Launch: s.launch, Settings: testbed.Settings{"admin.pprof": true}}
-	if interval := time.Duration(s.options.conns/pingsPerSecond) * time.Second; interval > time.Duration(config.Default().Edge.PingInterval) {
+	interval := time.Duration(s.options.conns/pingsPerSecond) * time.Second
+	if interval > time.Duration(config.Default().Edge.PingInterval) {
 		cfg.Settings["edge.ping_interval"] = min(interval, maxPingInterval)
 	}
 	if s.options.isCrowded() {
 		cfg.Settings["cluster.leader_timeout"] = crowdedLeaderTimeout
 		cfg.Settings["cluster.placement"] = "accept" // a node must not relay a part of its series
-		s.report.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, and non-core nodes and workers have a lower priority and GOMAXPROCS=1")
+		s.report.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, " +
+			"and non-core nodes and workers have a lower priority and GOMAXPROCS=1")
 	}
 	if s.options.centrifugoShare > 0 {
 		cfg.Settings["centrifugo.tenant"] = scaleTenant
@@ -100,7 +104,8 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 		}
 	}
 	if placement := cfg.Settings["cluster.placement"]; placement == nil || placement == "relay" {
-		s.report.addNote("a client that was relayed to a killed node counts as a disconnected survivor; use --set cluster.placement=accept to prevent relaying")
+		s.report.addNote("a client that was relayed to a killed node counts as a disconnected survivor; " +
+			"use --set cluster.placement=accept to prevent relaying")
 	}
 	if s.options.log != "" {
 		cfg.OnLog = func(node string, line []byte) { fmt.Fprintf(s.log, "%s %s\n", node, line) }
@@ -119,7 +124,12 @@ func (s *scaleRun) addNode(ctx context.Context, certificate testbed.Certificate)
 }
 
 // setUpNode configures another node with TLS for clients, and adds its addresses to the plan.
-func setUpNode(ctx context.Context, c *testbed.Cluster, certificate testbed.Certificate, plan *populationPlan) (*testbed.Node, error) {
+func setUpNode(
+	ctx context.Context,
+	c *testbed.Cluster,
+	certificate testbed.Certificate,
+	plan *populationPlan,
+) (*testbed.Node, error) {
 	n, err := c.SetUp(ctx, func(n *testbed.Node) testbed.Settings {
 		return testbed.Settings{
 			"edge.tls_cert_file": certificate.CertFile,
@@ -170,7 +180,8 @@ func (s *scaleRun) roles(ctx context.Context) (cores, others []*testbed.Node, er
 		return nil, nil, err
 	}
 	for _, n := range s.cluster.Nodes() {
-		if slices.ContainsFunc(all.Nodes, func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
+		if slices.ContainsFunc(all.Nodes,
+			func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
 			others = append(others, n)
 		} else {
 			cores = append(cores, n)
@@ -247,7 +258,9 @@ func (s *scaleRun) recordMemory(ctx context.Context, empty []nodeUsage) error {
 		s.record("memory per node", r)
 	}
 	if channels < minRemoteChannels && s.plan.SpareNodes > 0 {
-		s.report.addNote(fmt.Sprintf("heap_bytes_per_remote_channel is too high with fewer than %d channels, because it includes a fixed amount", minRemoteChannels))
+		s.report.addNote(fmt.Sprintf(
+			"heap_bytes_per_remote_channel is too high with fewer than %d channels, because it includes a fixed amount",
+			minRemoteChannels))
 	}
 	return nil
 }

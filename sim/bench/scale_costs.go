@@ -56,14 +56,18 @@ func (s *scaleRun) measureCosts(ctx context.Context) error {
 		return err
 	}
 	plan := s.plan
-	plan.First, plan.Clients, plan.Window, plan.SpareNodes = s.options.conns, min(costClients, s.options.conns), s.options.window, 0
+	plan.First = s.options.conns
+	plan.Clients = min(costClients, s.options.conns)
+	plan.Window = s.options.window
+	plan.SpareNodes = 0
 	s.progress("measuring the cost of operations with %d clients", plan.Clients)
 	p, err := newPopulation(plan)
 	if err != nil {
 		return err
 	}
 	defer p.close()
-	ctx, cancel := context.WithTimeoutCause(ctx, maxDuration+2*s.options.duration, fmt.Errorf("timed out after %v", maxDuration))
+	ctx, cancel := context.WithTimeoutCause(ctx, maxDuration+2*s.options.duration,
+		fmt.Errorf("timed out after %v", maxDuration))
 	defer cancel()
 	if err := p.clients.awaitAll(ctx, s.options.duration); err != nil {
 		return err
@@ -103,7 +107,11 @@ func (s *scaleRun) measureCosts(ctx context.Context) error {
 }
 
 // measureCPU returns how many CPUs all nodes and the given core nodes have used on average during the work.
-func (s *scaleRun) measureCPU(ctx context.Context, cores []*testbed.Node, work func() error) (all, ofCores float64, err error) {
+func (s *scaleRun) measureCPU(
+	ctx context.Context,
+	cores []*testbed.Node,
+	work func() error,
+) (all, ofCores float64, err error) {
 	before, err := s.readCPU(ctx, cores)
 	if err == nil {
 		err = work()
@@ -177,7 +185,11 @@ func (p *population) sender(command func(*roamer) *appv1.BatchRequest_Command) f
 
 func publishCommand(prefix string) func(*roamer) *appv1.BatchRequest_Command {
 	return func(client *roamer) *appv1.BatchRequest_Command {
-		request := &appv1.PublishRequest{Tenant: scaleTenant, Channel: costChannel(prefix, client, 0), Data: []byte("1")}
+		request := &appv1.PublishRequest{
+			Tenant:  scaleTenant,
+			Channel: costChannel(prefix, client, 0),
+			Data:    []byte("1"),
+		}
 		return &appv1.BatchRequest_Command{Body: &appv1.BatchRequest_Command_Publish{Publish: request}}
 	}
 }

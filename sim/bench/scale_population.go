@@ -110,7 +110,9 @@ func newPopulation(plan populationPlan) (*population, error) {
 		return nil, err
 	}
 	prefix, _ := plan.prefixes()
-	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, func(i int) string { return prefix + strconv.Itoa(plan.First+i) })
+	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, func(i int) string {
+		return prefix + strconv.Itoa(plan.First+i)
+	})
 	p.clients.spare.Store(int64(plan.SpareNodes))
 	p.clients.turns.Store(int64(plan.First))
 	p.clients.inSeries.Store(plan.InSeries)
@@ -132,20 +134,37 @@ func (p *population) openAccounts() {
 	_, prefix := p.plan.prefixes()
 	clients := slices.Clone(p.clients.all)
 	if p.plan.App != nil { // the members of a room must not connect together, or a server could combine their joins
-		rand.New(rand.NewPCG(1, 1)).Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
+		rand.New(rand.NewPCG(1, 1)).Shuffle(len(clients), func(i, j int) {
+			clients[i], clients[j] = clients[j], clients[i]
+		})
 	}
 	var room *scaleFeed
 	for i, client := range clients {
 		if i%p.plan.RoomSize == 0 {
-			room = &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: prefix + strconv.Itoa(p.plan.First+i), Class: ledger.Fire})}
+			room = &scaleFeed{
+				Feed: p.ledger.AddFeed(ledger.Feed{Name: prefix + strconv.Itoa(p.plan.First+i), Class: ledger.Fire}),
+			}
 			p.traffic.rooms = append(p.traffic.rooms, room)
 		}
-		personal := &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: client.channel, Class: ledger.History}), owner: client}
+		personal := &scaleFeed{
+			Feed:  p.ledger.AddFeed(ledger.Feed{Name: client.channel, Class: ledger.History}),
+			owner: client,
+		}
 		p.traffic.personal = append(p.traffic.personal, personal)
 		isCentrifugo := usesCentrifugo(p.plan.First+i, p.plan.CentrifugoShare)
-		owner := ledger.Client{Name: client.channel, Recovers: true, Warned: !isCentrifugo, NoticeWithin: p.plan.NoticeWithin}
+		owner := ledger.Client{
+			Name:         client.channel,
+			Recovers:     true,
+			Warned:       !isCentrifugo,
+			NoticeWithin: p.plan.NoticeWithin,
+		}
 		client.loop.mu.Lock()
-		client.audit = &audit{population: p, personal: personal.Open(owner), room: room.Open(owner), isCentrifugo: isCentrifugo}
+		client.audit = &audit{
+			population:   p,
+			personal:     personal.Open(owner),
+			room:         room.Open(owner),
+			isCentrifugo: isCentrifugo,
+		}
 		client.loop.mu.Unlock()
 	}
 }

@@ -144,7 +144,8 @@ func (s *scaleRun) startWorker(plan populationPlan) error {
 	if !s.options.isCrowded() {
 		return s.workers.start(s.launch, plan)
 	}
-	if err := s.options.schedule(func() error { return s.workers.start(withEnvironment(s.launch, "GOMAXPROCS=1"), plan) }); err != nil {
+	err := s.options.schedule(func() error { return s.workers.start(withEnvironment(s.launch, "GOMAXPROCS=1"), plan) })
+	if err != nil {
 		return err
 	}
 	return s.workers[len(s.workers)-1].process.LowerPriority()
@@ -179,9 +180,12 @@ func (s *scaleRun) awaitClients(ctx context.Context, want int) error {
 		if counts.Up > previous {
 			grew = time.Now()
 		}
-		if previous = counts.Up; time.Since(grew) > stallTimeout {
+		previous = counts.Up
+		if time.Since(grew) > stallTimeout {
 			counts, err = s.workers.call(ctx, orderCheck)
-			return errors.Join(fmt.Errorf("only %d of %d clients have connected; first error: %s", previous, s.options.conns, counts.FirstError), err)
+			return errors.Join(fmt.Errorf("only %d of %d clients have connected; first error: %s",
+				previous, s.options.conns, counts.FirstError),
+				err)
 		}
 		if time.Since(printed) > progressInterval {
 			s.progress("%d of %d clients are connected", counts.Up, s.options.conns)

@@ -28,7 +28,8 @@ func TestScaleRefusals(t *testing.T) {
 		"--centrifugo-share 33": {"--centrifugo-share", "33"},
 		"--centrifugo-share -1": {"--centrifugo-share", "-1"},
 	} {
-		if _, err := runBench(t, append([]string{"scale"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := runBench(t, append([]string{"scale"}, args...)...)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want an error about %s", args, err, want)
 		}
 	}
@@ -51,7 +52,8 @@ func TestCentrifugoShareReachesEveryNode(t *testing.T) {
 	}
 }
 
-// TestCentrifugoAudit checks the client's encoding against Centrifugo's own, through a reconnect that skips a publication.
+// TestCentrifugoAudit checks the client's encoding against Centrifugo's own, through a reconnect that skips
+// a publication.
 func TestCentrifugoAudit(t *testing.T) {
 	r, a := newAudited(t)
 	first := r.dialed(1, "127.0.0.1:1")
@@ -76,7 +78,9 @@ func TestCentrifugoAudit(t *testing.T) {
 	}
 	room := &protocol.Reply{Id: firstSubscribeID + 1, Subscribe: new(protocol.SubscribeResult)}
 	publication := func(n uint64) *protocol.Reply {
-		return &protocol.Reply{Push: &protocol.Push{Channel: "c", Pub: &protocol.Publication{Offset: 10 * n, Data: feed.Payload(n)}}}
+		return &protocol.Reply{
+			Push: &protocol.Push{Channel: "c", Pub: &protocol.Publication{Offset: 10 * n, Data: feed.Payload(n)}},
+		}
 	}
 	says(first, personal(0), room)
 	r.used(first)
@@ -89,14 +93,20 @@ func TestCentrifugoAudit(t *testing.T) {
 	commands := protocol.NewProtobufCommandDecoder(encodeCentrifugoHello(hello{"token", a.beginSubscriptions(second)}))
 	connect, _ := commands.Decode()
 	subscribe, _ := commands.Decode()
-	if s := subscribe.GetSubscribe(); connect.GetConnect().GetToken() != "token" || !s.GetRecover() || s.GetEpoch() != "e" || s.GetOffset() != 10 {
+	s := subscribe.GetSubscribe()
+	if connect.GetConnect().GetToken() != "token" || !s.GetRecover() || s.GetEpoch() != "e" || s.GetOffset() != 10 {
 		t.Errorf("got the commands %v and %v, want a token and recovery from offset 10 of epoch e", connect, subscribe)
 	}
 	says(second, personal(10), room, publication(2), publication(4))
 	if got, want := a.personal.Deliveries(), (ledger.Deliveries{Received: 3, Lost: 1}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	want := []cutGroup{{Node: first.visit.to, IsCentrifugo: true, Count: 1, FirstError: "unsubscribed from c by the server: code 2500"}}
+	want := []cutGroup{{
+		Node:         first.visit.to,
+		IsCentrifugo: true,
+		Count:        1,
+		FirstError:   "unsubscribed from c by the server: code 2500",
+	}}
 	if got := a.population.counts.Cuts; !slices.Equal(got, want) {
 		t.Errorf("got the disconnects %+v, want %+v", got, want)
 	}

@@ -96,8 +96,11 @@ func (s *scaleRun) upgrade(ctx context.Context) error {
 		args := []string{"cluster", "restart", "--upgrade"}
 		if s.options.isCrowded() {
 			args = append(args, "--force", "--batch", strconv.Itoa(max(1, runtime.NumCPU()/2)))
-			s.report.addNote("a batch of the upgrade has one node for every two CPUs, because more nodes would prolong each other's pauses")
-			s.report.addNote("the upgrade uses --force, because the lack of CPU time lowers the nodes' health for minutes")
+			s.report.addNote("a batch of the upgrade has one node for every two CPUs, " +
+				"because more nodes would prolong each other's pauses")
+			s.report.addNote(
+				"the upgrade uses --force, because the lack of CPU time lowers the nodes' health for minutes",
+			)
 		}
 		if err := s.cluster.Nodes()[0].Run(ctx, output, args...); err != nil {
 			return err
@@ -171,7 +174,8 @@ func (s *scaleRun) addCuts(r *Run, c scaleCounts) {
 			protocol = "centrifugo"
 		}
 		survivors[protocol] += group.Count
-		s.progress("%d %s clients of the surviving node at %v were disconnected; first error: %s", group.Count, protocol, group.Node, group.FirstError)
+		s.progress("%d %s clients of the surviving node at %v were disconnected; first error: %s",
+			group.Count, protocol, group.Node, group.FirstError)
 	}
 	r.add("disconnected_count", float64(all))
 	r.add("survivors_disconnected_hawser_count", float64(survivors["hawser"]))

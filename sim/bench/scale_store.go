@@ -66,7 +66,9 @@ func (s *scaleRun) storeBatch(ctx context.Context, api *app.Client, first int) e
 			Channel: "store." + strconv.Itoa((first+i)%storeChannels),
 			Data:    fmt.Appendf(nil, `"%0*d"`, s.options.payload-len(`""`), i),
 		}
-		request.Commands = append(request.Commands, &appv1.BatchRequest_Command{Body: &appv1.BatchRequest_Command_Publish{Publish: publish}})
+		request.Commands = append(request.Commands, &appv1.BatchRequest_Command{
+			Body: &appv1.BatchRequest_Command_Publish{Publish: publish},
+		})
 	}
 	return callBatch(ctx, api, &request)
 }

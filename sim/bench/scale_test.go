@@ -50,7 +50,9 @@ func TestAudit(t *testing.T) {
 						on = second
 					}
 					publication := &clientv1.Publication{Channel: "c", Seq: n, Data: feed.Payload(n)}
-					r.says(on, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: publication}})
+					r.says(on, &clientv1.ServerMessage{
+						Body: &clientv1.ServerMessage_Publication{Publication: publication},
+					})
 				}
 			}
 			a.population.ledger.Checkpoint(func(*ledger.Feed) bool { return true }).Close()
@@ -77,12 +79,19 @@ func newAudited(t *testing.T) (*roaming, *audit) {
 
 // acceptAudited simulates the server's responses up to the subscription to the personal channel.
 func (r *roaming) acceptAudited(p *peer, a *audit, seq uint64, recovered bool) {
-	personal := &clientv1.Subscribed{Channel: a.personal.Feed().Name, Position: &clientv1.Position{Incarnation: "i", Seq: seq}, Recovered: recovered}
+	personal := &clientv1.Subscribed{
+		Channel:   a.personal.Feed().Name,
+		Position:  &clientv1.Position{Incarnation: "i", Seq: seq},
+		Recovered: recovered,
+	}
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
 	r.loop.handleOpened(p)
 	r.loop.handleData(p, []byte(upgraded))
-	r.loop.handleData(p, messages(codec.Proto, &clientv1.ServerMessage{Id: 2, Body: &clientv1.ServerMessage_Subscribed{Subscribed: personal}}))
+	r.loop.handleData(p, messages(codec.Proto, &clientv1.ServerMessage{
+		Id:   2,
+		Body: &clientv1.ServerMessage_Subscribed{Subscribed: personal},
+	}))
 }
 
 // finishSubscribing confirms the subscription to the room.

@@ -12,7 +12,9 @@ import (
 func TestFanoutWithStalledReaders(t *testing.T) {
 	t.Parallel()
 	c := spawned(t)
-	r, err := runBench(t, append([]string{"fanout", "--conns", "20", "--duration", "100ms", "--bursts", "1,8", "--stall", "10%"}, urls(c)...)...)
+	r, err := runBench(t, append([]string{
+		"fanout", "--conns", "20", "--duration", "100ms", "--bursts", "1,8", "--stall", "10%",
+	}, urls(c)...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +47,9 @@ func TestBareEpollSpeaksJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Stop)
-	r, err := runBench(t, append([]string{"fanout", "--conns", "10", "--duration", "50ms", "--bursts", "4", "--protocol", "json"}, urls(c)...)...)
+	r, err := runBench(t, append([]string{
+		"fanout", "--conns", "10", "--duration", "50ms", "--bursts", "4", "--protocol", "json",
+	}, urls(c)...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +95,8 @@ func TestStalledReadersAreCut(t *testing.T) {
 			t.Fatalf("healthy peers: got %v, %v", complete, err)
 		}
 		sum := s.takeCounts()
-		if cut += sum.cut; sum.failed > 0 {
+		cut += sum.cut
+		if sum.failed > 0 {
 			t.Fatalf("%d healthy peers failed: %v", sum.failed, sum.firstError)
 		}
 	}

@@ -253,7 +253,8 @@ func (s *swarm) join(ctx context.Context, n int, channel func(int) string) (*tal
 	}
 	t := s.takeCounts()
 	if t.joined < n {
-		return t, fmt.Errorf("%w: %d of %d connections failed; first error: %w", errNoneJoined, t.failed, n, t.firstError)
+		return t, fmt.Errorf("%w: %d of %d connections failed; first error: %w",
+			errNoneJoined, t.failed, n, t.firstError)
 	}
 	return t, nil
 }

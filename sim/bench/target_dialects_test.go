@@ -15,8 +15,10 @@ func TestDialects(t *testing.T) {
 	for _, c := range []struct {
 		args, targets []string
 	}{
-		{[]string{"fanout", "--dialects", "centrifugo,pusher", "--channels", "2", "--nats", ""}, []string{"hawser", "hawser/centrifugo", "hawser/pusher"}},
-		{[]string{"fanout", "--dialects", "centrifugo", "--channels", "2", "--protocol", "json"}, []string{"hawser", "hawser/centrifugo"}},
+		{[]string{"fanout", "--dialects", "centrifugo,pusher", "--channels", "2", "--nats", ""},
+			[]string{"hawser", "hawser/centrifugo", "hawser/pusher"}},
+		{[]string{"fanout", "--dialects", "centrifugo", "--channels", "2", "--protocol", "json"},
+			[]string{"hawser", "hawser/centrifugo"}},
 	} {
 		r, err := runBench(t, append(c.args, "--spawn", "--conns", "10", "--duration", "20ms", "--bursts", "4")...)
 		if err != nil {
@@ -42,7 +44,8 @@ func TestDialectsRefusals(t *testing.T) {
 		`"ably"`:           {"--spawn", "--dialects", "ably"},
 		"at most once":     {"--spawn", "--dialects", "pusher,pusher"},
 	} {
-		if _, err := runBench(t, append([]string{"idle"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := runBench(t, append([]string{"idle"}, args...)...)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want an error that contains %s", args, err, want)
 		}
 	}

@@ -100,7 +100,8 @@ func (h *tlsHandshake) Write(b []byte) (int, error) {
 func followRecord(record *[]byte, b []byte) int {
 	size := tlsrecord.HeaderBytes
 	if len(*record) >= size {
-		if size = tlsrecord.RecordBytes(*record); len(*record) == size {
+		size = tlsrecord.RecordBytes(*record)
+		if len(*record) == size {
 			*record, size = (*record)[:0], tlsrecord.HeaderBytes
 		}
 	}
@@ -134,7 +135,8 @@ func (c *tlsClient) decrypt(l *loop, b []byte) (_ []byte, err error) {
 		if _, waiting := h.resume(); waiting {
 			return nil, nil
 		}
-		if c.handshake = nil; h.err != nil {
+		c.handshake = nil
+		if h.err != nil {
 			return nil, h.err
 		}
 		if err := c.records.Init(l.swarm.ciphers, h.state.CipherSuite, h.read, h.written); err != nil {
@@ -177,7 +179,8 @@ type negotiated struct {
 func (s *swarm) describeTLS() (text string) {
 	s.forEachLoop(func(l *loop) {
 		if n := l.negotiated; n.suite != 0 {
-			text = fmt.Sprintf("TLS 1.3 with %s and %s, without session resumption", n.group, tls.CipherSuiteName(n.suite))
+			text = fmt.Sprintf("TLS 1.3 with %s and %s, without session resumption",
+				n.group, tls.CipherSuiteName(n.suite))
 		}
 	})
 	return text

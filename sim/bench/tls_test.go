@@ -24,7 +24,10 @@ func TestTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(node.Stop)
-	target := []string{"fanout", "--url", "wss://" + node.Addrs.Edge + "/ws/demo", "--admin", "", "--nats", "", "--conns", "10", "--duration", "20ms", "--bursts", "4"}
+	target := []string{
+		"fanout", "--url", "wss://" + node.Addrs.Edge + "/ws/demo", "--admin", "", "--nats", "", "--conns", "10",
+		"--duration", "20ms", "--bursts", "4",
+	}
 	for _, flags := range [][]string{
 		{"--payload", "40000"}, // each message spans several records
 		{"--engine", "goroutine", "--key-exchange", "x25519mlkem768"},
@@ -35,7 +38,8 @@ func TestTLS(t *testing.T) {
 		}
 		wantValue(t, r.Runs[0], "deliveries_count", above)
 		wantValue(t, r.Runs[0], "lost_count", zero)
-		if notes := strings.Join(r.Notes, "\n"); !strings.Contains(notes, "TLS 1.3") || strings.Contains(notes, "MLKEM") != (len(flags) > 2) {
+		notes := strings.Join(r.Notes, "\n")
+		if !strings.Contains(notes, "TLS 1.3") || strings.Contains(notes, "MLKEM") != (len(flags) > 2) {
 			t.Errorf("%q: the notes do not name the key exchange: %q", flags, r.Notes)
 		}
 	}
@@ -61,7 +65,8 @@ func TestOtherProducts(t *testing.T) {
 	if bun == "" && centrifugo == "" {
 		t.Skip("set HAWSER_BENCH_BUN or HAWSER_BENCH_CENTRIFUGO to the path of the program")
 	}
-	r, err := runBench(t, "all", "--spawn", "--tls", "--bun", bun, "--centrifugo", centrifugo, "--conns", "20", "--duration", "50ms", "--bursts", "16")
+	r, err := runBench(t, "all", "--spawn", "--tls", "--bun", bun, "--centrifugo", centrifugo, "--conns", "20",
+		"--duration", "50ms", "--bursts", "16")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +94,8 @@ func TestInvalidTLSAndProductFlags(t *testing.T) {
 		"require --spawn":        {"--bun", "bun"},
 		"--centrifugo:":          {"--spawn", "--centrifugo", "./missing"},
 	} {
-		if _, err := runBench(t, append([]string{"idle"}, flags...)...); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := runBench(t, append([]string{"idle"}, flags...)...)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error that contains %q", flags, err, want)
 		}
 	}

@@ -68,7 +68,8 @@ length 30s
 // clients for three minutes. Use go test -artifacts to keep the trace.
 func TestChaos(t *testing.T) {
 	t.Parallel()
-	playChaos(t, programs(t), chaosClients+serverFaults, "cluster event", "evicted while running; the node keeps its connections and registers again", "nats error")
+	playChaos(t, programs(t), chaosClients+serverFaults, "cluster event",
+		"evicted while running; the node keeps its connections and registers again", "nats error")
 }
 
 // TestChaosEmbedded is like TestChaos, but uses embedded NATS servers, which crash together
@@ -77,7 +78,8 @@ func TestChaosEmbedded(t *testing.T) {
 	t.Parallel()
 	p := programs(t)
 	p.Embedded = true
-	playChaos(t, p, chaosClients+nodeFaults, "cluster event", "evicted while running; the node keeps its connections and registers again", "nats error", "nats server")
+	playChaos(t, p, chaosClients+nodeFaults, "cluster event",
+		"evicted while running; the node keeps its connections and registers again", "nats error", "nats server")
 }
 
 // playChaos runs a scenario and checks the invariants that it lists. The provoked parameter
@@ -87,9 +89,11 @@ func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 	// A client takes 10 s to detect a dead network path and then backs off for up to 20 s.
 	full := os.Getenv("HAWSER_SCALE") == "full"
 	if full {
-		text = strings.NewReplacer("length 50s", "length 3m", "length 30s", "length 3m").Replace(fmt.Sprintf(text, 1000, 50, 400, 100, 100, 33))
+		text = strings.NewReplacer("length 50s", "length 3m", "length 30s", "length 3m").
+			Replace(fmt.Sprintf(text, 1000, 50, 400, 100, 100, 33))
 	} else {
-		text = fmt.Sprintf(text, 25, 10, 15, 10, 25, 133) // same number of faults and messages per client as at full scale
+		// Same number of faults and messages per client as at full scale.
+		text = fmt.Sprintf(text, 25, 10, 15, 10, 25, 133)
 	}
 	s := parse(t, text)
 	gaps := newGapJudge(t, s)
@@ -118,7 +122,8 @@ func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 			}
 		case event.Note:
 			var line struct{ Level, Msg string }
-			if json.Unmarshal([]byte(e.Text), &line) == nil && line.Level == "ERROR" && !slices.Contains(provoked, line.Msg) {
+			if json.Unmarshal([]byte(e.Text), &line) == nil && line.Level == "ERROR" &&
+				!slices.Contains(provoked, line.Msg) {
 				t.Errorf("%s logged an error that no fault explains: %s", e.Node, e.Text)
 			}
 		}
@@ -126,17 +131,21 @@ func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 	if err := trace.Flush(); err != nil {
 		t.Error(err)
 	}
-	r.Checks = slices.DeleteFunc(r.Checks, func(c report.Check) bool { return !slices.Contains(s.Proves, c.ID) }) // the other invariants have deadlines
+	// The other invariants have deadlines.
+	r.Checks = slices.DeleteFunc(r.Checks, func(c report.Check) bool { return !slices.Contains(s.Proves, c.ID) })
 	wantUnbroken(t, r, s.Proves...)
-	t.Logf("%d subscriptions were resumed, %d of them recovered; gaps: %d of what was trimmed, %d of what the stream still held",
+	t.Logf("%d subscriptions were resumed, %d of them recovered; gaps: %d of what was trimmed, "+
+		"%d of what the stream still held",
 		gaps.resumed, gaps.whole, gaps.trimmed, gaps.owed)
 	if most := gaps.whole / 10_000; gaps.owed > most {
-		t.Errorf("%d gaps were reported of what the stream still held: want at most %d, one in ten thousand resumes", gaps.owed, most)
+		t.Errorf("%d gaps were reported of what the stream still held: want at most %d, one in ten thousand resumes",
+			gaps.owed, most)
 	}
 	// Nodes serve most recoveries from memory, so few clients miss publications that were
 	// trimmed from the stream. In a short run, there may be no such clients.
 	if gaps.resumed == 0 || full && gaps.trimmed == 0 {
-		t.Errorf("%d subscriptions were resumed and %d gaps reported: the faults had no effect", gaps.resumed, gaps.trimmed)
+		t.Errorf("%d subscriptions were resumed and %d gaps reported: the faults had no effect",
+			gaps.resumed, gaps.trimmed)
 	}
 	if late < wanted {
 		t.Errorf("%d publications were stored after the faults, want %d at least", late, wanted)

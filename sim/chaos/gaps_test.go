@@ -118,7 +118,8 @@ func (t *thread) judge(seqs []uint64, keep int) verdict {
 	for _, h := range t.holes {
 		switch beyond := h.weigh(seqs); {
 		case beyond > 0:
-			v.faults = append(v.faults, fmt.Sprintf("silent gap: after %d came %d, and the hole reported reaches from seq %d to %d only; %d publications are outside it",
+			v.faults = append(v.faults, fmt.Sprintf("silent gap: after %d came %d, "+
+				"and the hole reported reaches from seq %d to %d only; %d publications are outside it",
 				h.after, h.before, h.since.seq, h.from.seq, beyond))
 		case h.since.seq > 0 && h.since.epoch == h.from.epoch && h.sent < h.after+uint64(keep):
 			v.owed++
@@ -165,7 +166,13 @@ type gapJudge struct {
 }
 
 func newGapJudge(t *testing.T, s *scenario.Scenario) *gapJudge {
-	j := &gapJudge{t: t, keep: make(map[string]int), ledgers: make(map[string]*ledger), numbers: make(map[string]int), threads: make(map[string]map[string]*thread)}
+	j := &gapJudge{
+		t:       t,
+		keep:    make(map[string]int),
+		ledgers: make(map[string]*ledger),
+		numbers: make(map[string]int),
+		threads: make(map[string]map[string]*thread),
+	}
 	for i := range s.Clients {
 		crowd := &s.Clients[i]
 		for _, channel := range clients.Channels(s, crowd) {
@@ -228,7 +235,8 @@ func (j *gapJudge) take(e *event.Event) {
 			v := th.judge(j.ledgers[channel].due(e.At-deliverWithin), j.keep[channel])
 			j.faults, j.trimmed, j.owed = j.faults+len(v.faults), j.trimmed+v.trimmed, j.owed+v.owed
 			if v.owed > 0 {
-				j.t.Logf("%s on %s was told of gaps, and the stream held %d publications: %+v", e.Client, channel, j.keep[channel], th.holes)
+				j.t.Logf("%s on %s was told of gaps, and the stream held %d publications: %+v",
+					e.Client, channel, j.keep[channel], th.holes)
 			}
 			if len(v.faults) > 0 && j.faults <= 5 {
 				j.t.Errorf("%s on %s: %s", e.Client, channel, strings.Join(v.faults, "; "))
@@ -247,7 +255,12 @@ func (j *gapJudge) caughtUp() bool { return j.healed && j.away == 0 }
 // would be counted as lost.
 func TestCaughtUp(t *testing.T) {
 	const channel = "acme/news"
-	j := &gapJudge{t: t, ledgers: map[string]*ledger{channel: {}}, numbers: make(map[string]int), threads: make(map[string]map[string]*thread)}
+	j := &gapJudge{
+		t:       t,
+		ledgers: map[string]*ledger{channel: {}},
+		numbers: make(map[string]int),
+		threads: make(map[string]map[string]*thread),
+	}
 	at := time.Duration(0)
 	tell := func(kind event.Kind, id string, seq uint64) {
 		at += time.Second
@@ -315,8 +328,18 @@ func TestGapModel(t *testing.T) {
 		{"told up to the end", story{hear(1), gap(10, 60)}, "", 1, 0},
 		{"told, the end is missing", story{hear(1), gap(10, 50)}, "outside", 0, 0},
 		{"another stream", story{hear(1), hear(2), reborn, hear(4), hear(5), hear(6)}, "", 1, 0},
-		{"doubled after a gap", story{hear(1), hear(2), gap(20, 30), hear(2), hear(4), hear(5), hear(6)}, "doubled", 0, 1},
-		{"without positions", story{func(th *thread) { th.gap(position{}, position{}, 0) }, hear(1), hear(2), hear(3), hear(4), hear(5), hear(6)}, "has positions", 0, 0},
+		{"doubled after a gap",
+			story{hear(1), hear(2), gap(20, 30), hear(2), hear(4), hear(5), hear(6)}, "doubled", 0, 1},
+		{
+			"without positions",
+			story{
+				func(th *thread) { th.gap(position{}, position{}, 0) }, hear(1), hear(2), hear(3),
+				hear(4), hear(5), hear(6),
+			},
+			"has positions",
+			0,
+			0,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			th := new(thread)
@@ -324,11 +347,13 @@ func TestGapModel(t *testing.T) {
 				step(th)
 			}
 			v := th.judge(stored, keep)
-			if text := strings.Join(v.faults, "; "); (c.fault == "") != (text == "") || !strings.Contains(text, c.fault) {
+			text := strings.Join(v.faults, "; ")
+			if (c.fault == "") != (text == "") || !strings.Contains(text, c.fault) {
 				t.Errorf("got faults %q, want %q", text, c.fault)
 			}
 			if v.trimmed != c.trimmed || (v.owed != c.owed && c.fault == "") {
-				t.Errorf("got %d holes of what was trimmed and %d of what was not, want %d and %d", v.trimmed, v.owed, c.trimmed, c.owed)
+				t.Errorf("got %d holes of what was trimmed and %d of what was not, want %d and %d",
+					v.trimmed, v.owed, c.trimmed, c.owed)
 			}
 		})
 	}

@@ -28,7 +28,11 @@ func TestVerbs(t *testing.T) {
 
 // TestSettings verifies that a node reads back the intended configuration, including secrets.
 func TestSettings(t *testing.T) {
-	w := &world{scenario: &scenario.Scenario{Set: map[string]string{"edge.ping_interval": "20s", "channels": `[{pattern: "a.>", subscribe: allow}]`}}}
+	w := &world{
+		scenario: &scenario.Scenario{
+			Set: map[string]string{"edge.ping_interval": "20s", "channels": `[{pattern: "a.>", subscribe: allow}]`},
+		},
+	}
 	want, err := w.baseConfig(config.Default())
 	if err != nil {
 		t.Fatal(err)
@@ -69,8 +73,13 @@ settle 20s
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := []time.Duration{fit.Length, fit.Heal, fit.Settle, fit.Steps[0].At, fit.Steps[0].Jitter, fit.Steps[0].For, fit.Steps[1].Every}
-	want := []time.Duration{60 * time.Second, 40 * time.Second, 20 * time.Second, 12 * time.Second, 2 * time.Second, 4 * time.Second, 6 * time.Second}
+	got := []time.Duration{
+		fit.Length, fit.Heal, fit.Settle, fit.Steps[0].At, fit.Steps[0].Jitter, fit.Steps[0].For, fit.Steps[1].Every,
+	}
+	want := []time.Duration{
+		60 * time.Second, 40 * time.Second, 20 * time.Second, 12 * time.Second, 2 * time.Second,
+		4 * time.Second, 6 * time.Second,
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -26,7 +26,10 @@ func serve(t *testing.T) *node.Node {
 	t.Helper()
 	cfg := config.Default()
 	cfg.Node.DataDir, cfg.Node.DrainTimeout = t.TempDir(), time.Second
-	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.Edge.Listen = "127.0.0.1:0"
+	cfg.Admin.Listen = "127.0.0.1:0"
+	cfg.Cluster.Listen = "127.0.0.1:0"
+	cfg.NATS.Listen = "127.0.0.1:0"
 	cfg.Edge.PingInterval, cfg.Edge.PongTimeout = 500*time.Millisecond, 200*time.Millisecond
 	cfg.Edge.HeaderTimeout, cfg.Edge.CloseTimeout = 500*time.Millisecond, 200*time.Millisecond
 	cfg.NATS.RPCTimeout, cfg.Auth.AllowAnonymous = 200*time.Millisecond, true

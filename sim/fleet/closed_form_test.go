@@ -57,7 +57,8 @@ func TestStormQueue(t *testing.T) {
 		t.Errorf("99.9 %% were back after %.1f s, want %.1f to %.1f", got, least, 3*least)
 	}
 	if s.All == 0 || r.Away != 0 || r.SessionsLost != 0 {
-		t.Errorf("all back after %v, %d still away, %d sessions lost: want all back and none lost", s.All, r.Away, r.SessionsLost)
+		t.Errorf("all back after %v, %d still away, %d sessions lost: want all back and none lost",
+			s.All, r.Away, r.SessionsLost)
 	}
 	if r.Refused == 0 || r.LongestSlot > time.Minute {
 		t.Errorf("%d refused, longest slot %v: want some, and at most a minute", r.Refused, r.LongestSlot)
@@ -87,7 +88,8 @@ func TestDeploy(t *testing.T) {
 	c.Operations.DeploysPerDay, c.Operations.Upgrade = 4, false
 	moved := run(t, c)
 	if moved.Deploys != 1 || moved.Abnormal.Closes != 0 || moved.Moved < 40_000 {
-		t.Errorf("%d deploys, %d closed, %d moved: want 1, none, and all of 40000 at least once", moved.Deploys, moved.Abnormal.Closes, moved.Moved)
+		t.Errorf("%d deploys, %d closed, %d moved: want 1, none, and all of 40000 at least once",
+			moved.Deploys, moved.Abnormal.Closes, moved.Moved)
 	}
 	c.Operations.Moves = false
 	closed := run(t, c)

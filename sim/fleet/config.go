@@ -50,9 +50,11 @@ type Edge struct {
 	PongTimeout    time.Duration `json:"pong_timeout_ns"`  // time to wait for the pong
 	ResumeWindow   time.Duration `json:"resume_window_ns"` // how long a session can be resumed
 	DrainTimeout   time.Duration `json:"drain_timeout_ns"` // time limit for a graceful stop
-	DrainRate      int           `json:"drain_rate"`       // sessions moved per second during a drain; if 0, 2% of the node's sessions per second
-	Multiplexing   bool          `json:"multiplexing"`     // whether the nodes offer HTTP/2 or HTTP/3
-	BoundedPercent uint32        `json:"bounded_percent"`  // maximum load as a percentage of a node's weighted share; defaults to 125 if 0
+	// Sessions moved per second during a drain; if 0, 2% of the node's sessions per second.
+	DrainRate    int  `json:"drain_rate"`
+	Multiplexing bool `json:"multiplexing"` // whether the nodes offer HTTP/2 or HTTP/3
+	// Maximum load as a percentage of a node's weighted share; defaults to 125 if 0.
+	BoundedPercent uint32 `json:"bounded_percent"`
 }
 
 // Operations configures how the simulated cluster is deployed and operated.
@@ -211,16 +213,19 @@ const maxFull = 0.99
 // rate, or the CPU time of the core nodes.
 func (c Config) checkCapacity() error {
 	if most := int(maxFull * float64(c.Nodes) * float64(c.Edge.MaxConnections)); most > 0 && c.Conns > most {
-		return fmt.Errorf("fleet: Conns is %d, but must be at most %d (99%% of the capacity of %d nodes with Edge.MaxConnections %d); add nodes or raise the limit",
+		return fmt.Errorf("fleet: Conns is %d, but must be at most %d (99%% of the capacity of %d nodes with "+
+			"Edge.MaxConnections %d); add nodes or raise the limit",
 			c.Conns, most, c.Nodes, c.Edge.MaxConnections)
 	}
 	coming := c.attemptsPerSecond()
 	if most := float64(c.Nodes) * float64(c.Edge.AcceptRate); most > 0 && coming > maxFull*most {
-		return fmt.Errorf("fleet: Edge.AcceptRate %d is too low: %.0f clients connect per second at the busiest hour, but %d nodes accept only %.0f; set it to at least %.0f",
+		return fmt.Errorf("fleet: Edge.AcceptRate %d is too low: %.0f clients connect per second at the busiest "+
+			"hour, but %d nodes accept only %.0f; set it to at least %.0f",
 			c.Edge.AcceptRate, coming, c.Nodes, most, math.Ceil(coming/maxFull/float64(c.Nodes)))
 	}
 	if load := coming * c.coreTime().Seconds(); load > maxFull {
-		return fmt.Errorf("fleet: the subscriptions of %.0f new clients per second need %.0f%% of a core node's spare CPU time; raise Cores, or set CoreNodes to 0",
+		return fmt.Errorf("fleet: the subscriptions of %.0f new clients per second need %.0f%% of a core node's "+
+			"spare CPU time; raise Cores, or set CoreNodes to 0",
 			coming, 100*load)
 	}
 	return nil

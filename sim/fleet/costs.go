@@ -97,7 +97,8 @@ func DefaultCosts() Costs {
 
 // handshakeTime returns the interval at which a node completes queued handshakes.
 func (c *Config) handshakeTime(resumes bool) time.Duration {
-	each := c.Costs.Handshake + time.Duration(c.Subscriptions-1)*c.Costs.Subscribe // Handshake includes one subscription
+	// Handshake includes one subscription.
+	each := c.Costs.Handshake + time.Duration(c.Subscriptions-1)*c.Costs.Subscribe
 	if resumes {
 		each += c.Costs.Resume
 	}

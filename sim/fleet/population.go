@@ -125,7 +125,8 @@ func PopulationOf(name string) (Population, bool) {
 // validate returns an error for the first invalid field.
 func (p Population) validate() error {
 	if len(p.Kinds) == 0 || len(p.Kinds) > maxKinds {
-		return fmt.Errorf("fleet: the population has %d client kinds, but must have between 1 and %d", len(p.Kinds), maxKinds)
+		return fmt.Errorf("fleet: the population has %d client kinds, but must have between 1 and %d",
+			len(p.Kinds), maxKinds)
 	}
 	sum := 0.0
 	for _, k := range p.Kinds {
@@ -155,7 +156,8 @@ func (k Kind) validate() error {
 		{"network_gap (seconds)", k.NetworkGap.Seconds(), 0, 3600},
 	} {
 		if !(f.value >= f.least && f.value <= f.top) {
-			return fmt.Errorf("fleet: kind %q: %s is %v, but must be between %v and %v", k.Name, f.field, f.value, f.least, f.top)
+			return fmt.Errorf("fleet: kind %q: %s is %v, but must be between %v and %v",
+				k.Name, f.field, f.value, f.least, f.top)
 		}
 	}
 	for _, d := range []struct {

@@ -16,7 +16,11 @@ import (
 func TestReport_Forms(t *testing.T) {
 	r := run(t, small())
 	var text, page, data bytes.Buffer
-	for _, write := range []func() error{func() error { return r.WriteText(&text) }, func() error { return r.WriteHTML(&page) }, func() error { return r.WriteJSON(&data) }} {
+	for _, write := range []func() error{
+		func() error { return r.WriteText(&text) },
+		func() error { return r.WriteHTML(&page) },
+		func() error { return r.WriteJSON(&data) },
+	} {
 		if err := write(); err != nil {
 			t.Fatal(err)
 		}
@@ -34,15 +38,21 @@ func TestReport_Forms(t *testing.T) {
 	}
 	checkFormats(t, r, map[string][]string{"text": {"One sample"}, "html": {"One sample"}, "json": {"One sample"}})
 	var back Report
-	if err := json.Unmarshal(data.Bytes(), &back); err != nil || !back.Modelled || back.Closed != r.Closed || len(back.Windows) != 24 {
-		t.Errorf("read back: %v, modelled %v, closed %d, %d windows; want %d and 24", err, back.Modelled, back.Closed, len(back.Windows), r.Closed)
+	err := json.Unmarshal(data.Bytes(), &back)
+	if err != nil || !back.Modelled || back.Closed != r.Closed || len(back.Windows) != 24 {
+		t.Errorf("read back: %v, modelled %v, closed %d, %d windows; want %d and 24",
+			err, back.Modelled, back.Closed, len(back.Windows), r.Closed)
 	}
 }
 
 // checkFormats verifies that each format contains all assumptions and the given strings.
 func checkFormats(t *testing.T, r *Report, wants map[string][]string) {
 	t.Helper()
-	for format, write := range map[string]func(io.Writer) error{"text": r.WriteText, "html": r.WriteHTML, "json": r.WriteJSON} {
+	for format, write := range map[string]func(io.Writer) error{
+		"text": r.WriteText,
+		"html": r.WriteHTML,
+		"json": r.WriteJSON,
+	} {
 		var b strings.Builder
 		if err := write(&b); err != nil {
 			t.Fatal(err)

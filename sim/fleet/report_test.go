@@ -20,7 +20,14 @@ func TestCauses_MatchDefinition(t *testing.T) {
 }
 
 func TestFormatPercent(t *testing.T) {
-	for p, want := range map[float64]string{0: "0%", 0.0000584: "0.000058%", 0.002: "0.0020%", 0.09996: "0.10%", 36.4: "36%", 100: "100%"} {
+	for p, want := range map[float64]string{
+		0:         "0%",
+		0.0000584: "0.000058%",
+		0.002:     "0.0020%",
+		0.09996:   "0.10%",
+		36.4:      "36%",
+		100:       "100%",
+	} {
 		if got := formatPercent(p); got != want {
 			t.Errorf("formatPercent(%v) = %q, want %q", p, got, want)
 		}

@@ -45,7 +45,8 @@ func (f *fleet) beginUpgrade(i int) *upgrade {
 	d, n, e := &f.deploy, f.nodes[i], f.cfg.Edge
 	u, all := &upgrade{node: i}, 0
 	for kind, k := range f.cfg.Clients.Kinds {
-		count := min(n.online[kind], f.path.binomial(n.online[kind], k.uncarriedShare(e))+f.path.poisson(d.displaced[kind]))
+		count := min(n.online[kind],
+			f.path.binomial(n.online[kind], k.uncarriedShare(e))+f.path.poisson(d.displaced[kind]))
 		f.displace(kind, float64(count))
 		if f.cfg.Operations.Moves {
 			u.moving[kind] = f.path.binomial(count, k.moveShare())

@@ -30,10 +30,18 @@ func TestSameSeed(t *testing.T) {
 // TestFaults runs each verb of this tier in a separate scenario.
 func TestFaults(t *testing.T) {
 	steps := map[string]string{
-		"crash":    "crash random for 15s|crash random power for 15s|crash random disk=empty for 15s",
-		"cut":      "cut random <-> others for 20s|cut random -> others for 10s|cut random <-> clients for 20s|cut leader <-> others nats for 20s",
-		"throttle": "throttle random <-> clients for 20s", "nats-stop": "nats-stop for 15s", "drain": "drain n2 for 20s", "deploy": "deploy gap=2s", "join": "join", "leave": "leave n3",
-		"slow-pongs": "slow-pongs n2 for 20s", "weight": "weight n2 to=20", "rebalance": "weight n2 to=20\nat 30s rebalance",
+		"crash": "crash random for 15s|crash random power for 15s|crash random disk=empty for 15s",
+		"cut": "cut random <-> others for 20s|cut random -> others for 10s|cut random <-> clients for 20s|cut " +
+			"leader <-> others nats for 20s",
+		"throttle":     "throttle random <-> clients for 20s",
+		"nats-stop":    "nats-stop for 15s",
+		"drain":        "drain n2 for 20s",
+		"deploy":       "deploy gap=2s",
+		"join":         "join",
+		"leave":        "leave n3",
+		"slow-pongs":   "slow-pongs n2 for 20s",
+		"weight":       "weight n2 to=20",
+		"rebalance":    "weight n2 to=20\nat 30s rebalance",
 		"drop-clients": "drop-clients 50%|drop-clients 50% how=silent",
 	}
 	for _, v := range scenario.Verbs {
@@ -63,7 +71,13 @@ func TestHostile(t *testing.T) {
 	for _, kind := range []string{"no-backoff", "slow-reader", "never-pong", "twin-session"} {
 		t.Run(kind, func(t *testing.T) {
 			s := parse(t, small+"at 20s crash random for 15s\nlength 80s\nsettle 40s\n")
-			s.Clients = append(s.Clients, scenario.ClientGroup{Count: 6, Kind: kind, Channels: 2, Each: 2, History: true})
+			s.Clients = append(s.Clients, scenario.ClientGroup{
+				Count:    6,
+				Kind:     kind,
+				Channels: 2,
+				Each:     2,
+				History:  true,
+			})
 			for seed := range seeds(t, 3) {
 				clean(t, rehearse(t, s, seed, mutant{}))
 			}
@@ -89,7 +103,8 @@ func TestMutants(t *testing.T) {
 		{"nodes keep quiet about what they have lost", mutant{silentLoss: true}, []string{"I1", "I2"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := parse(t, small+"at 10s drop-clients all how=silent\nat 50s crash random for 10s\nat 70s purge-stream\nat 80s deploy gap=1s\nlength 3m\nsettle 40s\n")
+			s := parse(t, small+"at 10s drop-clients all how=silent\nat 50s crash random for 10s\n"+
+				"at 70s purge-stream\nat 80s deploy gap=1s\nlength 3m\nsettle 40s\n")
 			var broken []string
 			for seed := range uint64(20) {
 				for _, check := range rehearse(t, s, seed, c.mutant).Checks {

@@ -45,7 +45,8 @@ func clean(t *testing.T, r *report.Result) {
 	t.Helper()
 	for _, c := range r.Checks {
 		if c.Count > 0 {
-			t.Errorf("seed %d: %s %s: %d of %d, the first at %s: %s", r.Seed, c.ID, c.Title, c.Count, c.Judged, c.Broken[0].At, c.Broken[0].Text)
+			t.Errorf("seed %d: %s %s: %d of %d, the first at %s: %s",
+				r.Seed, c.ID, c.Title, c.Count, c.Judged, c.Broken[0].At, c.Broken[0].Text)
 		}
 	}
 }
@@ -81,7 +82,8 @@ func TestNoFault(t *testing.T) {
 			}
 		}
 		for _, id := range []string{"I1", "I2", "I3", "I4", "I6", "I7", "I10", "I11", "L1", "L2", "L5", "R1"} {
-			if i := slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.ID == id }); r.Checks[i].Judged == 0 {
+			i := slices.IndexFunc(r.Checks, func(c report.Check) bool { return c.ID == id })
+			if r.Checks[i].Judged == 0 {
 				t.Errorf("seed %d: %s has judged nothing", seed, id)
 			}
 		}
@@ -91,7 +93,8 @@ func TestNoFault(t *testing.T) {
 // TestLongHeartbeat verifies that a silently dropped socket does not count as a leak before
 // its node can detect the failure.
 func TestLongHeartbeat(t *testing.T) {
-	s := parse(t, small+"set edge.ping_interval 5m\nset edge.pong_timeout 30s\nat 10s drop-clients 50% how=silent\nlength 1m\nsettle 20s\n")
+	s := parse(t, small+"set edge.ping_interval 5m\nset edge.pong_timeout 30s\nat 10s drop-clients 50% how=silent\n"+
+		"length 1m\nsettle 20s\n")
 	for seed := range seeds(t, 3) {
 		clean(t, rehearse(t, s, seed, mutant{}))
 	}
@@ -100,7 +103,8 @@ func TestLongHeartbeat(t *testing.T) {
 // TestBatch verifies that the nodes in a deploy batch restart together.
 func TestBatch(t *testing.T) {
 	for batch := 1; batch <= 2; batch++ {
-		s := parse(t, "nodes 5\n"+small[len("nodes 3\n"):]+fmt.Sprintf("at 10s deploy n1 n2 n3 n4 batch=%d gap=2s\nlength 70s\nsettle 40s\n", batch))
+		s := parse(t, "nodes 5\n"+small[len("nodes 3\n"):]+
+			fmt.Sprintf("at 10s deploy n1 n2 n3 n4 batch=%d gap=2s\nlength 70s\nsettle 40s\n", batch))
 		for seed := range seeds(t, 3) {
 			r := rehearse(t, s, seed, mutant{})
 			clean(t, r)

@@ -38,8 +38,14 @@ func newJetStream(t *testing.T, keeps int) *jetStream {
 	if j.js, err = jetstream.New(j.nc); err != nil {
 		t.Fatal(err)
 	}
-	if j.stream, err = j.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"pub.>"}, MaxMsgsPerSubject: int64(keeps),
-		AllowDirect: true, RePublish: &jetstream.RePublish{Source: "pub.>", Destination: "live.>"}}); err != nil {
+	j.stream, err = j.js.CreateStream(t.Context(), jetstream.StreamConfig{
+		Name:              "S",
+		Subjects:          []string{"pub.>"},
+		MaxMsgsPerSubject: int64(keeps),
+		AllowDirect:       true,
+		RePublish:         &jetstream.RePublish{Source: "pub.>", Destination: "live.>"},
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	if j.live, err = j.nc.SubscribeSync("live.>"); err != nil {
@@ -52,7 +58,11 @@ func newJetStream(t *testing.T, keeps int) *jetStream {
 // subscribers would receive it.
 func (j *jetStream) add(subject, id, data string) (m streams.Message, again bool) {
 	j.t.Helper()
-	ack, err := j.js.PublishMsg(j.t.Context(), &nats.Msg{Subject: subject, Data: []byte(data), Header: nats.Header{nats.MsgIdHdr: {id}}})
+	ack, err := j.js.PublishMsg(j.t.Context(), &nats.Msg{
+		Subject: subject,
+		Data:    []byte(data),
+		Header:  nats.Header{nats.MsgIdHdr: {id}},
+	})
 	if err != nil {
 		j.t.Fatal(err)
 	}
@@ -125,14 +135,21 @@ func TestStreamIsLikeJetStream(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		subject, id := subjects[r.IntN(3)], fmt.Sprint("id", step-r.IntN(2)) // the last subject never receives a message
+		// The last subject never receives a message.
+		subject, id := subjects[r.IntN(3)], fmt.Sprint("id", step-r.IntN(2))
 		got, gotAgain := model.add(now, "", subject, id, fmt.Append(nil, step))
 		want, wantAgain := real.add(subject, id, fmt.Sprint(step))
 		if got.Seq != want.Seq || got.Prev != want.Prev || gotAgain != wantAgain {
-			t.Fatalf("step %d, %s on %s: got number %d after %d, again %v, want %d after %d, %v", step, id, subject, got.Seq, got.Prev, gotAgain, want.Seq, want.Prev, wantAgain)
+			t.Fatalf("step %d, %s on %s: got number %d after %d, again %v, want %d after %d, %v",
+				step, id, subject, got.Seq, got.Prev, gotAgain, want.Seq, want.Prev, wantAgain)
 		}
 		for _, q := range []streams.Query{
-			{Seq: 1 + r.Uint64N(model.last+2), NextFor: subjects[r.IntN(4)], Batch: 1 + r.IntN(4), MaxBytes: streams.PageBytes},
+			{
+				Seq:      1 + r.Uint64N(model.last+2),
+				NextFor:  subjects[r.IntN(4)],
+				Batch:    1 + r.IntN(4),
+				MaxBytes: streams.PageBytes,
+			},
 			{Seq: 1 + r.Uint64N(model.last+2), Batch: 1 + r.IntN(9), MaxBytes: streams.PageBytes},
 			{MultiLast: subjects[r.IntN(4):], Batch: 9, MaxBytes: streams.PageBytes},
 		} {
@@ -148,7 +165,8 @@ func TestStreamIsLikeJetStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		if model.firstSeq() != info.State.FirstSeq || model.last != info.State.LastSeq {
-			t.Fatalf("step %d: got %d to %d, want %d to %d", step, model.firstSeq(), model.last, info.State.FirstSeq, info.State.LastSeq)
+			t.Fatalf("step %d: got %d to %d, want %d to %d",
+				step, model.firstSeq(), model.last, info.State.FirstSeq, info.State.LastSeq)
 		}
 	}
 }

@@ -55,7 +55,8 @@ func TestTable(t *testing.T) {
 	}
 	for _, m := range mutants {
 		if rows[m.name] == "" {
-			t.Errorf("%s has no row for the mutant %s: run go test -tags slow ./sim/mutant -run TestHunt -mutants %s -rewrite -timeout 0", designFile, m.name, m.name)
+			t.Errorf("%s has no row for the mutant %s: run go test -tags slow ./sim/mutant -run TestHunt -mutants %s "+
+				"-rewrite -timeout 0", designFile, m.name, m.name)
 		}
 		delete(rows, m.name)
 	}

@@ -48,9 +48,11 @@ var findings = regexp.MustCompile(`--- FAIL: TestSchedules/seed=(\d+)|violation 
 // playSchedules returns the guarantees that each seed from first to last has violated.
 func (p *program) playSchedules(t *testing.T, first, last int) map[int][]string {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), p.path+clusteredSuffix, "-test.run=^TestSchedules$", "-test.parallel="+strconv.Itoa(*jobs),
+	command := exec.CommandContext(t.Context(), p.path+clusteredSuffix, "-test.run=^TestSchedules$",
+		"-test.parallel="+strconv.Itoa(*jobs),
 		"-first-seed", strconv.Itoa(first), "-schedules", strconv.Itoa(last-first+1))
-	command.Env = append(os.Environ(), choice+"="+p.mutant, "TMPDIR="+t.TempDir()) // the logs of failed schedules are not needed
+	// The logs of failed schedules are not needed.
+	command.Env = append(os.Environ(), choice+"="+p.mutant, "TMPDIR="+t.TempDir())
 	out, err := command.CombinedOutput()
 	matches := findings.FindAllStringSubmatch(string(out), -1)
 	if err != nil && len(matches) == 0 {

@@ -65,7 +65,8 @@ func offset(p token.Pos) int { return int(p) - 1 }
 // enclosing is the function whose body has the text, or nil.
 func enclosing(file *ast.File, from, to int) *ast.FuncDecl {
 	for _, d := range file.Decls {
-		if fn, ok := d.(*ast.FuncDecl); ok && fn.Body != nil && offset(fn.Body.Lbrace) < from && to <= offset(fn.End()) {
+		fn, ok := d.(*ast.FuncDecl)
+		if ok && fn.Body != nil && offset(fn.Body.Lbrace) < from && to <= offset(fn.End()) {
 			return fn
 		}
 	}
@@ -80,7 +81,8 @@ func (m *mutant) branch(fn *ast.FuncDecl, name string) (string, error) {
 			arguments = append(arguments, n.Name)
 		}
 		if len(field.Names) == 0 || slices.Contains(arguments, "_") {
-			return "", fmt.Errorf("%s: %s has a parameter without a name: a mutant cannot be called with it", m.file, fn.Name.Name)
+			return "", fmt.Errorf("%s: %s has a parameter without a name: a mutant cannot be called with it",
+				m.file, fn.Name.Name)
 		}
 	}
 	call := name + "(" + strings.Join(arguments, ", ") + ")"

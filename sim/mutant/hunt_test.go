@@ -77,7 +77,8 @@ func build(t *testing.T, program string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(t.Context(), "go", "build", "-overlay", list, "-ldflags=-s -w", "-o", program, "./edge/cmd/hawser")
+	command := exec.CommandContext(t.Context(), "go", "build", "-overlay", list, "-ldflags=-s -w",
+		"-o", program, "./edge/cmd/hawser")
 	command.Dir = root
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -168,7 +169,8 @@ func (m *mutant) hunt(t *testing.T, ill, sound *program) string {
 						t.Errorf("%s on %s, seed %d: %v breaks without the mutant too", on.scenario, on.tier, s, also)
 					}
 				}
-				return fmt.Sprintf("| `%s` | %s | `%s`, %s | %s | %d |", m.name, m.breaks, on.scenario, on.tier, strings.Join(found[seed], ", "), seed)
+				return fmt.Sprintf("| `%s` | %s | `%s`, %s | %s | %d |",
+					m.name, m.breaks, on.scenario, on.tier, strings.Join(found[seed], ", "), seed)
 			}
 		}
 	}

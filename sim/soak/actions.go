@@ -37,7 +37,8 @@ func (r *run) perform(ctx context.Context, s Step) error {
 	case Join: // another node joins
 		action = r.join
 	case ChangeClass: // two channels exchange their classes, one node at a time unless the settings are stored
-		if action = r.changeClass; r.config.has(StoredSettings) {
+		action = r.changeClass
+		if r.config.has(StoredSettings) {
 			action, disruptive = r.exchangeClasses, false
 		}
 	case Pause: // one node is stopped with SIGSTOP
@@ -123,7 +124,8 @@ func (r *run) exceptDirectMessages(s Step) (end func()) {
 func (r *run) exceptFailure(nodes ...*testbed.Node) (end func()) {
 	return r.ledger.Except(ledger.Exception{
 		Loss: func(c ledger.Client, _ *ledger.Feed, node string) bool {
-			return !c.Warned && (node == "" || slices.ContainsFunc(nodes, func(n *testbed.Node) bool { return n.ID == node }))
+			return !c.Warned &&
+				(node == "" || slices.ContainsFunc(nodes, func(n *testbed.Node) bool { return n.ID == node }))
 		},
 		Lead: cutOffLead,
 	})
@@ -169,7 +171,8 @@ func (r *run) upgradeAndWatch(ctx context.Context, n *testbed.Node) error {
 	disconnected := r.watchConnections(func(m *member) bool { return !r.mayCloseForGap(m) })
 	u, err := r.upgrade(ctx, n)
 	if all := disconnected(); err == nil && len(all) > u.Closed && u.PauseMs < idlePause.Milliseconds() {
-		r.ledger.Report("P4", "the upgrade of %s reports %d closed connections, but has disconnected %q", n.ID, u.Closed, all)
+		r.ledger.Report("P4", "the upgrade of %s reports %d closed connections, but has disconnected %q",
+			n.ID, u.Closed, all)
 	}
 	return err
 }
@@ -212,7 +215,8 @@ func (r *run) join(ctx context.Context, _ Step) error {
 	if err != nil {
 		return err
 	}
-	if n.Settings["channels"] = r.rules(); r.config.has(StoredSettings) {
+	n.Settings["channels"] = r.rules()
+	if r.config.has(StoredSettings) {
 		omitStoredKeys(n)
 	}
 	defer r.addResidents(n)
@@ -309,7 +313,8 @@ func (r *run) cutLinks(ctx context.Context, s Step) error {
 func (r *run) cutRegion(ctx context.Context, s Step) error {
 	mend := r.cut(ctx, nil, []string{"east"}, []string{"west"})
 	err := r.diagnosed(ctx, faultOf(checkup.LinkRunbook), func() error { return r.holdPartition(ctx, s) })
-	if mend(); err != nil {
+	mend()
+	if err != nil {
 		return err
 	}
 	return r.awaitLinks(ctx)
@@ -337,7 +342,8 @@ func (r *run) fillDisk(ctx context.Context, s Step) error {
 		if s.During == Upgrade {
 			held.During = "" // only the node with the full disk is upgraded
 		}
-		if err := r.diagnosed(ctx, faultOf("disk-full", n), func() error { return r.hold(ctx, held) }); err != nil || s.During != Upgrade {
+		err := r.diagnosed(ctx, faultOf("disk-full", n), func() error { return r.hold(ctx, held) })
+		if err != nil || s.During != Upgrade {
 			return err
 		}
 		attempt, cancel := context.WithTimeout(ctx, settleTimeout)

@@ -34,17 +34,24 @@ func startLoginProxy() *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request struct{ Meta string }
 		user := r.Header.Get("X-User")
-		if json.NewDecoder(r.Body).Decode(&request) != nil || user == "" || user == refusedUser || r.URL.Path == "/refresh" && request.Meta != user {
+		if json.NewDecoder(r.Body).Decode(&request) != nil || user == "" || user == refusedUser ||
+			r.URL.Path == "/refresh" && request.Meta != user {
 			fmt.Fprint(w, `{"disconnect":{"code":4500,"reason":"unknown user"}}`)
 			return
 		}
-		fmt.Fprintf(w, `{"result":{"user":%q,"meta":%[1]q,"expire_at":%d}}`, user, time.Now().Add(proxyLoginTime).Unix())
+		fmt.Fprintf(w, `{"result":{"user":%q,"meta":%[1]q,"expire_at":%d}}`,
+			user, time.Now().Add(proxyLoginTime).Unix())
 	}))
 }
 
 func (r *run) loginProxySettings() (all []testbed.Settings) {
 	for _, kind := range []string{"connect", "refresh"} {
-		all = append(all, testbed.Settings{"type": kind, "url": r.loginProxy.URL + "/" + kind, "emulated_headers": []string{"X-User"}, "include_meta": true})
+		all = append(all, testbed.Settings{
+			"type":             kind,
+			"url":              r.loginProxy.URL + "/" + kind,
+			"emulated_headers": []string{"X-User"},
+			"include_meta":     true,
+		})
 	}
 	return all
 }

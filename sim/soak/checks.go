@@ -90,7 +90,8 @@ func (r *run) awaitTraffic(ctx context.Context, selects func(*ledger.Feed) bool)
 // their loss. Checking before the next fault keeps that fault's notices from hiding an earlier loss.
 func (r *run) check(ctx context.Context, selects func(*ledger.Feed) bool, timeout time.Duration) error {
 	c := r.ledger.Checkpoint(selects)
-	if awaitCheckpoint(ctx, c, timeout); ctx.Err() != nil {
+	awaitCheckpoint(ctx, c, timeout)
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	c.Close()
@@ -152,15 +153,18 @@ func (r *run) checkConnectionCounts(ctx context.Context) {
 			var m testbed.Metrics
 			r.require(ctx, "P8", func() (err error) {
 				if m, err = n.Metrics(ctx); err == nil && m.Sum("hawser_actors_connections") > 0 {
-					return fmt.Errorf("%s has %v connections after all clients have left", n.ID, m.Sum("hawser_actors_connections"))
+					return fmt.Errorf("%s has %v connections after all clients have left",
+						n.ID, m.Sum("hawser_actors_connections"))
 				}
 				return err
 			})
 			r.require(ctx, "P3", func() (err error) {
 				m, err = n.Metrics(ctx)
 				opened := m.Sum("hawser_actors_opened_total") + m[`hawser_node_upgrade_connections{outcome="carried"}`]
-				if closed := m.Sum("hawser_actors_closed_total") + m.Sum("hawser_actors_connections"); err == nil && opened != closed {
-					return fmt.Errorf("%s has opened or inherited %v connections, but accounts for %v", n.ID, opened, closed)
+				closed := m.Sum("hawser_actors_closed_total") + m.Sum("hawser_actors_connections")
+				if err == nil && opened != closed {
+					return fmt.Errorf("%s has opened or inherited %v connections, but accounts for %v",
+						n.ID, opened, closed)
 				}
 				return err
 			})

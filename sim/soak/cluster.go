@@ -73,7 +73,8 @@ func (r *run) open(ctx context.Context) (err error) {
 		return err
 	}
 	for _, g := range r.regions {
-		if err := retry(ctx, func() error { return testbed.DisableJitterDetector(ctx, testbed.Admin(g.Nodes()...)) }); err != nil {
+		err := retry(ctx, func() error { return testbed.DisableJitterDetector(ctx, testbed.Admin(g.Nodes()...)) })
+		if err != nil {
 			return err
 		}
 	}
@@ -148,7 +149,8 @@ func (r *run) addClientNodes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(all.Nodes, func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
+		if !slices.ContainsFunc(all.Nodes,
+			func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
 			return fmt.Errorf("%s has not joined as a client of the core nodes", n.ID)
 		}
 	}
@@ -286,7 +288,10 @@ func (r *run) rules() (all []testbed.Settings) {
 func (r *run) linkRegions(ctx context.Context) error {
 	invitation, err := testbed.Admin(r.regions[0].Nodes()...).InviteRegion(ctx, api.InviteRegion{})
 	if err == nil {
-		_, err = testbed.Admin(r.regions[1].Nodes()...).LinkRegion(ctx, api.LinkRegion{URL: invitation.URL, Token: invitation.Token})
+		_, err = testbed.Admin(r.regions[1].Nodes()...).LinkRegion(ctx, api.LinkRegion{
+			URL:   invitation.URL,
+			Token: invitation.Token,
+		})
 	}
 	return err
 }

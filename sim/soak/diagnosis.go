@@ -14,7 +14,9 @@ import (
 
 // unrelatedFindings lists the runbook sections whose findings a run causes without any fault. It keeps sending invalid
 // credentials and dropping clients, registers a tenant in only one region, and the machine's disk may be low on space.
-var unrelatedFindings = []string{"clients-are-turned-away", "api-calls-fail", "clients-are-lost", checkup.TenantsRunbook, "disk-full"}
+var unrelatedFindings = []string{
+	"clients-are-turned-away", "api-calls-fail", "clients-are-lost", checkup.TenantsRunbook, "disk-full",
+}
 
 func faultOf(runbook string, nodes ...*testbed.Node) testbed.Fault {
 	f := testbed.Fault{Runbook: runbook}
@@ -27,7 +29,9 @@ func faultOf(runbook string, nodes ...*testbed.Node) testbed.Fault {
 // diagnosed runs during, and meanwhile checks that "hawser doctor" names the fault. It returns when both are done.
 func (r *run) diagnosed(ctx context.Context, fault testbed.Fault, during func() error) error {
 	nodes := r.regions[0].Nodes()
-	i := slices.IndexFunc(nodes, func(n *testbed.Node) bool { return fault.Runbook != "" || !slices.Contains(fault.Nodes, n.ID) })
+	i := slices.IndexFunc(nodes, func(n *testbed.Node) bool {
+		return fault.Runbook != "" || !slices.Contains(fault.Nodes, n.ID)
+	})
 	if i < 0 || r.config.Combination == nil {
 		return during() // no node is left to ask, or the run only measures
 	}

@@ -28,7 +28,8 @@ type call struct {
 	request        proto.Message
 }
 
-// entrances lists all entrances except for the outbox. If a run has no Combination, it uses only the HTTP API with protobuf.
+// entrances lists all entrances except for the outbox. If a run has no Combination, it uses only the HTTP
+// API with protobuf.
 var entrances = []*entrance{
 	{name: "the HTTP API with protobuf", credential: apiKey, carries: anyFeed, send: (*link).sendProtobuf},
 	{name: "the HTTP API with JSON", credential: apiKey, carries: anyFeed, send: (*link).sendJSON},
@@ -38,10 +39,27 @@ var entrances = []*entrance{
 	{name: "gRPC-Web", credential: apiKey, carries: anyFeed, send: (*link).sendGRPCWeb},
 	{name: "Connect", credential: apiKey, carries: anyFeed, send: (*link).sendConnect},
 	{name: "the Centrifugo API", credential: apiKey, carries: fitsCentrifugo, send: (*link).sendCentrifugo},
-	{name: "the Centrifugo API on the client port", credential: apiKey, carries: fitsCentrifugo, send: (*link).sendCentrifugo, onClientPort: true},
-	{name: "the Centrifugo API with its own key", credential: centrifugoKey, carries: fitsCentrifugo, send: (*link).sendCentrifugo},
+	{
+		name:         "the Centrifugo API on the client port",
+		credential:   apiKey,
+		carries:      fitsCentrifugo,
+		send:         (*link).sendCentrifugo,
+		onClientPort: true,
+	},
+	{
+		name:       "the Centrifugo API with its own key",
+		credential: centrifugoKey,
+		carries:    fitsCentrifugo,
+		send:       (*link).sendCentrifugo,
+	},
 	{name: "the Pusher API", credential: pusherSecret, carries: fitsPusher, send: (*link).sendPusher},
-	{name: "the Pusher API on the client port", credential: pusherSecret, carries: fitsPusher, send: (*link).sendPusher, onClientPort: true},
+	{
+		name:         "the Pusher API on the client port",
+		credential:   pusherSecret,
+		carries:      fitsPusher,
+		send:         (*link).sendPusher,
+		onClientPort: true,
+	},
 	{name: "the NATS subject hw.app", credential: natsPassword, carries: anyFeed, send: (*link).sendNATSCall},
 	{name: "the NATS subject hw.pub", credential: natsPassword, carries: fitsStream, send: (*link).sendNATSStored},
 	{name: "the NATS subject hw.fire", credential: natsPassword, carries: fitsFire, send: (*link).sendNATSFire},

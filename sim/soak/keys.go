@@ -77,7 +77,14 @@ func (k keys) without(other keys) keys {
 
 // token returns a connection token.
 func (k keys) token(tenant, user string, grants ...string) string {
-	token, err := auth.Mint(auth.MintOptions{Tenant: tenant, User: user, Subscribe: grants, Secret: k[signingSecret], TTL: 24 * time.Hour, Now: time.Now()})
+	token, err := auth.Mint(auth.MintOptions{
+		Tenant:    tenant,
+		User:      user,
+		Subscribe: grants,
+		Secret:    k[signingSecret],
+		TTL:       24 * time.Hour,
+		Now:       time.Now(),
+	})
 	if err != nil {
 		panic(fmt.Sprintf("soak: cannot sign a token for %s of %s: %v", user, tenant, err))
 	}
@@ -136,14 +143,19 @@ func (g *region) setKeys(ctx context.Context, tenant string, to keys) error {
 	}
 	g.keys.registered[tenant] = to
 	settings := testbed.Settings{
-		"auth":     testbed.Settings{"hmac_secret": to[signingSecret]},
-		"api_keys": []testbed.Settings{{"name": "backend", "hash": fmt.Sprintf("%x", sha256.Sum256([]byte(to[apiKey])))}},
+		"auth": testbed.Settings{"hmac_secret": to[signingSecret]},
+		"api_keys": []testbed.Settings{{
+			"name": "backend",
+			"hash": fmt.Sprintf("%x", sha256.Sum256([]byte(to[apiKey]))),
+		}},
 	}
 	if tenant == mainTenant {
 		settings["pusher"] = pusherApp(to)
 	}
 	if password := to[natsPassword]; password != noPassword {
-		settings["nats"] = testbed.Settings{"credentials": []testbed.Settings{{"name": "backend", "hash": tenants.HashNATSPassword(password).Reveal()}}}
+		settings["nats"] = testbed.Settings{
+			"credentials": []testbed.Settings{{"name": "backend", "hash": tenants.HashNATSPassword(password).Reveal()}},
+		}
 	}
 	return retry(ctx, func() error {
 		outcome, err := testbed.Admin(g.Nodes()...).PutTenant(ctx, tenant, settings)

@@ -55,7 +55,13 @@ func (l *link) sendBatch(ctx context.Context, c call) error {
 
 func (l *link) sendBroadcast(ctx context.Context, c call) error {
 	p := c.request.(*appv1.PublishRequest)
-	request := &appv1.BroadcastRequest{Tenant: p.Tenant, Channels: []string{p.Channel}, Event: p.Event, Data: p.Data, IdempotencyKey: p.IdempotencyKey}
+	request := &appv1.BroadcastRequest{
+		Tenant:         p.Tenant,
+		Channels:       []string{p.Channel},
+		Event:          p.Event,
+		Data:           p.Data,
+		IdempotencyKey: p.IdempotencyKey,
+	}
 	var response appv1.BroadcastResponse
 	err := l.callAPI(ctx, "broadcast", request, &response)
 	if err == nil && response.Failed > 0 {
@@ -65,7 +71,13 @@ func (l *link) sendBroadcast(ctx context.Context, c call) error {
 }
 
 // post sends a request and reads the response. It returns an *app.Error unless the status is 200.
-func (l *link) post(ctx context.Context, t *http.Transport, path string, body []byte, header http.Header) (*http.Response, []byte, error) {
+func (l *link) post(
+	ctx context.Context,
+	t *http.Transport,
+	path string,
+	body []byte,
+	header http.Header,
+) (*http.Response, []byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, l.url()+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
@@ -87,7 +99,8 @@ func (l *link) bearerHeader(contentType string) http.Header {
 }
 
 func (l *link) sendJSON(ctx context.Context, c call) error {
-	_, _, err := l.post(ctx, l.http1, "/v1/"+c.method, codec.AppendMessage(nil, c.request), l.bearerHeader("application/json"))
+	_, _, err := l.post(ctx, l.http1, "/v1/"+c.method, codec.AppendMessage(nil, c.request),
+		l.bearerHeader("application/json"))
 	return err
 }
 
@@ -154,8 +167,10 @@ func (l *link) sendCentrifugo(ctx context.Context, c call) error {
 
 func (l *link) sendPusher(ctx context.Context, c call) error {
 	p := c.request.(*appv1.PublishRequest)
-	path, body := "/apps/"+c.tenant+"/events", fmt.Appendf(nil, `{"name":%q,"channel":%q,"data":%q}`, p.Event, p.Channel, p.Data)
-	query := fmt.Sprintf("auth_key=%s&auth_timestamp=%d&auth_version=1.0&body_md5=%x", c.tenant, time.Now().Unix(), md5.Sum(body))
+	path := "/apps/" + c.tenant + "/events"
+	body := fmt.Appendf(nil, `{"name":%q,"channel":%q,"data":%q}`, p.Event, p.Channel, p.Data)
+	query := fmt.Sprintf("auth_key=%s&auth_timestamp=%d&auth_version=1.0&body_md5=%x",
+		c.tenant, time.Now().Unix(), md5.Sum(body))
 	signature := subscriber.SignPusher(l.secret, "POST\n"+path+"\n"+query)
 	_, _, err := l.post(ctx, l.http1, path+"?"+query+"&auth_signature="+signature, body, http.Header{})
 	return err

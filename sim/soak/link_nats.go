@@ -59,7 +59,10 @@ func (l *link) requestNATS(ctx context.Context, m *nats.Msg) error {
 }
 
 func (l *link) sendNATSCall(ctx context.Context, c call) error {
-	return l.requestNATS(ctx, &nats.Msg{Subject: "hw.app." + c.tenant + "." + c.method, Data: codec.AppendMessage(nil, c.request)})
+	return l.requestNATS(ctx, &nats.Msg{
+		Subject: "hw.app." + c.tenant + "." + c.method,
+		Data:    codec.AppendMessage(nil, c.request),
+	})
 }
 
 func (l *link) sendNATSStored(ctx context.Context, c call) error {
@@ -87,5 +90,9 @@ func (l *link) sendNATSFire(ctx context.Context, c call) error {
 }
 
 func natsPublication(prefix string, p *appv1.PublishRequest) *nats.Msg {
-	return &nats.Msg{Subject: prefix + p.Tenant + "." + p.Channel, Data: p.Data, Header: nats.Header{"Hw-Event": {p.Event}}}
+	return &nats.Msg{
+		Subject: prefix + p.Tenant + "." + p.Channel,
+		Data:    p.Data,
+		Header:  nats.Header{"Hw-Event": {p.Event}},
+	}
 }

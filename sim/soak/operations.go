@@ -80,14 +80,19 @@ func (r *run) changeClass(ctx context.Context, s Step) error {
 		if err := apply(ctx, n); err != nil || n != nodes[0] || len(nodes) == 1 {
 			return err
 		}
-		isUnchanged := func(f *ledger.Feed) bool { return f.Class == ledger.Fire && !strings.Contains(f.Name, "/switch-") }
+		isUnchanged := func(f *ledger.Feed) bool {
+			return f.Class == ledger.Fire && !strings.Contains(f.Name, "/switch-")
+		}
 		if err := errors.Join(r.awaitHealthy(ctx), r.awaitTraffic(ctx, isUnchanged)); err != nil {
 			return err
 		}
 		r.require(ctx, "P16", func() error {
 			checkup, err := testbed.Admin(nodes...).Checkup(ctx)
-			if err == nil && !slices.ContainsFunc(checkup.Findings, func(f api.Finding) bool { return strings.Contains(f.What, "channels") }) {
-				return fmt.Errorf("the checkup does not report that the channel rules of %s differ: %v", n.ID, checkup.Findings)
+			if err == nil &&
+				!slices.ContainsFunc(checkup.Findings,
+					func(f api.Finding) bool { return strings.Contains(f.What, "channels") }) {
+				return fmt.Errorf("the checkup does not report that the channel rules of %s differ: %v",
+					n.ID, checkup.Findings)
 			}
 			return err
 		})
@@ -182,7 +187,11 @@ func (r *run) running(s Step) *testbed.Node {
 }
 
 func (r *run) block(ctx context.Context, s Step) error {
-	request := &appv1.BlockRequest{Tenant: mainTenant, User: r.newName("blocked-"), ForMs: uint64((24 * time.Hour).Milliseconds())}
+	request := &appv1.BlockRequest{
+		Tenant: mainTenant,
+		User:   r.newName("blocked-"),
+		ForMs:  uint64((24 * time.Hour).Milliseconds()),
+	}
 	return r.revoke(ctx, visitor{user: request.User}, func() error {
 		return retry(ctx, func() error {
 			return r.call(ctx, r.regions[0], r.running(s), mainTenant, "block", request, nil)
@@ -192,7 +201,9 @@ func (r *run) block(ctx context.Context, s Step) error {
 
 func (r *run) rotateSecret(ctx context.Context, _ Step) error {
 	leaked := r.regions[0].keys.of(mainTenant)
-	return r.revoke(ctx, visitor{keys: leaked}, func() error { return r.replaceTenantKeys(ctx, signingSecret, pusherSecret) })
+	return r.revoke(ctx, visitor{keys: leaked}, func() error {
+		return r.replaceTenantKeys(ctx, signingSecret, pusherSecret)
+	})
 }
 
 func (r *run) revokeKey(ctx context.Context, _ Step) error {
@@ -200,7 +211,13 @@ func (r *run) revokeKey(ctx context.Context, _ Step) error {
 }
 
 // race starts one subscriber after another, each on a new channel, and calls then as soon as it has subscribed.
-func (r *run) race(ctx context.Context, prefix string, kinds []subscriber.Kind, v visitor, then func(context.Context, *feed)) {
+func (r *run) race(
+	ctx context.Context,
+	prefix string,
+	kinds []subscriber.Kind,
+	v visitor,
+	then func(context.Context, *feed),
+) {
 	ctx, cancel := context.WithTimeout(ctx, raceTime)
 	defer cancel()
 	for round := 0; round < raceRounds && ctx.Err() == nil; round++ {
@@ -216,7 +233,10 @@ func (r *run) race(ctx context.Context, prefix string, kinds []subscriber.Kind, 
 }
 
 func (r *run) subscribeAndPublish(ctx context.Context, _ Step) error {
-	kinds := slices.DeleteFunc(slices.Clone(r.config.Kinds), func(k subscriber.Kind) bool { return k == subscriber.HTTP }) // see addClients
+	// See addClients.
+	kinds := slices.DeleteFunc(slices.Clone(r.config.Kinds), func(k subscriber.Kind) bool {
+		return k == subscriber.HTTP
+	})
 	r.race(ctx, "live.", kinds, visitor{}, func(ctx context.Context, f *feed) { r.publishNext(ctx, f) })
 	return nil
 }
@@ -247,7 +267,8 @@ func (r *run) takeOver(ctx context.Context, _ Step) error {
 		r.addClient(r.busy, subscriber.Plain, visitor{user: user, session: older.Session()})
 		r.require(ctx, "P2", func() error {
 			if older.Disconnects() == before {
-				return fmt.Errorf("%s is still connected after another connection has resumed its session", older.Account)
+				return fmt.Errorf("%s is still connected after another connection has resumed its session",
+					older.Account)
 			}
 			return nil
 		})
@@ -262,7 +283,8 @@ func (r *run) absence(ctx context.Context, s Step) error {
 	if err := awaitOnline(ctx, clients); err != nil {
 		return err
 	}
-	ticks.Sleep(ctx, time.Duration(1.5*shortRetention/r.config.Rate*float64(time.Second))) // the busy channel drops publications
+	// The busy channel drops publications.
+	ticks.Sleep(ctx, time.Duration(1.5*shortRetention/r.config.Rate*float64(time.Second)))
 	for _, m := range clients {
 		m.SetAway(true)
 		defer m.SetAway(false)

@@ -76,7 +76,8 @@ func (r *run) addFeed(g *region, tenant, channel string, properties ledger.Feed)
 	return f
 }
 
-// visitor describes a client. Its zero value is a client in the feed's region, with a valid token that grants the channel.
+// visitor describes a client. Its zero value is a client in the feed's region, with a valid token that
+// grants the channel.
 type visitor struct {
 	region    *region
 	user      string
@@ -158,7 +159,8 @@ func (r *run) addClients(f *feed, v visitor) (all []*member) {
 		case f.Class == ledger.State && !kind.IsSDK():
 		case f.tenant != mainTenant && !kind.IsNative():
 		case kind == subscriber.Pusher && f.channel == directChannel:
-		case kind == subscriber.HTTP && f.Class == ledger.Fire && v.forbidden == "": // P15's exceptions assume one node per client
+		case kind == subscriber.HTTP && f.Class == ledger.Fire && v.forbidden == "":
+			// P15's exceptions assume one node per client.
 		default:
 			all = append(all, r.addClient(f, kind, v))
 		}
@@ -201,7 +203,9 @@ func (r *run) populateEvenly(ctx context.Context) {
 // populateCombination starts clients of each kind on each sort of channel that the features allow.
 func (r *run) populateCombination() {
 	g := r.regions[0]
-	history, fire, state := ledger.Feed{Class: ledger.History}, ledger.Feed{Class: ledger.Fire}, ledger.Feed{Class: ledger.State}
+	history := ledger.Feed{Class: ledger.History}
+	fire := ledger.Feed{Class: ledger.Fire}
+	state := ledger.Feed{Class: ledger.State}
 	r.busy, r.private = r.addFeed(g, mainTenant, "feed.0", history), r.addFeed(g, mainTenant, privateChannel, history)
 	r.busy.aim, r.private.aim, r.sharedKeyed = around, through, r.private
 	r.addFeed(g, mainTenant, "live.0", fire).aim = around

@@ -54,7 +54,11 @@ func (r *run) probes(n *testbed.Node, k tenantKeys) (all []probe) {
 	for _, e := range entrances {
 		if i := slices.IndexFunc(feeds, e.carries); i >= 0 && k.keys[e.credential] != "" {
 			l := r.linkTo(g, route{e, n, k.tenant, k.keys[e.credential]})
-			all = append(all, probe{e.name, func(ctx context.Context) error { return l.send(ctx, feeds[i].call(1)) }, l})
+			all = append(all, probe{
+				e.name,
+				func(ctx context.Context) error { return l.send(ctx, feeds[i].call(1)) },
+				l,
+			})
 		}
 	}
 	if k.keys[signingSecret] != "" {
@@ -68,7 +72,12 @@ func (r *run) probes(n *testbed.Node, k tenantKeys) (all []probe) {
 }
 
 // visit connects an SDK to a node, and then calls act unless it is nil.
-func (r *run) visit(ctx context.Context, n *testbed.Node, k tenantKeys, act func(context.Context, *client.Client) error) error {
+func (r *run) visit(
+	ctx context.Context,
+	n *testbed.Node,
+	k tenantKeys,
+	act func(context.Context, *client.Client) error,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	cfg := r.sdkConfig(k.tenant, func() keys { return k.keys })
@@ -116,7 +125,8 @@ func (r *run) checkAccepted(ctx context.Context, valid ...tenantKeys) {
 		for _, k := range valid {
 			for _, p := range r.probes(n, k) {
 				if err := retry(ctx, func() error { return p.try(ctx) }); err != nil && ctx.Err() == nil {
-					r.ledger.Report("P16", "%s does not accept a valid credential of the tenant %s through %s: %v", n.ID, k.tenant, p.entrance, err)
+					r.ledger.Report("P16", "%s does not accept a valid credential of the tenant %s through %s: %v",
+						n.ID, k.tenant, p.entrance, err)
 					return
 				}
 			}
@@ -156,7 +166,8 @@ func (r *run) expectRejection(ctx context.Context, n *testbed.Node, k invalidKey
 	case err == nil:
 		r.reportAccepted(n, k, p)
 	case hasStatus && k.guarantee == ledger.Revocation && refusal.Code != http.StatusUnauthorized:
-		r.ledger.Report(k.guarantee, "%s did not reject a revoked credential through %s with status 401: %v", n.ID, p.entrance, err)
+		r.ledger.Report(k.guarantee, "%s did not reject a revoked credential through %s with status 401: %v",
+			n.ID, p.entrance, err)
 	default:
 		return true
 	}
@@ -164,7 +175,8 @@ func (r *run) expectRejection(ctx context.Context, n *testbed.Node, k invalidKey
 }
 
 func (r *run) reportAccepted(n *testbed.Node, k invalidKeys, p probe) {
-	r.ledger.Report(k.guarantee, "%s has accepted %s credential for the tenant %s through %s", n.ID, k.owner, k.tenant, p.entrance)
+	r.ledger.Report(k.guarantee, "%s has accepted %s credential for the tenant %s through %s",
+		n.ID, k.owner, k.tenant, p.entrance)
 }
 
 // watchInvalid presents invalid keys to every node until the end of the step. It bypasses the load
@@ -196,14 +208,15 @@ func (r *run) checkRefusedPublications(ctx context.Context, n *testbed.Node) {
 		channels = append(channels, screenedChat)
 	}
 	r.require(ctx, ledger.Availability, func() error {
-		err := r.visit(ctx, n, tenantKeys{mainTenant, r.regions[0].keys.of(mainTenant)}, func(ctx context.Context, sdk *client.Client) error {
-			for _, channel := range channels {
-				if _, err := sdk.PublishWith(ctx, channel, []byte("1"), client.PublishOptions{}); err == nil {
-					r.ledger.Report(ledger.Authorization, "%s has let a client publish on %s", n.ID, channel)
+		err := r.visit(ctx, n, tenantKeys{mainTenant, r.regions[0].keys.of(mainTenant)},
+			func(ctx context.Context, sdk *client.Client) error {
+				for _, channel := range channels {
+					if _, err := sdk.PublishWith(ctx, channel, []byte("1"), client.PublishOptions{}); err == nil {
+						r.ledger.Report(ledger.Authorization, "%s has let a client publish on %s", n.ID, channel)
+					}
 				}
-			}
-			return ctx.Err()
-		})
+				return ctx.Err()
+			})
 		if err != nil {
 			return fmt.Errorf("%s does not respond to a client's publications: %w", n.ID, err)
 		}

@@ -98,8 +98,15 @@ func (f *feed) call(n uint64) call {
 }
 
 // call calls the application API of one node with the tenant's current key.
-func (r *run) call(ctx context.Context, g *region, n *testbed.Node, tenant, method string, request, response proto.Message) error {
-	return r.linkTo(g, route{entrances[0], n, tenant, g.keys.of(tenant)[apiKey]}).callAPI(ctx, method, request, response)
+func (r *run) call(
+	ctx context.Context,
+	g *region,
+	n *testbed.Node,
+	tenant, method string,
+	request, response proto.Message,
+) error {
+	return r.linkTo(g, route{entrances[0], n, tenant, g.keys.of(tenant)[apiKey]}).
+		callAPI(ctx, method, request, response)
 }
 
 func (r *run) newPublishingClient(f *feed) (*client.Client, error) {
@@ -132,7 +139,8 @@ func publishAsClient(ctx context.Context, sdk *client.Client, f *feed) {
 	if sdk.Connect(ctx) != nil {
 		return
 	}
-	if _, err := sdk.PublishWith(ctx, f.channel, f.Payload(f.Begin()), client.PublishOptions{Event: subscriber.Event}); err == nil {
+	_, err := sdk.PublishWith(ctx, f.channel, f.Payload(f.Begin()), client.PublishOptions{Event: subscriber.Event})
+	if err == nil {
 		f.Confirm("")
 	}
 }

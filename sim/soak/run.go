@@ -32,19 +32,20 @@ const (
 // run holds the state of one call to Run.
 type run struct {
 	// Immutable once the clients have started.
-	config                     Config
-	dir                        string
-	certificate                testbed.Certificate
-	tls                        *tls.Config // for clients; nil without TLS
-	regions                    []*region
-	database                   *postgres.Server // nil without an outbox
-	network                    *proxy.Network
-	loginProxy                 *httptest.Server // nil without the feature CentrifugoLogin
-	rawBackend                 *httptest.Server // nil without the feature RawPaths
-	ledger                     ledger.Ledger
-	disconnects                *disconnects
-	busy, private              *feed // feeds with history, in a run with a Combination
-	sharedKeyed                *feed // a feed with history of a tenant that uses the shared keys, in a run with a Combination
+	config        Config
+	dir           string
+	certificate   testbed.Certificate
+	tls           *tls.Config // for clients; nil without TLS
+	regions       []*region
+	database      *postgres.Server // nil without an outbox
+	network       *proxy.Network
+	loginProxy    *httptest.Server // nil without the feature CentrifugoLogin
+	rawBackend    *httptest.Server // nil without the feature RawPaths
+	ledger        ledger.Ledger
+	disconnects   *disconnects
+	busy, private *feed // feeds with history, in a run with a Combination
+	// A feed with history of a tenant that uses the shared keys, in a run with a Combination.
+	sharedKeyed                *feed
 	balancer, clients, traffic *group
 	fail                       context.CancelCauseFunc
 
@@ -178,7 +179,8 @@ func (r *run) connect(ctx context.Context) error {
 			r.balance(g, n)
 		}
 		// In a Combination, this publication would stay at the start of the stream and simplify every recovery.
-		if r.config.Combination == nil && !r.publishNext(warmUp, r.newFeed(g, mainTenant, "feed.ready", ledger.Feed{})) {
+		if r.config.Combination == nil &&
+			!r.publishNext(warmUp, r.newFeed(g, mainTenant, "feed.ready", ledger.Feed{})) {
 			return fmt.Errorf("the cluster does not accept publications: %w", context.Cause(warmUp))
 		}
 	}
@@ -197,7 +199,8 @@ func (r *run) connect(ctx context.Context) error {
 func awaitOnline(ctx context.Context, all []*member) error {
 	offline := slices.Clone(all)
 	return retry(ctx, func() error {
-		if offline = slices.DeleteFunc(offline, (*member).IsOnline); len(offline) == 0 {
+		offline = slices.DeleteFunc(offline, (*member).IsOnline)
+		if len(offline) == 0 {
 			return nil
 		}
 		return fmt.Errorf("%d clients are not subscribed, including %s", len(offline), offline[0].Account)
@@ -222,7 +225,8 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 		if err := r.followSchedule(ctx); err != nil && ctx.Err() == nil {
 			return nil, err
 		}
-		if r.traffic.stop(); ctx.Err() == nil {
+		r.traffic.stop()
+		if ctx.Err() == nil {
 			result.Stalled = r.checkLastPublication(ctx)
 		}
 	}
@@ -239,7 +243,9 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 	}
 	result.Relayed = r.relayed
 	result.Violations, _ = r.ledger.Violations()
-	result.LongestPause, result.ReportedPeak, result.Elapsed = r.longestPause, int(r.reportedPeak.Load()), time.Since(r.began)
+	result.LongestPause = r.longestPause
+	result.ReportedPeak = int(r.reportedPeak.Load())
+	result.Elapsed = time.Since(r.began)
 	return result, nil
 }
 
@@ -323,7 +329,8 @@ func (r *run) dropLoop(ctx context.Context) {
 	for r.config.DropEvery > 0 && ticks.Sleep(ctx, r.config.DropEvery) {
 		all := r.permitted()
 		for tried := 0; tried < len(all) && !r.acting.Load(); tried++ {
-			if next = (next + 1) % len(all); (all[next].Kind.IsSDK() || r.config.Combination != nil) && all[next].Drop() {
+			next = (next + 1) % len(all)
+			if (all[next].Kind.IsSDK() || r.config.Combination != nil) && all[next].Drop() {
 				r.drops.Add(1)
 				break
 			}

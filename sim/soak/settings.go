@@ -42,7 +42,9 @@ func (r *run) changeSettings(ctx context.Context, args []string, revoked ...keys
 	for _, n := range r.regions[0].Nodes() {
 		urls = append(urls, "http://"+n.Admin)
 	}
-	output, err := r.runProgram(ctx, slices.Concat([]string{"config"}, args, []string{"--admin", strings.Join(urls, ",")})...)
+	output, err := r.runProgram(ctx, slices.Concat([]string{"config"}, args, []string{
+		"--admin", strings.Join(urls, ","),
+	})...)
 	if err != nil {
 		return err
 	}
@@ -150,7 +152,8 @@ func (r *run) rotateKeys(ctx context.Context, _ Step) error {
 // changeKeys makes the given shared keys the valid ones, with "hawser config" or with a reload of each node.
 func (r *run) changeKeys(ctx context.Context, revoked keys, valid ...keys) error {
 	g := r.regions[0]
-	if r.acceptKeys(g.settings, valid...); r.config.has(StoredSettings) {
+	r.acceptKeys(g.settings, valid...)
+	if r.config.has(StoredSettings) {
 		return r.applySettings(ctx, revoked)
 	}
 	for _, n := range g.Nodes() {
@@ -164,7 +167,8 @@ func (r *run) changeKeys(ctx context.Context, revoked keys, valid ...keys) error
 		defer cancel()
 		for _, k := range r.sharedKeys(revoked) {
 			for _, p := range r.probes(n, k) {
-				_ = ticks.Await(reloading, pollInterval, func() bool { return p.try(ctx) != nil }) // revokeShared reports a failure
+				// revokeShared reports a failure.
+				_ = ticks.Await(reloading, pollInterval, func() bool { return p.try(ctx) != nil })
 			}
 		}
 	})

@@ -26,7 +26,8 @@ func TestRate(t *testing.T) {
 		r := &Result{Config: Config{Kinds: []subscriber.Kind{subscriber.Plain}}}
 		l.fill(r, nil, nil)
 		crash := r.Causes[slices.Index(disconnectCauses, Crash)]
-		if r.Disconnects != 1 || r.Peak != 1 || math.Abs(r.Rate-0.5) > 1e-9 || crash.Rate != r.Rate || crash.ReconnectP99 != time.Second {
+		if r.Disconnects != 1 || r.Peak != 1 || math.Abs(r.Rate-0.5) > 1e-9 || crash.Rate != r.Rate ||
+			crash.ReconnectP99 != time.Second {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -60,14 +61,16 @@ func TestCombine(t *testing.T) {
 		}
 		steps := cfg.Combination.Steps
 		shorter := Combine(seed, 2).Combination
-		if !slices.Equal(shorter.Steps, steps[:max(2, len(shorter.Steps))]) || !slices.Equal(shorter.Features, cfg.Combination.Features) {
+		if !slices.Equal(shorter.Steps, steps[:max(2, len(shorter.Steps))]) ||
+			!slices.Equal(shorter.Features, cfg.Combination.Features) {
 			t.Errorf("seed %d: a shorter run selects %+v, want the beginning of %+v", seed, shorter, cfg.Combination)
 		}
 		for _, f := range cfg.Combination.Features {
 			features[f] = true
 		}
 		for _, s := range steps {
-			if actions[s.Action] = true; !cfg.allows(s.Action) || !cfg.allows(s.During) {
+			actions[s.Action] = true
+			if !cfg.allows(s.Action) || !cfg.allows(s.During) {
 				t.Errorf("seed %d: the features do not allow %v", seed, s)
 			}
 		}

@@ -30,12 +30,15 @@ func (p pair) String() string { return fmt.Sprintf("%s (%s)", p.action, p.condit
 var alternatives = []Feature{Tenants, TLS, ShortRetention, StoredSettings, CoreNodes, ExternalNATS}
 
 // faults lists the actions that take a node or a link out of service, or add a node. The other actions are operations.
-var faults = []Cause{Upgrade, Restart, Join, ChangeClass, Pause, Crash, FullDisk, CutLink, Isolate, CutRegion, CrashNATS, LoseQuorum}
+var faults = []Cause{
+	Upgrade, Restart, Join, ChangeClass, Pause, Crash, FullDisk, CutLink, Isolate, CutRegion, CrashNATS, LoseQuorum,
+}
 
 // pairsOf returns the pairs that one step of a run covers.
 func pairsOf(c Config, s Step) (all []pair) {
 	for _, action := range []Cause{s.Action, s.During} {
-		if action == "" || action == StoreSettings || action == Upgrade && s.Action == FullDisk { // that upgrade is refused
+		if action == "" || action == StoreSettings || action == Upgrade && s.Action == FullDisk {
+			// That upgrade is refused.
 			continue
 		}
 		all = append(all, pair{alone, "with any features", action})
@@ -120,6 +123,7 @@ func TestSuiteCoverage(t *testing.T) {
 	}
 	if len(missing) > 0 {
 		run, gain := propose(missing)
-		t.Errorf("Suite does not cover %d pairs, of which the run %v would cover %d: %v", len(missing), run, gain, slices.Collect(maps.Keys(missing)))
+		t.Errorf("Suite does not cover %d pairs, of which the run %v would cover %d: %v",
+			len(missing), run, gain, slices.Collect(maps.Keys(missing)))
 	}
 }

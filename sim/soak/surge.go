@@ -66,7 +66,8 @@ func (r *run) nextNode(f *feed, isRetry bool) *testbed.Node {
 		return affected
 	}
 	nodes := f.region.Nodes()
-	if f.turn++; f.aim == around && nodes[f.turn%len(nodes)] == affected {
+	f.turn++
+	if f.aim == around && nodes[f.turn%len(nodes)] == affected {
 		f.turn++
 	}
 	return nodes[f.turn%len(nodes)]

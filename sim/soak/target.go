@@ -58,7 +58,8 @@ func (r *run) aimAtTarget(ctx context.Context, s Step) (Step, error) {
 
 // hasRole returns false if the node does not respond.
 func hasRole(ctx context.Context, n *testbed.Node, role Target) bool {
-	if metric := map[Target]string{CoreNode: "hawser_fabric_client_nodes", Worker: "hawser_app_outbox_active"}[role]; metric != "" {
+	metric := map[Target]string{CoreNode: "hawser_fabric_client_nodes", Worker: "hawser_app_outbox_active"}[role]
+	if metric != "" {
 		metrics, err := n.Metrics(ctx)
 		return err == nil && metrics.Sum(metric) > 0
 	}

@@ -38,11 +38,13 @@ func inBubble(f func()) (err error) {
 		done = true
 	}}}, nil, nil, nil)
 	if !flag.Parsed() {
-		if err := flag.CommandLine.Parse(nil); err != nil { // prevent package testing from parsing the program's arguments
+		if err := flag.CommandLine.Parse(nil); err != nil {
+			// Prevent package testing from parsing the program's arguments.
 			return err
 		}
 	}
-	for _, name := range []string{"test.testlogfile", "test.bench", "test.skip"} { // these flags may have been set if the program runs under "go test"
+	// These flags may have been set if the program runs under "go test".
+	for _, name := range []string{"test.testlogfile", "test.bench", "test.skip"} {
 		f := flag.Lookup(name)
 		value := f.Value.String()
 		defer func() { err = errors.Join(err, f.Value.Set(value)) }()
@@ -78,7 +80,17 @@ func (standIn) StopCPUProfile()                             {}
 func (standIn) StartTestLog(io.Writer)                      {}
 func (standIn) StopTestLog() error                          { return nil }
 func (standIn) WriteProfileTo(string, io.Writer, int) error { return nil }
-func (standIn) CoordinateFuzzing(time.Duration, int64, time.Duration, int64, int, []corpusEntry, []reflect.Type, string, string) error {
+func (standIn) CoordinateFuzzing(
+	time.Duration,
+	int64,
+	time.Duration,
+	int64,
+	int,
+	[]corpusEntry,
+	[]reflect.Type,
+	string,
+	string,
+) error {
 	return nil
 }
 func (standIn) RunFuzzWorker(func(corpusEntry) error) error              { return nil }
@@ -86,6 +98,9 @@ func (standIn) ReadCorpus(string, []reflect.Type) ([]corpusEntry, error) { retur
 func (standIn) CheckCorpus([]any, []reflect.Type) error                  { return nil }
 func (standIn) ResetCoverage()                                           {}
 func (standIn) SnapshotCoverage()                                        {}
-func (standIn) InitRuntimeCoverage() (mode string, tearDown func(string, string) (string, error), snapcov func() float64) {
+func (standIn) InitRuntimeCoverage() (mode string, tearDown func(
+	string,
+	string,
+) (string, error), snapcov func() float64) {
 	return "", nil, nil
 }

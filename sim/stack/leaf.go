@@ -28,8 +28,16 @@ func (l leafSockets) Attach(leafServer any) {
 	setPrivate(fields.FieldByName("leafNodeOpts").FieldByName("dialer"), l.dial)
 	// nats-server normally builds this INFO message when it opens its leaf port, but no real port
 	// is opened here.
-	setPrivate(fields.FieldByName("leafNodeInfo"), server.Info{ID: s.ID(), Name: s.Name(), Version: server.VERSION, AuthRequired: true,
-		MaxPayload: leaf.MaxPayloadBytes, Headers: true, Proto: server.MsgTraceProto, InfoOnConnect: true})
+	setPrivate(fields.FieldByName("leafNodeInfo"), server.Info{
+		ID:            s.ID(),
+		Name:          s.Name(),
+		Version:       server.VERSION,
+		AuthRequired:  true,
+		MaxPayload:    leaf.MaxPayloadBytes,
+		Headers:       true,
+		Proto:         server.MsgTraceProto,
+		InfoOnConnect: true,
+	})
 }
 
 func setPrivate(field reflect.Value, value any) {

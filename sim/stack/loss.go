@@ -132,7 +132,8 @@ func payloadLen(line []byte) int {
 // or a change of state for a channel's subscribers.
 func isLive(line []byte) bool {
 	_, subject, _ := bytes.Cut(line, []byte(" "))
-	return bytes.HasPrefix(subject, []byte("hw.live.")) || bytes.HasPrefix(subject, []byte("hw.fire.")) || bytes.HasPrefix(subject, []byte("_hw.changed."))
+	return bytes.HasPrefix(subject, []byte("hw.live.")) || bytes.HasPrefix(subject, []byte("hw.fire.")) ||
+		bytes.HasPrefix(subject, []byte("_hw.changed."))
 }
 
 // beginLoss starts dropping publications to the affected nodes.

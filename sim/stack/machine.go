@@ -28,7 +28,11 @@ const lossRandStream uint64 = 101 << 32
 
 // newMachine creates a machine with the given host name.
 func (w *world) newMachine(host string, number int, cfg *config.Config) *nodeMachine {
-	loss := &messageLoss{rng: rand.New(rand.NewPCG(w.seed, lossRandStream+uint64(number-1))), broker: w.brokers[w.scenario.RegionOf(host)].address(), on: w.scenario.Random != nil}
+	loss := &messageLoss{
+		rng:    rand.New(rand.NewPCG(w.seed, lossRandStream+uint64(number-1))),
+		broker: w.brokers[w.scenario.RegionOf(host)].address(),
+		on:     w.scenario.Random != nil,
+	}
 	for _, s := range w.scenario.Steps {
 		loss.on = loss.on || s.Verb == "nats-loss"
 	}

@@ -78,7 +78,11 @@ func (w *storeWorld) run(seed uint64, dir string) error {
 		n.id, n.seen = fmt.Sprint("n", i), map[string]string{}
 		w.network.SetLink(n.id, "nats", network.Link{Latency: time.Duration(1+4*i) * time.Millisecond})
 		host, cfg := w.network.Host(n.id), fabric.DefaultConfig()
-		cfg.NodeID, cfg.URL, cfg.Dialer, cfg.DataConns, cfg.OnStateChange = n.id, w.broker.url(), hostDialer{host}, 1, n.handleChange
+		cfg.NodeID = n.id
+		cfg.URL = w.broker.url()
+		cfg.Dialer = hostDialer{host}
+		cfg.DataConns = 1
+		cfg.OnStateChange = n.handleChange
 		cfg.CanaryInterval, cfg.CanaryTimeout, cfg.Reconcile = time.Minute, 2*time.Minute, func() bool { return i == 0 }
 		cfg.Classes = history.Classes{{Rule: channelrule.Rule{
 			Pattern:    ">",
@@ -152,7 +156,10 @@ func (w *storeWorld) writeWithFaults(random *rand.Rand) error {
 func (n *storeNode) write(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		done := make(chan error, 1)
-		n.fabric.States().Update("t", &clientv1.Update{Channel: "c", Ops: []*clientv1.Operation{{Op: "append", Key: n.id, Text: fmt.Sprint(i, ",")}}},
+		n.fabric.States().Update("t", &clientv1.Update{
+			Channel: "c",
+			Ops:     []*clientv1.Operation{{Op: "append", Key: n.id, Text: fmt.Sprint(i, ",")}},
+		},
 			"", "", false, func(_ *clientv1.Position, err error) { done <- err })
 		if <-done == nil {
 			n.confirmed = append(n.confirmed, i)
@@ -201,7 +208,8 @@ func (w *storeWorld) checkCopies() error {
 			seen := reader.seen[writer.id]
 			reader.mu.Unlock()
 			if seen != stored {
-				return fmt.Errorf("the client of %s has %d bytes of key %s, but %d are stored", reader.id, len(seen), writer.id, len(stored))
+				return fmt.Errorf("the client of %s has %d bytes of key %s, but %d are stored",
+					reader.id, len(seen), writer.id, len(stored))
 			}
 		}
 	}

@@ -59,7 +59,8 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 	err = inBubble(func() {
 		inside, cancel := context.WithCancelCause(context.Background())
 		defer cancel(nil)
-		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt) // exits when the context inside the synctest bubble is canceled
+		// Exits when the context inside the synctest bubble is canceled.
+		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt)
 		w := &world{scenario: s, seed: seed, net: network.New(seed), dir: dir}
 		failed = w.run(inside, cfg, log)
 	})
@@ -101,9 +102,22 @@ func (w *world) run(ctx context.Context, cfg config.Config, log *event.Log) (err
 	if w.base, err = w.baseConfig(cfg); err != nil {
 		return err
 	}
-	w.driver = driver.New(ctx, driver.Config{Tier: w, Scenario: w.scenario, Seed: w.seed, Log: log, Verbs: w.verbs(), Token: adminToken,
-		Transport:     &http.Transport{DialContext: w.net.Host("ops").DialContext, MaxIdleConnsPerHost: 2, DisableCompression: true},
-		ReadyInterval: time.Second, MetricsInterval: time.Minute, DeployPause: time.Second})
+	w.driver = driver.New(ctx, driver.Config{
+		Tier:     w,
+		Scenario: w.scenario,
+		Seed:     w.seed,
+		Log:      log,
+		Verbs:    w.verbs(),
+		Token:    adminToken,
+		Transport: &http.Transport{
+			DialContext:         w.net.Host("ops").DialContext,
+			MaxIdleConnsPerHost: 2,
+			DisableCompression:  true,
+		},
+		ReadyInterval:   time.Second,
+		MetricsInterval: time.Minute,
+		DeployPause:     time.Second,
+	})
 	defer func() { err = errors.Join(err, w.driver.Close(endProcess)) }()
 	if err := w.driver.Open(); err != nil {
 		return err
@@ -153,12 +167,14 @@ func (w *world) startCluster(ctx context.Context, region string) error {
 // skipJitter disables the nodes' jitter detector unless the scenario can inject jitter.
 // Otherwise, the detector's echo messages would make up most of the traffic.
 func (w *world) skipJitter(ctx context.Context, region string) error {
-	if w.scenario.Random != nil || slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Verb == "ragged" }) {
+	if w.scenario.Random != nil ||
+		slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Verb == "ragged" }) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, driver.ReadyTimeout)
 	defer cancel()
-	_, err := w.driver.AdminOf(region).SetHealthPolicy(ctx, api.HealthPolicy{Jitter: false}) // the other fields are zero, which selects their defaults
+	// The other fields are zero, which selects their defaults.
+	_, err := w.driver.AdminOf(region).SetHealthPolicy(ctx, api.HealthPolicy{Jitter: false})
 	return err
 }
 
@@ -185,7 +201,11 @@ func (w *world) Join(ctx context.Context, number int) (*driver.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, driver.ReadyTimeout)
 	defer cancel()
 	n := w.newNode(number)
-	token, err := w.driver.AdminOf(n.Region).CreateToken(ctx, api.CreateToken{Uses: new(uint32), Voter: true, TTLSeconds: 3600})
+	token, err := w.driver.AdminOf(n.Region).CreateToken(ctx, api.CreateToken{
+		Uses:       new(uint32),
+		Voter:      true,
+		TTLSeconds: 3600,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("stack: cannot create a join token: %w", err)
 	}
@@ -205,8 +225,10 @@ func (w *world) Dial(ctx context.Context, client string, n *driver.Node) (net.Co
 
 // NATS implements driver.Tier. It connects from the host with the given name.
 func (w *world) NATS(region, name string) (*nats.Conn, error) {
-	return nats.Connect(w.brokers[region].url(), nats.Name(name), nats.SetCustomDialer(hostDialer{w.net.Host(name)}), nats.RetryOnFailedConnect(true),
-		nats.MaxReconnects(-1), nats.ReconnectWait(200*time.Millisecond), nats.ReconnectJitter(100*time.Millisecond, 100*time.Millisecond),
+	return nats.Connect(w.brokers[region].url(), nats.Name(name), nats.SetCustomDialer(hostDialer{w.net.Host(name)}),
+		nats.RetryOnFailedConnect(true),
+		nats.MaxReconnects(-1), nats.ReconnectWait(200*time.Millisecond),
+		nats.ReconnectJitter(100*time.Millisecond, 100*time.Millisecond),
 		nats.ReconnectBufSize(-1), nats.PingInterval(5*time.Second), nats.CustomInboxPrefix("_INBOX."+name))
 }
 
@@ -220,13 +242,14 @@ func (d hostDialer) Dial(via, address string) (net.Conn, error) {
 
 // logOf returns a logger that passes a node's warnings and errors to the driver.
 func (w *world) logOf(id string) *slog.Logger {
-	return slog.New(slog.NewJSONHandler(lineWriter(func(line []byte) { w.driver.ReadLog(id, line) }), &slog.HandlerOptions{Level: slog.LevelWarn,
-		ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
-			if len(groups) == 0 && a.Key == slog.TimeKey {
-				return slog.Attr{} // omit the log record's time, because the simulator event has its own
-			}
-			return a
-		}}))
+	return slog.New(slog.NewJSONHandler(lineWriter(func(line []byte) { w.driver.ReadLog(id, line) }),
+		&slog.HandlerOptions{Level: slog.LevelWarn,
+			ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
+				if len(groups) == 0 && a.Key == slog.TimeKey {
+					return slog.Attr{} // omit the log record's time, because the simulator event has its own
+				}
+				return a
+			}}))
 }
 
 // lineWriter passes each log record to a function. It relies on slog.JSONHandler writing

@@ -13,16 +13,19 @@ type Fault struct {
 	Runbook string   // the section of the finding; if it is empty, any section is accepted
 }
 
-// Check returns an error unless the first finding names the faulty nodes, and no finding names another node as having failed.
+// Check returns an error unless the first finding names the faulty nodes, and no finding names another node
+// as having failed.
 func (f Fault) Check(findings []api.Finding) error {
 	var named []string
 	for _, found := range findings {
 		named = append(named, found.Nodes()...)
 	}
 	slices.Sort(named)
-	isFirst := len(findings) > 0 && (len(findings[0].Nodes()) > 0 || len(f.Nodes) == 0) && (f.Runbook == "" || f.Runbook == findings[0].Runbook)
+	isFirst := len(findings) > 0 && (len(findings[0].Nodes()) > 0 || len(f.Nodes) == 0) &&
+		(f.Runbook == "" || f.Runbook == findings[0].Runbook)
 	if !isFirst || !slices.Equal(slices.Compact(named), slices.Sorted(slices.Values(f.Nodes))) {
-		return fmt.Errorf("got the findings %+v, want the first to describe %+v and none to blame another node", findings, f)
+		return fmt.Errorf("got the findings %+v, want the first to describe %+v and none to blame another node",
+			findings, f)
 	}
 	return nil
 }

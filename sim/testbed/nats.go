@@ -54,7 +54,11 @@ func NewNATSServers(cfg NATSConfig) (all []*NATSServer, err error) {
 	var free freeport.Reservation
 	defer free.Release()
 	for _, name := range cfg.Names {
-		s := &NATSServer{spec: natsSpec{Name: name, Store: filepath.Join(cfg.Dir, name)}, program: cfg.Program, log: cfg.Log}
+		s := &NATSServer{
+			spec:    natsSpec{Name: name, Store: filepath.Join(cfg.Dir, name)},
+			program: cfg.Program,
+			log:     cfg.Log,
+		}
 		if err := pickAddresses(&free, Loopback(), &s.spec.Listen, &s.spec.Route); err != nil {
 			return nil, err
 		}

@@ -90,7 +90,8 @@ func TestAwaitAddresses(t *testing.T) {
 }
 
 func TestDisk(t *testing.T) {
-	probe := exec.Command("unshare", "--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "none", t.TempDir())
+	probe := exec.Command("unshare", "--user", "--map-root-user", "--mount", "mount",
+		"-t", "tmpfs", "none", t.TempDir())
 	if out, err := probe.CombinedOutput(); err != nil {
 		t.Skipf("this machine cannot mount a file system in a user namespace: %v: %s", err, out)
 	}

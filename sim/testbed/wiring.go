@@ -16,7 +16,11 @@ func (c *Cluster) NewNodes(founders int, ids ...string) (added []*Node, err erro
 	var free freeport.Reservation
 	defer free.Release()
 	for _, id := range ids {
-		n := &Node{ID: id, Launch: c.config.Launch, Settings: Settings{"node.log_format": "json", "auth.resume_secret": c.secret}}
+		n := &Node{
+			ID:       id,
+			Launch:   c.config.Launch,
+			Settings: Settings{"node.log_format": "json", "auth.resume_secret": c.secret},
+		}
 		maps.Copy(n.Settings, c.config.Settings)
 		c.Add(n) // first, so that Close releases the node's disk after an error
 		if err := c.place(n, id, &free); err != nil {
@@ -112,7 +116,8 @@ func (c *Cluster) embedNATS(n *Node, free *freeport.Reservation) (err error) {
 	if err := pickAddresses(free, n.Host, &listen, &route); err != nil {
 		return err
 	}
-	if n.NATS, n.Settings["nats.listen"] = "nats://"+listen, listen; c.standalone {
+	n.NATS, n.Settings["nats.listen"] = "nats://"+listen, listen
+	if c.standalone {
 		return nil
 	}
 	if network := c.config.Network; network != nil && !c.config.DirectRoutes {

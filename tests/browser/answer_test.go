@@ -55,7 +55,9 @@ type answerCluster struct {
 }
 
 func startAnswerCluster(t *testing.T) *answerCluster {
-	return startSiteCluster(t, answerConfig, demo.SDK(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<!doctype html><body>") })))
+	return startSiteCluster(t, answerConfig, demo.SDK(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, "<!doctype html><body>")
+	})))
 }
 
 // startSiteCluster starts a cluster with the given configuration, and a site whose pages may connect to it.
@@ -65,11 +67,23 @@ func startSiteCluster(t *testing.T, settings string, pages http.Handler) *answer
 	at := harness.FreeAddresses(t, 6)
 	routes := map[string]string{"n1": at[0], "n2": at[1], "n3": at[2]}
 	c := &answerCluster{site: site.URL, apis: map[string]string{"n1": at[3], "n2": at[4], "n3": at[5]}}
-	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: settings, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
-		Args: []string{"--edge.origins=" + site.URL, "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")},
+	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Config: settings,
+		Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
+		Args: []string{
+			"--edge.origins=" + site.URL,
+			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+		},
 		Own: func(n *harness.Node) []string {
-			return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + routes[n.ID], "--nats.routes=nats://" + strings.Join(at[:3], ",nats://"), "--applications.listen=" + c.apis[n.ID]}
-		}})
+			return []string{
+				"--nats.cluster_name=tests",
+				"--nats.cluster_listen=" + routes[n.ID],
+				"--nats.routes=nats://" + strings.Join(at[:3], ",nats://"),
+				"--applications.listen=" + c.apis[n.ID],
+			}
+		},
+	})
 	c.routeAPI(c.Nodes[0])
 	c.proxy = httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite:      func(r *httputil.ProxyRequest) { r.SetURL(c.api.Load()) },
@@ -130,7 +144,8 @@ func TestAnswerSurvives(t *testing.T) {
 			defer tick.Stop()
 			for range 400 {
 				token := samples[tokens%len(samples)]
-				if tokens++; tokens%50 == 0 {
+				tokens++
+				if tokens%50 == 0 {
 					token = fmt.Sprintf(" #%d.", tokens)
 				}
 				want.WriteString(token)
@@ -178,8 +193,10 @@ func TestAnswerSurvives(t *testing.T) {
 			Text   string
 			Errors []string
 		}
-		if tab.evaluate("answer", &got); got.Text != want.String() || len(got.Errors) > 0 {
-			t.Errorf("page %s: got %d bytes and the errors %q, want the %d bytes that were written", tab.name, len(got.Text), got.Errors, want.Len())
+		tab.evaluate("answer", &got)
+		if got.Text != want.String() || len(got.Errors) > 0 {
+			t.Errorf("page %s: got %d bytes and the errors %q, want the %d bytes that were written",
+				tab.name, len(got.Text), got.Errors, want.Len())
 		}
 	}
 }

@@ -29,8 +29,14 @@ const (
 func TestConsoleStoredChannels(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t, serveAPI, func(c *config.Config) {
-		c.Channels = slices.Insert(c.Channels, 0, config.ChannelRule{Pattern: "board:*", Subscribe: config.Allow, Publish: config.Refuse,
-			Class: config.State, StateLease: 5 * time.Minute, Presence: true})
+		c.Channels = slices.Insert(c.Channels, 0, config.ChannelRule{
+			Pattern:    "board:*",
+			Subscribe:  config.Allow,
+			Publish:    config.Refuse,
+			Class:      config.State,
+			StateLease: 5 * time.Minute,
+			Presence:   true,
+		})
 	})
 	for range 2 {
 		c, err := client.New(client.Config{URL: "ws://" + n.addrs.Edge + "/ws/demo"})
@@ -80,7 +86,10 @@ func TestConsoleStoredChannels(t *testing.T) {
 	tab.CheckProblems(regexp.MustCompile(`net::ERR_ABORTED`)) // leaving a page ends its live stream
 	b.do(command{Do: "close", Tab: tab.name}, nil)
 
-	for _, view := range []command{{Tab: "light", Scheme: "light"}, {Tab: "phone", Scheme: "dark", Width: 390, Height: 844}} {
+	for _, view := range []command{
+		{Tab: "light", Scheme: "light"},
+		{Tab: "phone", Scheme: "dark", Width: 390, Height: 844},
+	} {
 		view.Do, view.URL = "open", console+"#channels/demo/"+url.PathEscape(awkwardBoard)
 		tab = b.open(view)
 		tab.Wait(id("channel-title"), awkwardBoard)
@@ -91,7 +100,8 @@ func TestConsoleStoredChannels(t *testing.T) {
 		tab.screenshot("board-" + view.Tab)
 	}
 	var width int
-	if tab.evaluate(`document.documentElement.scrollWidth`, &width); width > 390 {
+	tab.evaluate(`document.documentElement.scrollWidth`, &width)
+	if width > 390 {
 		t.Errorf("the page is %d px wide, want at most 390", width)
 	}
 	if got := tab.Count("#channels img, #channel-messages:not([hidden])"); got != 0 {

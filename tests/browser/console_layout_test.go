@@ -45,7 +45,13 @@ func startAwkwardFleet(t *testing.T) *Fleet {
 func (f awkwardFleet) List(context.Context, api.SessionQuery) (*api.Sessions, error) {
 	all := new(api.Sessions)
 	for i := range 90 {
-		all.Sessions = append(all.Sessions, api.Session{Tenant: "acme", Session: fmt.Sprintf("s%d", 90-i), User: disguisedUser, Node: "n1", Generation: 1})
+		all.Sessions = append(all.Sessions, api.Session{
+			Tenant:     "acme",
+			Session:    fmt.Sprintf("s%d", 90-i),
+			User:       disguisedUser,
+			Node:       "n1",
+			Generation: 1,
+		})
 	}
 	all.Sessions[0].User, all.Sessions[1].User = strings.Repeat("w", 255), "zoë 👩🏽‍💻❤️"
 	return all, nil
@@ -60,7 +66,12 @@ func (f awkwardFleet) Get(ctx context.Context, tenant, session string) (*api.Ses
 }
 
 func (f awkwardFleet) Busiest(context.Context, string, int) (*api.Channels, error) {
-	return &api.Channels{Channels: []api.BusyChannel{{Tenant: longTenant, Channel: longChannel, Subscribers: 120000, PerSecond: 1234.5}, {Tenant: "acme", Channel: "chat"}}}, nil
+	return &api.Channels{
+		Channels: []api.BusyChannel{
+			{Tenant: longTenant, Channel: longChannel, Subscribers: 120000, PerSecond: 1234.5},
+			{Tenant: "acme", Channel: "chat"},
+		},
+	}, nil
 }
 
 func (f awkwardFleet) Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error) {
@@ -69,7 +80,14 @@ func (f awkwardFleet) Traffic(ctx context.Context, step time.Duration, after int
 		return nil, err
 	}
 	for i := range traffic.Steps {
-		traffic.Steps[i].Closed = map[string]uint64{"client_closed": 50, "client_gone": 40, "bad_token": 30, "overload": 20, "moved": 5, "kicked": 5}
+		traffic.Steps[i].Closed = map[string]uint64{
+			"client_closed": 50,
+			"client_gone":   40,
+			"bad_token":     30,
+			"overload":      20,
+			"moved":         5,
+			"kicked":        5,
+		}
 	}
 	return traffic, nil
 }
@@ -85,7 +103,9 @@ func (tab *Tab) screenshot(name string) {
 // inView reports whether the middle of an element is visible in the window.
 func (tab *Tab) inView(selector string) (visible bool) {
 	tab.browser.t.Helper()
-	tab.evaluate(fmt.Sprintf(`((e, box = e.getBoundingClientRect()) => e.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2)))(document.querySelector(%q))`, selector), &visible)
+	tab.evaluate(fmt.Sprintf(`((e, box = e.getBoundingClientRect()) => e.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2)))(document.querySelector(%q))`,
+		selector),
+		&visible)
 	return visible
 }
 
@@ -116,7 +136,10 @@ func TestConsoleSessionInView(t *testing.T) {
 func TestConsoleLongNames(t *testing.T) {
 	t.Parallel()
 	b, f := newBrowser(t), startAwkwardFleet(t)
-	f.SetTroubles("n2", &clusterv1.Trouble{What: "hook requests fail for " + disguisedUser + " at " + longChannel, Runbook: "the-application-does-not-decide"})
+	f.SetTroubles("n2", &clusterv1.Trouble{
+		What:    "hook requests fail for " + disguisedUser + " at " + longChannel,
+		Runbook: "the-application-does-not-decide",
+	})
 	tab := b.open(command{Do: "open", Tab: "phone", URL: f.URL + "/console/", Width: 390, Height: 844})
 	tab.Wait(id("findings"), escapedUser)
 	for i, page := range []struct{ address, ready, text string }{
@@ -132,7 +155,8 @@ func TestConsoleLongNames(t *testing.T) {
 		tab.evaluate(fmt.Sprintf(`location.hash = "#%s"`, page.address), nil)
 		tab.Wait("main:not([hidden]) "+id(page.ready), page.text)
 		var outside []string
-		tab.evaluate(`[document.documentElement, ...document.querySelectorAll(".card, .verdict")].filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.outerHTML.slice(0, 100))`, &outside)
+		tab.evaluate(`[document.documentElement, ...document.querySelectorAll(".card, .verdict")].filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.outerHTML.slice(0, 100))`,
+			&outside)
 		if len(outside) > 0 {
 			t.Errorf("#%s: the content is wider than %q", page.address, outside)
 		}
@@ -160,13 +184,15 @@ func TestConsoleCauseColours(t *testing.T) {
 		tab.Wait(id("keys-closes"), "others")
 		tab.Wait(id("keys-trouble"), "10rejected connections")
 		var colours [][3]float64
-		tab.evaluate(`[...document.querySelectorAll('[data-testid="keys-closes"] span')].map((e) => getComputedStyle(e, "::before").backgroundColor.match(/\d+/g).map(Number))`, &colours)
+		tab.evaluate(`[...document.querySelectorAll('[data-testid="keys-closes"] span')].map((e) => getComputedStyle(e, "::before").backgroundColor.match(/\d+/g).map(Number))`,
+			&colours)
 		if len(colours) != 5 {
 			t.Fatalf("%s: got the colours %v, want 5", scheme, colours)
 		}
 		for i, one := range colours {
 			for _, other := range colours[:i] {
-				if distance := math.Hypot(math.Hypot(one[0]-other[0], one[1]-other[1]), one[2]-other[2]); distance < 70 {
+				distance := math.Hypot(math.Hypot(one[0]-other[0], one[1]-other[1]), one[2]-other[2])
+				if distance < 70 {
 					t.Errorf("%s: the colours %v and %v are too similar", scheme, one, other)
 				}
 			}

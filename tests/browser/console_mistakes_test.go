@@ -18,14 +18,21 @@ import (
 func TestConsoleShowsMistakes(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t, serveAPI, func(c *config.Config) {
-		c.Channels = slices.Insert(c.Channels, 0, config.ChannelRule{Pattern: "board:*", Subscribe: config.Refuse, Publish: config.Refuse, Class: config.Fire, PublishTo: config.ToChannel})
+		c.Channels = slices.Insert(c.Channels, 0, config.ChannelRule{
+			Pattern:   "board:*",
+			Subscribe: config.Refuse,
+			Publish:   config.Refuse,
+			Class:     config.Fire,
+			PublishTo: config.ToChannel,
+		})
 	})
 	tab := b.open(command{Do: "open", Tab: "console", URL: "http://" + n.addrs.Admin + "/console/#activity"})
 	tab.Fill(id("activity-tenant"), "demo")
 	tab.Click(id("activity-open"))
 	tab.Wait(id("activity-text"), "Watching demo on")
 	publish := func(tenant, channel string) {
-		send(t, http.MethodPost, "http://"+n.addrs.App+"/v1/publish", "Authorization", "Bearer "+config.DevAppKey, fmt.Sprintf(`{"tenant":%q,"channel":%q,"data":1}`, tenant, channel))
+		send(t, http.MethodPost, "http://"+n.addrs.App+"/v1/publish", "Authorization", "Bearer "+config.DevAppKey,
+			fmt.Sprintf(`{"tenant":%q,"channel":%q,"data":1}`, tenant, channel))
 	}
 	publish("demo", "fire.shop.1") // it has no subscriber yet
 
@@ -38,14 +45,20 @@ func TestConsoleShowsMistakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, channel := range []string{awkwardBoard, awkwardBoard, "fire.shop.1"} {
-		if _, err := c.Subscribe(testkit.Context(t), channel, func(context.Context, client.Publication) {}); (err != nil) != (channel == awkwardBoard) {
+		_, err := c.Subscribe(testkit.Context(t), channel, func(context.Context, client.Publication) {})
+		if (err != nil) != (channel == awkwardBoard) {
 			t.Fatalf("%s: got %v", channel, err)
 		}
 	}
 	publish("other", "fire.elsewhere")
 	publish("demo", "fire.shop.01")
 	publish("demo", "fire.shop.1")
-	for _, text := range []string{"client accepted", "command refused " + awkwardBoard, "backend publish fire.shop.01", "delivered fire.shop.1 to 1"} {
+	for _, text := range []string{
+		"client accepted",
+		"command refused " + awkwardBoard,
+		"backend publish fire.shop.01",
+		"delivered fire.shop.1 to 1",
+	} {
 		tab.Wait(id("activity-events"), text)
 	}
 	tab.Wait(id("activity-events")+`:not(:has(a[href$="elsewhere"], img))`, "")

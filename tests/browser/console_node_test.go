@@ -19,12 +19,16 @@ import (
 // API key.
 func TestConsoleReportsApplications(t *testing.T) {
 	t.Parallel()
-	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
 	t.Cleanup(hook.Close)
-	b, n := newBrowser(t), startNode(t, serveAPI, func(c *config.Config) { c.Hooks.URL, c.Hooks.Connect = hook.URL, true })
+	b := newBrowser(t)
+	n := startNode(t, serveAPI, func(c *config.Config) { c.Hooks.URL, c.Hooks.Connect = hook.URL, true })
 	repeat(t, func() {
 		for _, key := range []string{config.DevAppKey, "wrong"} {
-			send(t, http.MethodPost, "http://"+n.addrs.App+"/v1/publish", "Authorization", "Bearer "+key, `{"tenant":"demo","channel":"chat","data":1}`)
+			send(t, http.MethodPost, "http://"+n.addrs.App+"/v1/publish", "Authorization", "Bearer "+key,
+				`{"tenant":"demo","channel":"chat","data":1}`)
 		}
 		send(t, http.MethodGet, "http://"+n.addrs.Edge+"/ws/demo?channel=chat", "Accept", "text/event-stream", "")
 	})
@@ -36,8 +40,13 @@ func TestConsoleReportsApplications(t *testing.T) {
 	tab.Wait(id("part-application/hooks")+`[data-state="failed"]`, "503")
 	tab.Wait(id("curves")+":not([hidden])", "")
 	for _, curve := range []struct{ chart, tone, name string }{ // a curve is colored only if it has been above 0
-		{"publications", "main", "from the API"}, {"api", "main", "calls"}, {"api", "bad", "failed"}, {"hooks", "main", "calls"}, {"hooks", "bad", "failed"},
-		{"trouble", "warn", "rejected connections"}, {"closes", "bad", "auth unavailable"},
+		{"publications", "main", "from the API"},
+		{"api", "main", "calls"},
+		{"api", "bad", "failed"},
+		{"hooks", "main", "calls"},
+		{"hooks", "bad", "failed"},
+		{"trouble", "warn", "rejected connections"},
+		{"closes", "bad", "auth unavailable"},
 	} {
 		tab.Wait(id("keys-"+curve.chart)+` li[data-tone="`+curve.tone+`"]`, curve.name)
 	}

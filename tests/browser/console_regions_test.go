@@ -92,10 +92,18 @@ func TestConsoleRegionAges(t *testing.T) {
 	up := &api.RegionLink{State: api.LinkUp, RoundTripMS: 80}
 	down := &api.RegionLink{State: api.LinkDown, Since: time.Now(), Cause: "no node is reachable"}
 	healthy := &api.RegionSummary{Nodes: 3, ActiveNodes: 3, Connections: 12_000}
-	troubled := &api.RegionSummary{Nodes: 3, ActiveNodes: 2, Problems: 1, Findings: []api.Finding{{Where: "n2", What: markup}}}
+	troubled := &api.RegionSummary{
+		Nodes:       3,
+		ActiveNodes: 2,
+		Problems:    1,
+		Findings:    []api.Finding{{Where: "n2", What: markup}},
+	}
 	regions := &describedRegions{}
-	regions.linked.Store(&[]api.Region{{Name: "north", Link: down, Summary: troubled, AgeMS: 125_000}, {Name: "south", Link: down},
-		{Name: "west", Link: up, Summary: healthy, AgeMS: 3000}})
+	regions.linked.Store(&[]api.Region{
+		{Name: "north", Link: down, Summary: troubled, AgeMS: 125_000},
+		{Name: "south", Link: down},
+		{Name: "west", Link: up, Summary: healthy, AgeMS: 3000},
+	})
 	b, f := newBrowser(t), startFleet(t, nil, func(d *admin.Deps) { d.Regions = regions })
 
 	tab := b.Open("console", f.URL+"/console/")
@@ -106,7 +114,8 @@ func TestConsoleRegionAges(t *testing.T) {
 	tab.Wait(id("region-problems"), "In north, 2 min 5 s ago: n2: "+markup)
 	var names []string
 	tab.evaluate(`[...document.querySelectorAll("#region-rows th")].map((th) => th.textContent)`, &names)
-	if want := []string{"east", "north", "south", "west"}; !slices.Equal(names, want) || !tab.inView(id("region-west")) {
+	want := []string{"east", "north", "south", "west"}
+	if !slices.Equal(names, want) || !tab.inView(id("region-west")) {
 		t.Errorf("got the regions %q, want %q to be visible", names, want)
 	}
 	tab.screenshot("regions")

@@ -21,7 +21,11 @@ func TestConsoleTenants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings := tenants.Settings{Pool: "large", Auth: tenants.Auth{HMACSecret: tenants.NewSigningSecret()}, Limits: tenants.Limits{Connections: 5000}}
+	settings := tenants.Settings{
+		Pool:   "large",
+		Auth:   tenants.Auth{HMACSecret: tenants.NewSigningSecret()},
+		Limits: tenants.Limits{Connections: 5000},
+	}
 	for i := range 101 {
 		if _, err := c.AddTenant(t.Context(), fmt.Sprintf("t%03d", i), settings); err != nil {
 			t.Fatal(err)
@@ -31,7 +35,8 @@ func TestConsoleTenants(t *testing.T) {
 	tab.Click(id("tenants-next"))
 	tab.Click(id("tenant-link-t100"))
 	tab.Wait(id("tenant-facts"), "0 of 5,000")
-	if got := tab.Text(id("tenant-settings")); !strings.Contains(got, "redacted:") || strings.Contains(got, settings.Auth.HMACSecret.Reveal()) {
+	got := tab.Text(id("tenant-settings"))
+	if !strings.Contains(got, "redacted:") || strings.Contains(got, settings.Auth.HMACSecret.Reveal()) {
 		t.Errorf("got the settings %q, want a placeholder for the secret", got)
 	}
 
@@ -50,7 +55,8 @@ func TestConsoleTenants(t *testing.T) {
 	phone := b.open(command{Do: "open", Tab: "phone", URL: f.URL + "/console/#tenants/t100", Width: 390, Height: 844})
 	phone.Wait(id("tenant-settings"), "large")
 	var width int
-	if phone.evaluate(`document.documentElement.scrollWidth`, &width); width > 390 {
+	phone.evaluate(`document.documentElement.scrollWidth`, &width)
+	if width > 390 {
 		t.Errorf("the page is %d px wide, want at most 390", width)
 	}
 	if !phone.inView(id("tab-cluster")) {

@@ -98,8 +98,17 @@ func TestConsoleShows(t *testing.T) {
 	if !strings.HasPrefix(tab.policy, "default-src 'none'") || strings.Contains(tab.policy, "unsafe") {
 		t.Errorf("got policy %q, want a strict one", tab.policy)
 	}
-	for name, want := range map[string]string{"leader": "n1", "active": "3 of 3", "sessions": "3,000", "cluster-id": "c1", "leader-n1": "leader",
-		"sessions-n2": "1,000", "settings-n2": "files", "legend-n2": "n2", "frozen": "not frozen"} {
+	for name, want := range map[string]string{
+		"leader":      "n1",
+		"active":      "3 of 3",
+		"sessions":    "3,000",
+		"cluster-id":  "c1",
+		"leader-n1":   "leader",
+		"sessions-n2": "1,000",
+		"settings-n2": "files",
+		"legend-n2":   "n2",
+		"frozen":      "not frozen",
+	} {
 		tab.Wait(id(name), want)
 	}
 	if got := tab.Count(id("share") + " span"); got != 3 {
@@ -173,7 +182,8 @@ func TestConsoleSession(t *testing.T) {
 	tab.Fill(id("search-user"), "ann")
 	tab.Click(id("search"))
 	tab.Wait(id("found"), "s1")
-	tab.evaluate(`location.hash = "#sessions/acme/s1"; setTimeout(() => (location.hash = "#sessions")); null`, nil) // navigate back before the session has loaded
+	// Navigate back before the session has loaded.
+	tab.evaluate(`location.hash = "#sessions/acme/s1"; setTimeout(() => (location.hash = "#sessions")); null`, nil)
 	tab.Click(id("found") + " a")
 	tab.Wait(id("session-verdict"), "the session is connected to n1")
 	tab.Wait(id("timeline"), "sent data was not acknowledged")
@@ -284,7 +294,8 @@ func TestConsoleForAll(t *testing.T) {
 	tab := b.open(command{Do: "open", Tab: "phone", URL: f.URL + "/console/#cluster", Width: 390, Height: 844})
 	tab.Wait(id("state-n3"), "active")
 	var nameless []string
-	tab.evaluate(`[...document.querySelectorAll("input, button")].filter((e) => !e.labels?.length && !e.ariaLabel && !e.textContent).map((e) => e.outerHTML)`, &nameless)
+	tab.evaluate(`[...document.querySelectorAll("input, button")].filter((e) => !e.labels?.length && !e.ariaLabel && !e.textContent).map((e) => e.outerHTML)`,
+		&nameless)
 	if len(nameless) > 0 {
 		t.Errorf("without a name: %q", nameless)
 	}
@@ -315,7 +326,11 @@ func TestConsoleLook(t *testing.T) {
 		{Tab: "dark", Scheme: "dark", Width: 1280, Height: 900},
 		{Tab: "phone", Scheme: "light", Width: 390, Height: 844},
 	} {
-		for page, ready := range map[string]string{"overview": "lost", "channels/acme/news": "channel-facts", "sessions/acme/s1": "timeline"} {
+		for page, ready := range map[string]string{
+			"overview":           "lost",
+			"channels/acme/news": "channel-facts",
+			"sessions/acme/s1":   "timeline",
+		} {
 			name, _, _ := strings.Cut(page, "/")
 			one := view
 			one.Do, one.Tab, one.URL = "open", name+"-"+view.Tab, f.URL+"/console/#"+page

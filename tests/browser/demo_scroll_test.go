@@ -46,19 +46,22 @@ func TestBusyChannel(t *testing.T) {
 		t.Errorf("got %d measurements in %d frames, want at most 4 per frame", counts.Reads, counts.Frames)
 	}
 	var below [2]int
-	if tab.evaluate(distanceFromEnd, &below); below[0] > 1 || below[1] > 1 {
+	tab.evaluate(distanceFromEnd, &below)
+	if below[0] > 1 || below[1] > 1 {
 		t.Errorf("the chat and the log are %v px from their ends, want both at the end", below)
 	}
 
 	tab.evaluate(`document.querySelector("#messages").scrollTop = 0`, nil)
 	burst("second", 10)
-	if tab.evaluate(distanceFromEnd, &below); below[0] < 1000 || below[1] > 1 {
+	tab.evaluate(distanceFromEnd, &below)
+	if below[0] < 1000 || below[1] > 1 {
 		t.Errorf("the chat and the log are %v px from their ends, want only the log at the end", below)
 	}
 
 	tab.say("my own message")
 	tab.Wait("#messages li.mine", "my own message")
-	if tab.evaluate(distanceFromEnd, &below); below[0] > 1 {
+	tab.evaluate(distanceFromEnd, &below)
+	if below[0] > 1 {
 		t.Errorf("the chat is %d px from its end, want it to show the visitor's own message", below[0])
 	}
 	tab.CheckProblems(nil)

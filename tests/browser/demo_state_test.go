@@ -30,7 +30,10 @@ func TestDemoBoard(t *testing.T) {
 	b.do(command{Do: "reload", Tab: "two"}, nil)
 	two.Wait("#board .sticky", "<b>ship</b> it")
 
-	one.evaluate(`document.querySelector("#board").dispatchEvent(new PointerEvent("pointermove", { clientX: 1, clientY: 1 }))`, nil)
+	one.evaluate(
+		`document.querySelector("#board").dispatchEvent(new PointerEvent("pointermove", { clientX: 1, clientY: 1 }))`,
+		nil,
+	)
 	two.Wait("#board .cursor", "Ann")
 	b.do(command{Do: "reload", Tab: "one"}, nil)
 	two.Wait("#board:not(:has(.cursor))", "")
@@ -60,7 +63,8 @@ func TestDemoAnswer(t *testing.T) {
 	one.Click("#answer-start")
 	two.Wait("#answer", "This text is")
 	b.do(command{Do: "reload", Tab: "one"}, nil)
-	const start = "This text is being appended to one key of a state channel, a word at a time, as a language model would write it."
+	const start = "This text is being appended to one key of a state channel, a word at a time, " +
+		"as a language model would write it."
 	one.Wait("#answer", start)
 	two.evaluate(`document.querySelector("#answer-stop").click()`, nil)
 	for _, tab := range []*Tab{one, two} {

@@ -162,7 +162,11 @@ func TestCommands(t *testing.T) {
 	app := n.NATS()
 	shell := regexp.MustCompile(`^nats -s ` + regexp.QuoteMeta(n.addrs.NATS) + ` (pub|request) (\S+) '(.*)'$`)
 	tab.Wait("#command-session", tab.Text("#session"))
-	for id, want := range map[string]string{"chat": `"text":"hello"`, "text": "plain text works too", "session": "only for this page"} {
+	for id, want := range map[string]string{
+		"chat":    `"text":"hello"`,
+		"text":    "plain text works too",
+		"session": "only for this page",
+	} {
 		text := tab.Text("#command-" + id)
 		m := shell.FindStringSubmatch(text)
 		if m == nil {
@@ -192,7 +196,9 @@ func TestCurlCommand(t *testing.T) {
 	tab := openDemo(b, n, "one")
 	tab.Wait("#command-curl", n.addrs.App)
 	tab.Wait(`#channels li[data-state="active"]`, "chat")
-	if out, err := exec.CommandContext(t.Context(), "sh", "-c", tab.Text("#command-curl")+" --fail --noproxy 127.0.0.1").CombinedOutput(); err != nil {
+	out, err := exec.CommandContext(t.Context(), "sh",
+		"-c", tab.Text("#command-curl")+" --fail --noproxy 127.0.0.1").CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	tab.Wait("#messages", "terminal")
@@ -260,7 +266,8 @@ func TestAccessible(t *testing.T) {
 		t.Errorf("controls without a name: %q", got)
 	}
 	var ids []string
-	tab.evaluate(`[...document.querySelectorAll("[id]")].map(e => e.id).filter((id, i, all) => all.indexOf(id) !== i)`, &ids)
+	tab.evaluate(`[...document.querySelectorAll("[id]")].map(e => e.id).filter((id, i, all) => all.indexOf(id) !== i)`,
+		&ids)
 	if len(ids) > 0 {
 		t.Errorf("ids twice: %q", ids)
 	}

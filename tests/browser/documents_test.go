@@ -60,7 +60,9 @@ func TestEditorRecipeKeepsDocuments(t *testing.T) {
 		tab.CheckProblems(networkProblem)
 	}
 	typeAt := func(tab *Tab, editor, position, text string) {
-		tab.evaluate(`void editors[`+editor+`].chain().setTextSelection(`+position+`).run(), editors[`+editor+`].view.focus()`, nil)
+		tab.evaluate(`void editors[`+editor+`].chain().setTextSelection(`+position+`).run(), editors[`+
+			editor+`].view.focus()`,
+			nil)
 		tab.Type(text)
 	}
 	ann, bob := openRecipe(t, n.site, "ann", network.forward(n.Edge)), openRecipe(t, n.site, "bob", n.Edge)
@@ -119,20 +121,27 @@ func TestEditorRecipeWithoutConnection(t *testing.T) {
 // without a change to the status line, which now belongs to the next document.
 func TestEditorRecipeSwitchesDocuments(t *testing.T) {
 	t.Parallel()
-	script := harness.Substitute(t, recipeBlock(t, "shared-editor", "editor.js"), "return editor;", "window.provider = provider; return editor;")
+	script := harness.Substitute(t, recipeBlock(t, "shared-editor", "editor.js"), "return editor;",
+		"window.provider = provider; return editor;")
 	n := startRecipeNode(t, "shared-editor", script+"window.editor = editor;", "doc:*")
 	ann := openRecipe(t, n.site, "ann", n.Edge)
 	ann.Wait("output", "Saved")
-	ann.evaluate(`editor.commands.insertContent("x"), editor.destroy(), document.querySelector("output").textContent = "Next"`, nil)
+	ann.evaluate(
+		`editor.commands.insertContent("x"), editor.destroy(), document.querySelector("output").textContent = "Next"`,
+		nil,
+	)
 	ann.awaitValue("String(provider.saved)", "true")
 	ann.Wait("output", "Next")
 }
 
-// TestTiptapUniqueID adds an extension that waits for the provider's event to an editor whose document has already loaded.
+// TestTiptapUniqueID adds an extension that waits for the provider's event to an editor whose document has
+// already loaded.
 func TestTiptapUniqueID(t *testing.T) {
 	t.Parallel()
-	script := `import UniqueID from "@tiptap/extension-unique-id";` + harness.Substitute(t, recipeBlock(t, "shared-editor", "editor.js"),
-		"const extensions = [", `await provider.ready; const extensions = [UniqueID.configure({ types: ["paragraph"] }), `)
+	script := `import UniqueID from "@tiptap/extension-unique-id";` +
+		harness.Substitute(t, recipeBlock(t, "shared-editor", "editor.js"),
+			"const extensions = [",
+			`await provider.ready; const extensions = [UniqueID.configure({ types: ["paragraph"] }), `)
 	n := startRecipeNode(t, "shared-editor", script, "doc:*")
 	ann := openRecipe(t, n.site, "ann", n.Edge)
 	ann.Wait("p[data-id]", "")
@@ -140,7 +149,8 @@ func TestTiptapUniqueID(t *testing.T) {
 	ann.CheckProblems(networkProblem)
 }
 
-// TestLexical edits a document with Lexical's CollaborationPlugin, which connects and disconnects the provider by itself.
+// TestLexical edits a document with Lexical's CollaborationPlugin, which connects and disconnects the
+// provider by itself.
 func TestLexical(t *testing.T) {
 	t.Parallel()
 	n := startRecipeNode(t, "shared-editor", harness.MustRead(t, "js/lexical.jsx"), "doc:*")

@@ -43,7 +43,8 @@ func startDev(t *testing.T) *Dev {
 	testkit.CountNodes(t, devNodes)
 	ports := freePorts(t, 4*devNodes)
 	d.edge, d.admin, d.nats = ports, ports+devNodes, ports+2*devNodes
-	c := exec.Command(d.binary, "dev", "--node.data_dir", filepath.Join(dir, "data"), "--edge.listen", d.at(d.edge), "--admin.listen", d.at(d.admin),
+	c := exec.Command(d.binary, "dev", "--node.data_dir", filepath.Join(dir, "data"), "--edge.listen", d.at(d.edge),
+		"--admin.listen", d.at(d.admin),
 		"--nats.listen", d.at(d.nats), "--cluster.listen", d.at(ports+3*devNodes))
 	var output bytes.Buffer
 	c.Stdout, c.Stderr = &output, &output
@@ -57,7 +58,8 @@ func startDev(t *testing.T) *Dev {
 	}()
 	t.Cleanup(func() {
 		_ = c.Process.Signal(os.Interrupt) // an error means that the process has already exited
-		if <-d.ended; err != nil || t.Failed() {
+		<-d.ended
+		if err != nil || t.Failed() {
 			t.Errorf("hawser dev: %v\n%s", err, output.String())
 		}
 	})
@@ -127,7 +129,8 @@ func (d *Dev) awaitReady(port int) {
 // run runs a hawser command against this cluster.
 func (d *Dev) run(words ...string) {
 	d.t.Helper()
-	if out, err := exec.Command(d.binary, append(words, "--admin", "http://"+d.at(d.admin))...).CombinedOutput(); err != nil {
+	out, err := exec.Command(d.binary, append(words, "--admin", "http://"+d.at(d.admin))...).CombinedOutput()
+	if err != nil {
 		d.t.Fatalf("hawser %v: %v\n%s", words, err, out)
 	}
 }
@@ -161,7 +164,8 @@ func TestDrainUnnoticed(t *testing.T) {
 	text := func(n int) string { return fmt.Sprintf("[%d]", n) }
 	say := func() {
 		said++
-		if err := app.Publish("hw.pub.demo.chat", fmt.Appendf(nil, `{"from":"app","text":%q}`, text(said))); err != nil {
+		err := app.Publish("hw.pub.demo.chat", fmt.Appendf(nil, `{"from":"app","text":%q}`, text(said)))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if said > batch && said%batch == 0 {

@@ -56,7 +56,8 @@ func enter(t *testing.T) (d *driver, profile int) {
 func leave() (err error) {
 	shared.Lock()
 	defer shared.Unlock()
-	if shared.users--; shared.users == 0 {
+	shared.users--
+	if shared.users == 0 {
 		err = shared.close()
 		shared.driver = nil
 	}
@@ -70,7 +71,11 @@ func startDriver(t *testing.T) *driver {
 	if _, err := os.Stat("js/node_modules/playwright-core"); err != nil {
 		missing(t, "playwright-core: run npm ci in tests/browser/js")
 	}
-	d := &driver{process: exec.Command(node, "js/driver.mjs", chromium), read: make(chan struct{}), waiting: make(map[int]chan answer)}
+	d := &driver{
+		process: exec.Command(node, "js/driver.mjs", chromium),
+		read:    make(chan struct{}),
+		waiting: make(map[int]chan answer),
+	}
 	d.process.Stderr = os.Stderr
 	in, err := d.process.StdinPipe()
 	if err != nil {

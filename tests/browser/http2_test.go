@@ -74,14 +74,16 @@ func TestHTTP2(t *testing.T) {
 	tab := b.Open("many", "https://"+front.Addr().String()+"/hawser.js")
 	before := front.conns.Load()
 	var opened int
-	if tab.evaluate(openSockets, &opened); opened != 100 {
+	tab.evaluate(openSockets, &opened)
+	if opened != 100 {
 		t.Errorf("got %d WebSockets, want 100", opened)
 	}
 	if more := front.conns.Load() - before; more != 0 {
 		t.Errorf("got %d more connections for them, want none", more)
 	}
 	var ends string
-	if tab.evaluate(closeSockets, &ends); ends != "1000 true" {
+	tab.evaluate(closeSockets, &ends)
+	if ends != "1000 true" {
 		t.Errorf("they ended with %s, want 1000", ends)
 	}
 	t.Logf("%d connections in all", front.conns.Load())

@@ -44,7 +44,8 @@ func startNode(t *testing.T, options ...func(*config.Config)) *Node {
 
 func (n *Node) start() {
 	n.t.Helper()
-	running, err := node.New(n.cfg, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	running, err := node.New(n.cfg,
+		slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -39,16 +39,21 @@ func TestDatabaseRecipe(t *testing.T) {
 	db := harness.StartPostgres(t)
 	db.Run(t, recipeBlock(t, recipe, "orders.sql"))
 	snapshot := func(shop string) string {
-		return db.Text(t, "SELECT coalesce(jsonb_agg(data ORDER BY data->'id'), '[]') FROM page_orders WHERE shop = $1::text::int", shop)
+		return db.Text(t,
+			"SELECT coalesce(jsonb_agg(data ORDER BY data->'id'), '[]') FROM page_orders WHERE shop = $1::text::int",
+			shop)
 	}
 	pages := http.NewServeMux()
 	pages.Handle("/", recipeSite(t, recipeBlock(t, recipe, "page.js")+watchTwoShops, "orders:*"))
-	pages.HandleFunc("/orders/{shop}", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, snapshot(r.PathValue("shop"))) })
+	pages.HandleFunc("/orders/{shop}", func(w http.ResponseWriter, r *http.Request) {
+		io.WriteString(w, snapshot(r.PathValue("shop")))
+	})
 	site := httptest.NewServer(pages)
 	t.Cleanup(site.Close)
 	c := harness.StartCluster(t, harness.ClusterSetup{
-		Nodes:  1,
-		Config: strings.Replace(recipeConfig(t, recipe), "history_messages: 1000", "history_messages: 5000", 1), // a slow reconnect must not cause a gap
+		Nodes: 1,
+		// A slow reconnect must not cause a gap.
+		Config: strings.Replace(recipeConfig(t, recipe), "history_messages: 1000", "history_messages: 5000", 1),
 		Errors: harness.EvictionErrors,
 		Own: func(*harness.Node) []string {
 			return []string{"--edge.origins=" + site.URL, "--edge.recovery_messages=100000", "--outbox.url=" + db.URL()}
@@ -73,7 +78,10 @@ func TestDatabaseRecipe(t *testing.T) {
 	awaitChanges := func() {
 		var first, last int
 		ann.evaluate("changes", &first)
-		testkit.Within(t, 3*testkit.Patience, "the page receives more changes", func() bool { ann.evaluate("changes", &last); return last > first+20 })
+		testkit.Within(t, 3*testkit.Patience, "the page receives more changes", func() bool {
+			ann.evaluate("changes", &last)
+			return last > first+20
+		})
 	}
 	for range 3 {
 		awaitChanges()
@@ -102,7 +110,8 @@ func TestDatabaseRecipe(t *testing.T) {
 	for _, tab := range []*Tab{ann, bob} {
 		wantEqual(tab)
 		var faults string
-		if tab.evaluate("faults.join()", &faults); faults != "" {
+		tab.evaluate("faults.join()", &faults)
+		if faults != "" {
 			t.Errorf("%s has received changes that were rolled back: %s", tab.name, faults)
 		}
 	}
@@ -111,7 +120,9 @@ func TestDatabaseRecipe(t *testing.T) {
 	c.Crash(c.Nodes...)
 	db.Run(t, "UPDATE orders SET status = 'archived'; DELETE FROM hawser.outbox")
 	for _, shop := range []string{"1", "2"} {
-		db.Run(t, `SELECT hawser.enqueue('purge', jsonb_build_object('tenant', 'demo', 'channel', 'orders:' || $1::text))`, shop)
+		db.Run(t,
+			`SELECT hawser.enqueue('purge', jsonb_build_object('tenant', 'demo', 'channel', 'orders:' || $1::text))`,
+			shop)
 	}
 	n := c.Nodes[0]
 	edge := n.Edge
@@ -127,9 +138,11 @@ func TestDatabaseRecipe(t *testing.T) {
 	}
 }
 
-// changeOrder returns a transaction. Some of them move an order to the other shop, which fails if its ID is taken there.
+// changeOrder returns a transaction. Some of them move an order to the other shop, which fails if its ID is
+// taken there.
 func changeOrder(random *rand.Rand) string {
-	const upsert = "INSERT INTO orders VALUES (%d, %d, '%v', 'Ann', 19.9) ON CONFLICT (shop, id) DO UPDATE SET status = excluded.status"
+	const upsert = "INSERT INTO orders VALUES (%d, %d, '%v', 'Ann', 19.9) ON CONFLICT (shop, " +
+		"id) DO UPDATE SET status = excluded.status"
 	switch shop, id := 1+random.IntN(2), random.IntN(50); random.IntN(6) {
 	case 0:
 		return fmt.Sprintf("BEGIN; "+upsert+"; SELECT pg_sleep(0.02); ROLLBACK", shop, id, "rolled back")
@@ -150,7 +163,8 @@ func TestDatabaseRecipeAddsNoConflict(t *testing.T) {
 	db.Run(t, recipeBlock(t, "database-page", "orders.sql")+"CREATE ROLE writer; GRANT INSERT ON orders TO writer;")
 	db.Run(t, "ALTER TABLE orders RENAME customer_name TO buyer") // a migration must not break the trigger
 	sessions := []*pgx.Conn{db.Connect(t), db.Connect(t)}
-	const begin = "BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL ROLE writer; SET LOCAL lock_timeout = '1s'; SET CONSTRAINTS ALL IMMEDIATE"
+	const begin = "BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL ROLE writer; SET LOCAL lock_timeout = '1s'; " +
+		"SET CONSTRAINTS ALL IMMEDIATE"
 	for i, sql := range []string{
 		begin, begin,
 		"INSERT INTO orders VALUES (1, 1, 'new')", "INSERT INTO orders VALUES (2, 2, 'new')",

@@ -58,13 +58,18 @@ func TestQuickStart(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	d := startDevCluster(t)
-	readme, guide := harness.MustRead(t, harness.FromRoot("README.md")), harness.MustRead(t, harness.FromRoot("deploy/manual/start/quickstart.md"))
+	readme := harness.MustRead(t, harness.FromRoot("README.md"))
+	guide := harness.MustRead(t, harness.FromRoot("deploy/manual/start/quickstart.md"))
 	example := func(pattern string) string {
 		text := regexp.MustCompile(pattern).FindString(guide)
 		if text == "" || !strings.Contains(readme, text) {
 			t.Fatalf("the README and the quick start have no common example that matches %s", pattern)
 		}
-		return strings.NewReplacer("127.0.0.1:8080", d.edge, "http://127.0.0.1:8060", d.API, "hawser node", harness.HawserBinary(t)+" node").Replace(text)
+		return strings.NewReplacer(
+			"127.0.0.1:8080", d.edge,
+			"http://127.0.0.1:8060", d.API,
+			"hawser node", harness.HawserBinary(t)+" node",
+		).Replace(text)
 	}
 	run := func(line string) {
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", line).CombinedOutput(); err != nil {
@@ -72,7 +77,9 @@ func TestQuickStart(t *testing.T) {
 		}
 	}
 	page := example(`(?s)<ul id="list">.*?</script>`)
-	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!DOCTYPE html>", page) }))
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<!DOCTYPE html>", page)
+	}))
 	t.Cleanup(site.Close)
 	tab := b.Open("page", site.URL)
 	tab.Wait("#list", "hello from my page")
@@ -103,7 +110,10 @@ func TestManualScreenshots(t *testing.T) {
 	for i, tab := range []*Tab{demo, other} {
 		tab.Wait(`#board[data-state="active"]`, "")
 		tab.Fill("#name", fmt.Sprint("Tab ", i+1))
-		tab.say([]string{"This message has passed through a three-node cluster.", "Reload the page, and it comes back from history."}[i])
+		tab.say([]string{
+			"This message has passed through a three-node cluster.",
+			"Reload the page, and it comes back from history.",
+		}[i])
 		tab.Fill("#board-text", []string{"Drain a node", "Upgrade in place"}[i])
 		tab.Click("#board-form button")
 	}
@@ -112,7 +122,8 @@ func TestManualScreenshots(t *testing.T) {
 	save(demo)
 
 	for _, n := range d.Nodes {
-		runUntilCleanup(t, "bench", "echo", "--url", n.URL+"demo", "--admin=", "--nats=", "--conns=500", "--rate=200", "--duration=2m")
+		runUntilCleanup(t, "bench", "echo", "--url", n.URL+"demo", "--admin=", "--nats=", "--conns=500",
+			"--rate=200", "--duration=2m")
 	}
 	console := open("console", d.Admin+"/console/", 730)
 	console.Wait("body", "1,502")

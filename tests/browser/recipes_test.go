@@ -85,7 +85,8 @@ func recipeSite(t *testing.T, script, channels string) http.Handler {
 // recipeConfig returns a recipe's configuration with the secret of the tests.
 func recipeConfig(t *testing.T, recipe string) string {
 	secret := strconv.Quote(harness.Secret)
-	return strings.Replace(recipeBlock(t, recipe, "hawser.yml"), "hmac_secret_file: secret", "hmac_secret: "+secret+", resume_secret: "+secret, 1)
+	return strings.Replace(recipeBlock(t, recipe, "hawser.yml"), "hmac_secret_file: secret",
+		"hmac_secret: "+secret+", resume_secret: "+secret, 1)
 }
 
 // openRecipe opens a user's page in a browser of its own, connected to the given addresses.
@@ -121,7 +122,9 @@ func startRecipeNode(t *testing.T, recipe, script, channels string) *recipeNode 
 		Command: "dev",
 		Config:  recipeConfig(t, recipe),
 		DataDir: t.TempDir(),
-		Args:    []string{"--nodes=1", "--node.log_format=json", "--edge.origins=" + site.URL, "--applications.listen=" + n.api},
+		Args: []string{
+			"--nodes=1", "--node.log_format=json", "--edge.origins=" + site.URL, "--applications.listen=" + n.api,
+		},
 	}
 	n.Process = harness.Start(t, n.setup)
 	return n
@@ -203,7 +206,8 @@ func TestBoardRecipe(t *testing.T) {
 // TestBoardRecipeRefusesOrphanVote votes for a card that another user deletes before the vote arrives.
 func TestBoardRecipeRefusesOrphanVote(t *testing.T) {
 	t.Parallel()
-	script := harness.Substitute(t, recipeBlock(t, "live-board", "Board.jsx"), "const cards =", "window.entries = entries; const cards =")
+	script := harness.Substitute(t, recipeBlock(t, "live-board", "Board.jsx"), "const cards =",
+		"window.entries = entries; const cards =")
 	script += `import { createRoot } from "react-dom/client"; createRoot(document.querySelector("div")).render(<App />);`
 	n, network := startRecipeNode(t, "live-board", script, "board:*"), newOutage(t)
 	ann, bob := openRecipe(t, n.site, "ann", network.forward(n.Edge)), openRecipe(t, n.site, "bob", n.Edge)
@@ -271,7 +275,13 @@ func TestEditorRecipe(t *testing.T) {
 				letter := rune('a' + len(typed)%26)
 				typed += string(letter)
 				for tab, key := range map[*Tab]rune{ann: letter, bob: unicode.ToUpper(letter)} {
-					if _, err := tab.browser.driver.do(command{Profile: tab.browser.profile, Do: "type", Tab: tab.name, Value: string(key)}); err != nil {
+					_, err := tab.browser.driver.do(command{
+						Profile: tab.browser.profile,
+						Do:      "type",
+						Tab:     tab.name,
+						Value:   string(key),
+					})
+					if err != nil {
 						t.Error(err)
 						return
 					}

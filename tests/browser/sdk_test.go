@@ -52,7 +52,8 @@ func TestSDKTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runSDK("integration-tokens.test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_TOKENS="+string(list), "HAWSER_SECRET="+secret)
+	runSDK("integration-tokens.test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_TOKENS="+string(list),
+		"HAWSER_SECRET="+secret)
 }
 
 // TestSDKState runs the SDK's tests of shared state, of the Yjs provider and of the backend
@@ -64,14 +65,20 @@ func TestSDKState(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Auth.HMACSecret = harness.Secret
 		c.Applications.Listen = api
-		private := c.Channels[slices.IndexFunc(c.Channels, func(r config.ChannelRule) bool { return r.Class == config.State })]
+		private := c.Channels[slices.IndexFunc(c.Channels, func(r config.ChannelRule) bool {
+			return r.Class == config.State
+		})]
 		private.Pattern, private.Subscribe, private.Publish = "private:*", "token", "token"
 		small := private
 		small.Pattern, small.Subscribe, small.Publish = "small:*", config.Allow, config.Allow
 		small.StateAge, small.StateBytes = channelrule.Forever, 8*config.MiB
 		c.Channels = slices.Insert(c.Channels, 0, private, small)
 	})
-	environ := []string{"HAWSER_URL=" + n.addrs.WebSocket("demo"), "HAWSER_API=http://" + api, "HAWSER_SECRET=" + harness.Secret}
+	environ := []string{
+		"HAWSER_URL=" + n.addrs.WebSocket("demo"),
+		"HAWSER_API=http://" + api,
+		"HAWSER_SECRET=" + harness.Secret,
+	}
 	for _, name := range []string{"state", "app", "yjs", "ycost", "mirror"} {
 		runSDK("integration-"+name+".test.js", environ...)
 	}

@@ -28,11 +28,13 @@ func TestTLS(t *testing.T) {
 	}
 	t.Parallel()
 	files := peertest.NewCA(t).Files(t, "edge")
-	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.TLSCertFile, c.Edge.TLSKeyFile = files.Cert, files.Key })
+	b := newBrowser(t)
+	n := startNode(t, func(c *config.Config) { c.Edge.TLSCertFile, c.Edge.TLSKeyFile = files.Cert, files.Key })
 	tab := b.Open("tls", "https://"+n.addrs.Edge+"/hawser.js")
 	var opened, answered int
 	tab.evaluate(strings.Replace(openSockets, "length: 100", "length: 5", 1), &opened)
-	if tab.evaluate(sendLong, &answered); opened != 5 || answered != 5 {
+	tab.evaluate(sendLong, &answered)
+	if opened != 5 || answered != 5 {
 		t.Errorf("got %d WebSockets and %d responses, want 5 of each", opened, answered)
 	}
 	response, err := http.Get("http://" + n.addrs.Admin + "/metrics")
@@ -45,7 +47,8 @@ func TestTLS(t *testing.T) {
 		t.Errorf("the metrics do not contain %q", want)
 	}
 	var ends string
-	if tab.evaluate(closeSockets, &ends); ends != "1000 true" {
+	tab.evaluate(closeSockets, &ends)
+	if ends != "1000 true" {
 		t.Errorf("the WebSockets ended with %s, want a clean close with code 1000", ends)
 	}
 }

@@ -68,7 +68,8 @@ func (s *site) upgrade(t *testing.T, n *testbed.Node, whilePaused func()) (repor
 		must(t, os.Remove(s.path(closedName)))
 	}
 	running.Wait()
-	if must(t, err); !isPaused {
+	must(t, err)
+	if !isPaused {
 		t.Fatalf("%s has not run its new program, but reports %+v", n.ID, report)
 	}
 	t.Logf("%s paused for %d ms", n.ID, report.PauseMs)

@@ -38,7 +38,12 @@ type site struct {
 
 func settings(hooksURL string) testbed.Settings {
 	return testbed.Settings{
-		"channels":               []testbed.Settings{{"pattern": channel, "subscribe": "allow", "class": "history", "history_messages": retained}},
+		"channels": []testbed.Settings{{
+			"pattern":          channel,
+			"subscribe":        "allow",
+			"class":            "history",
+			"history_messages": retained,
+		}},
 		"edge.recovery_messages": retained,
 		"auth.hmac_secret":       harness.Secret,
 		"applications.keys":      []string{fmt.Sprintf("backend:%s:publish:%x", tenant, sha256.Sum256([]byte(apiKey)))},
@@ -69,7 +74,12 @@ func startSite(t *testing.T) *site {
 
 	s := new(site)
 	var err error
-	s.Cluster, err = testbed.NewCluster(testbed.Config{Name: "node", Launch: s.launch, Settings: settings(hooks.URL), CoreNodes: true})
+	s.Cluster, err = testbed.NewCluster(testbed.Config{
+		Name:      "node",
+		Launch:    s.launch,
+		Settings:  settings(hooks.URL),
+		CoreNodes: true,
+	})
 	must(t, err)
 	t.Cleanup(func() {
 		s.Close()

@@ -38,8 +38,9 @@ type traffic struct {
 	clients []*subscriber.Client
 	groups  map[*testbed.Node]*group // by the node on which the clients start
 
-	ledger  ledger.Ledger
-	avoided atomic.Pointer[testbed.Node] // the backend does not call this node, because it would wait for its pause to end
+	ledger ledger.Ledger
+	// The backend does not call this node, because it would wait for its pause to end.
+	avoided atomic.Pointer[testbed.Node]
 }
 
 // group is one client of each kind. They all connect to the same node.
@@ -73,8 +74,19 @@ func startTraffic(t *testing.T, nodes []*testbed.Node) *traffic {
 	return tr
 }
 
-func (tr *traffic) newClient(t *testing.T, kind subscriber.Kind, name string, front *testbed.Balancer) *subscriber.Client {
-	token, err := auth.Mint(auth.MintOptions{Tenant: tenant, User: name, Secret: harness.Secret, TTL: 24 * time.Hour, Now: time.Now()})
+func (tr *traffic) newClient(
+	t *testing.T,
+	kind subscriber.Kind,
+	name string,
+	front *testbed.Balancer,
+) *subscriber.Client {
+	token, err := auth.Mint(auth.MintOptions{
+		Tenant: tenant,
+		User:   name,
+		Secret: harness.Secret,
+		TTL:    24 * time.Hour,
+		Now:    time.Now(),
+	})
 	must(t, err)
 	return subscriber.New(subscriber.Config{
 		Kind:    kind,
@@ -136,12 +148,18 @@ func (tr *traffic) await(t *testing.T, what string, check func() error) {
 }
 
 // awaitEach waits until a condition holds for all of the given clients.
-func (tr *traffic) awaitEach(t *testing.T, clients []*subscriber.Client, what string, holds func(*subscriber.Client) bool) {
+func (tr *traffic) awaitEach(
+	t *testing.T,
+	clients []*subscriber.Client,
+	what string,
+	holds func(*subscriber.Client) bool,
+) {
 	t.Helper()
 	tr.await(t, "each client "+what, func() (err error) {
 		for _, c := range clients {
 			if !holds(c) {
-				err = errors.Join(err, fmt.Errorf("not %s (online: %v, %+v)", c.Account, c.IsOnline(), c.Account.Deliveries()))
+				err = errors.Join(err,
+					fmt.Errorf("not %s (online: %v, %+v)", c.Account, c.IsOnline(), c.Account.Deliveries()))
 			}
 		}
 		return err

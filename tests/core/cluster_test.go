@@ -67,7 +67,8 @@ func awaitCores(c *harness.Cluster, want ...string) {
 			servers = append(servers, s.Node)
 		}
 		isIncomplete := func(s api.NATSStream) bool { return len(s.Copies) != 3 || s.Missing > 0 || s.Reason != "" }
-		return slices.Equal(cores, want) && slices.Equal(servers, want) && len(last.Streams) > 0 && !slices.ContainsFunc(last.Streams, isIncomplete)
+		return slices.Equal(cores, want) && slices.Equal(servers, want) && len(last.Streams) > 0 &&
+			!slices.ContainsFunc(last.Streams, isIncomplete)
 	}) {
 		c.T.Fatalf("got the core nodes %v and NATS %+v, want %v", cores, last, want)
 	}
@@ -80,7 +81,10 @@ func awaitVoters(c *harness.Cluster, want ...string) {
 	c.T.Helper()
 	testkit.Eventually(c.T, "the voters follow the core role", func() bool {
 		group, err := c.Admin().RaftServers(c.T.Context())
-		return err == nil && !slices.ContainsFunc(group.Servers, func(s api.RaftServer) bool { return s.Voter != slices.Contains(want, s.ID) })
+		return err == nil &&
+			!slices.ContainsFunc(group.Servers, func(s api.RaftServer) bool {
+				return s.Voter != slices.Contains(want, s.ID)
+			})
 	})
 }
 
@@ -110,7 +114,8 @@ type conversation struct {
 
 func converse(t *testing.T, from, to *harness.Node) *conversation {
 	v, channel := &conversation{t: t}, "fire."+from.ID+"."+to.ID
-	subscriber, publisher := harness.DialSDK(t, to.Process, client.Config{}), harness.DialSDK(t, from.Process, client.Config{})
+	subscriber := harness.DialSDK(t, to.Process, client.Config{})
+	publisher := harness.DialSDK(t, from.Process, client.Config{})
 	if _, err := subscriber.Subscribe(testkit.Context(t), channel, func(_ context.Context, p client.Publication) {
 		v.received.Record(p.Data)
 	}); err != nil {
@@ -120,7 +125,8 @@ func converse(t *testing.T, from, to *harness.Node) *conversation {
 	var publishing sync.WaitGroup
 	publishing.Go(func() {
 		for range ticks.Each(ctx, 5*time.Millisecond) {
-			if err := publisher.Publish(t.Context(), channel, strconv.AppendUint(nil, v.sent.Load()+1, 10)); err != nil {
+			err := publisher.Publish(t.Context(), channel, strconv.AppendUint(nil, v.sent.Load()+1, 10))
+			if err != nil {
 				v.record(err)
 			} else {
 				v.sent.Add(1)

@@ -32,7 +32,8 @@ func TestPlannedWorkOnCoreNodes(t *testing.T) {
 	there.checkLossless()
 	back.checkLossless()
 	for _, n := range []*harness.Node{n4, n5} {
-		if moves, failovers := n.Metric("hawser_fabric_core_moves_total"), n.Metric("hawser_fabric_core_failovers_total"); moves == 0 || failovers > 0 {
+		moves, failovers := n.Metric("hawser_fabric_core_moves_total"), n.Metric("hawser_fabric_core_failovers_total")
+		if moves == 0 || failovers > 0 {
 			t.Errorf("%s moved %v times and failed over %v times, want only moves", n.ID, moves, failovers)
 		}
 	}
@@ -101,7 +102,9 @@ func TestChangingRoles(t *testing.T) {
 	setCore(c, api.Core{Size: 3, Preferred: []string{"n1", "n2", "n4"}})
 	awaitCores(c, "n1", "n2", "n4")
 	awaitVoters(c, "n1", "n2", "n4")
-	testkit.Eventually(t, "n3 uses a core node", func() bool { return clientsOf(n1)+clientsOf(c.Node("n2"))+clientsOf(n4) == 1 })
+	testkit.Eventually(t, "n3 uses a core node", func() bool {
+		return clientsOf(n1)+clientsOf(c.Node("n2"))+clientsOf(n4) == 1
+	})
 	setCore(c, api.Core{Size: 3, Preferred: []string{"n1", "n2", "n3"}})
 	awaitCores(c, "n1", "n2", "n3")
 	testkit.Eventually(t, "n4 has deleted its store", func() bool {

@@ -52,14 +52,25 @@ func checkFailureStaysLocal(t *testing.T, fail func(*harness.Cluster, *harness.N
 	defer running.Wait()
 	defer stop()
 	for _, from := range survivors {
-		f := book.AddFeed(ledger.Feed{Name: "fire." + from.ID, Class: ledger.Fire, KeepsNodeOrder: true, FromClient: true})
+		f := book.AddFeed(ledger.Feed{
+			Name:           "fire." + from.ID,
+			Class:          ledger.Fire,
+			KeepsNodeOrder: true,
+			FromClient:     true,
+		})
 		feeds = append(feeds, f)
 		for _, at := range survivors {
 			front := new(testbed.Balancer)
 			front.Route(at.ID, at.Edge)
 			for _, kind := range []subscriber.Kind{subscriber.Raw, subscriber.EventStream} {
 				account := f.Open(kind.Describe(string(kind)))
-				s := subscriber.New(subscriber.Config{Kind: kind, Tenant: "demo", Channel: f.Name, Account: account, Front: front})
+				s := subscriber.New(subscriber.Config{
+					Kind:    kind,
+					Tenant:  "demo",
+					Channel: f.Name,
+					Account: account,
+					Front:   front,
+				})
 				clients = append(clients, s)
 				running.Go(func() { _ = s.Run(ctx) }) // an invalid client never subscribes
 				testkit.Eventually(t, account.String()+" is subscribed", s.IsOnline)
@@ -89,7 +100,8 @@ func checkFailureStaysLocal(t *testing.T, fail func(*harness.Cluster, *harness.N
 	awaitProgress()
 	fail(c, victim)
 	testkit.Eventually(t, "a client fails over", func() bool {
-		return c.Node("n4").Metric("hawser_fabric_core_failovers_total")+c.Node("n5").Metric("hawser_fabric_core_failovers_total") > 0
+		return c.Node("n4").Metric("hawser_fabric_core_failovers_total")+
+			c.Node("n5").Metric("hawser_fabric_core_failovers_total") > 0
 	})
 	awaitProgress()
 	checkpoint := book.Checkpoint(func(*ledger.Feed) bool { return true })

@@ -54,10 +54,14 @@ func must(t *testing.T, err error) {
 func TestFilters(t *testing.T) {
 	dir := t.TempDir()
 	install := func(name string, wasm []byte) { must(t, os.WriteFile(filepath.Join(dir, name+".wasm"), wasm, 0o600)) }
-	rewriteTo := func(data string) []byte { return wasmtest.Respond(&appv1.PublishDecision{Data: []byte(data)}).Bytes() }
-	install("login", wasmtest.Respond(&appv1.ConnectDecision{User: "guest", Subscribe: []string{"closed.granted"}}).Bytes())
+	rewriteTo := func(data string) []byte {
+		return wasmtest.Respond(&appv1.PublishDecision{Data: []byte(data)}).Bytes()
+	}
+	install("login",
+		wasmtest.Respond(&appv1.ConnectDecision{User: "guest", Subscribe: []string{"closed.granted"}}).Bytes())
 	install("rewrite", rewriteTo(`"first"`))
-	install("refuse", wasmtest.Respond(&appv1.PublishDecision{Error: &clientv1.Error{Code: 451, Message: "no"}}).Bytes())
+	install("refuse",
+		wasmtest.Respond(&appv1.PublishDecision{Error: &clientv1.Error{Code: 451, Message: "no"}}).Bytes())
 	install("allow", wasmtest.Module{Handler: wasmtest.Allow}.Bytes())
 	runaways := wasmtest.Runaways()
 	for name, kind := range map[string]string{"loop": "loop", "recursion": "recursion", "bomb": "memory bomb"} {
@@ -70,7 +74,11 @@ func TestFilters(t *testing.T) {
 		hookBodies <- body.String()
 	}))
 	defer hooks.Close()
-	h := harness.Start(t, harness.Setup{Config: fmt.Sprintf(config, dir, hooks.URL), DataDir: t.TempDir(), Errors: []string{"configuration not reloaded"}})
+	h := harness.Start(t, harness.Setup{
+		Config:  fmt.Sprintf(config, dir, hooks.URL),
+		DataDir: t.TempDir(),
+		Errors:  []string{"configuration not reloaded"},
+	})
 	c, ctx := harness.DialSDK(t, h, client.Config{}), testkit.Context(t)
 	ignore := func(context.Context, client.Publication) {}
 
@@ -117,7 +125,8 @@ func TestFilters(t *testing.T) {
 		backend, err := nats.Connect(h.NATS)
 		must(t, err)
 		defer backend.Close()
-		_, err = backend.Subscribe("hw.rpc.demo.>", func(m *nats.Msg) { _ = m.Respond(m.Data) }) // a lost response fails the call
+		// A lost response fails the call.
+		_, err = backend.Subscribe("hw.rpc.demo.>", func(m *nats.Msg) { _ = m.Respond(m.Data) })
 		must(t, err)
 		must(t, backend.Flush())
 		if got, err := c.RPC(ctx, "shop.echo", []byte("1")); err != nil || string(got) != `"first"` {
@@ -148,7 +157,9 @@ func TestFilters(t *testing.T) {
 		sink := harness.SubscribeSDK(t, c, "chat")
 		install("rewrite", []byte("damaged"))
 		h.Signal(syscall.SIGHUP)
-		testkit.Eventually(t, "the reload fails", func() bool { return strings.Contains(h.Log.String(), "not a WebAssembly module") })
+		testkit.Eventually(t, "the reload fails", func() bool {
+			return strings.Contains(h.Log.String(), "not a WebAssembly module")
+		})
 		must(t, c.Publish(ctx, "chat", []byte("1")))
 		install("rewrite", rewriteTo(`"second"`))
 		h.Signal(syscall.SIGHUP)
@@ -160,8 +171,14 @@ func TestFilters(t *testing.T) {
 		for name, want := range map[string]struct {
 			text string
 			code int
-		}{"rewrite": {`{"data":"second"}`, 0}, "refuse": {"451", 1}, "loop": {"time limit", 1}, "missing": {"no such file", 2}} {
-			stdout, stderr, code := harness.Run(t, nil, "filter", "test", filepath.Join(dir, name+".wasm"), "publish", `{"channel":"chat","data":1}`)
+		}{
+			"rewrite": {`{"data":"second"}`, 0},
+			"refuse":  {"451", 1},
+			"loop":    {"time limit", 1},
+			"missing": {"no such file", 2},
+		} {
+			stdout, stderr, code := harness.Run(t, nil, "filter", "test", filepath.Join(dir, name+".wasm"), "publish",
+				`{"channel":"chat","data":1}`)
 			if code != want.code || !strings.Contains(stdout+stderr, want.text) {
 				t.Errorf("%s: exit code %d\n%s%s", name, code, stdout, stderr)
 			}

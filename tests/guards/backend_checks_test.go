@@ -26,7 +26,12 @@ type backendRun struct {
 func withBackend(c *cell, f func(b backendRun)) func() {
 	return func() {
 		key, revoke := c.backend.issue(c, c.tenant)
-		b := backendRun{channel: c.unique("private-chat."), key: key, revoke: sync.OnceFunc(revoke), publish: c.backend.open(c, key)}
+		b := backendRun{
+			channel: c.unique("private-chat."),
+			key:     key,
+			revoke:  sync.OnceFunc(revoke),
+			publish: c.backend.open(c, key),
+		}
 		defer b.revoke()
 		c.wantAllowed("a publication", b.publish(b.channel, "permitted"))
 		f(b)
@@ -37,7 +42,8 @@ func withBackend(c *cell, f func(b backendRun)) func() {
 func checkBackendKeys(c *cell) func() {
 	return withBackend(c, func(b backendRun) {
 		// harness.Secret is the node-wide signing secret, and the operator's password for NATS.
-		c.wantRefused("a publication with a node-wide secret", c.backend.open(c, credential{c.tenant, harness.Secret})(b.channel, "forbidden"), badCredential)
+		c.wantRefused("a publication with a node-wide secret",
+			c.backend.open(c, credential{c.tenant, harness.Secret})(b.channel, "forbidden"), badCredential)
 	})
 }
 
@@ -45,7 +51,8 @@ func checkBackendIsolation(c *cell) func() {
 	return withBackend(c, func(b backendRun) {
 		key, revoke := c.backend.issue(c, otherTenant)
 		defer revoke()
-		c.wantRefused("a publication with another tenant's credential", c.backend.open(c, key)(b.channel, "forbidden"), wrongTenant)
+		c.wantRefused("a publication with another tenant's credential",
+			c.backend.open(c, key)(b.channel, "forbidden"), wrongTenant)
 	})
 }
 
@@ -58,7 +65,8 @@ func checkScopes(c *cell) func() {
 
 func checkSignatureAge(c *cell) func() {
 	return withBackend(c, func(b backendRun) {
-		c.wantRefused("a request that was signed an hour ago", trigger(c, b.key, time.Now().Add(-time.Hour), b.channel, "forbidden"), expired)
+		c.wantRefused("a request that was signed an hour ago",
+			trigger(c, b.key, time.Now().Add(-time.Hour), b.channel, "forbidden"), expired)
 	})
 }
 
@@ -78,7 +86,8 @@ func startAppend(c *cell, k credential) (finish func()) {
 	channel := c.unique("board.")
 	state := func() string { return c.call(c.tenant, "state", `"channel":%q`, channel) }
 	body, parts := io.Pipe()
-	request, err := http.NewRequestWithContext(testkit.Context(c.t), http.MethodPost, "http://"+c.east.app+"/v1/append?key=text&channel="+channel, body)
+	request, err := http.NewRequestWithContext(testkit.Context(c.t), http.MethodPost,
+		"http://"+c.east.app+"/v1/append?key=text&channel="+channel, body)
 	must(c.t, err)
 	request.Header.Set("Authorization", "Bearer "+k.secret)
 	var sending sync.WaitGroup
@@ -97,7 +106,8 @@ func startAppend(c *cell, k credential) (finish func()) {
 		parts.Close()
 		sending.Wait()
 		if got := state(); status != 0 && status != http.StatusUnauthorized || strings.Contains(got, "forbidden") {
-			c.t.Errorf("the open append ended with status %d and the state %s, want 401 and only the first part", status, got)
+			c.t.Errorf("the open append ended with status %d and the state %s, want 401 and only the first part",
+				status, got)
 		}
 	}
 }

@@ -50,8 +50,14 @@ func outcomeOf(response string) outcome {
 }
 
 var httpBackend = &backendProtocol{
-	issue:    issueKey,
-	refusals: map[refusal]string{badCredential: `status 401`, wrongTenant: `status 403`, denied: `status 403.*scope`, overRate: `status 429`, suspended: `status 403.*suspended`},
+	issue: issueKey,
+	refusals: map[refusal]string{
+		badCredential: `status 401`,
+		wrongTenant:   `status 403`,
+		denied:        `status 403.*scope`,
+		overRate:      `status 429`,
+		suspended:     `status 403.*suspended`,
+	},
 	open: func(c *cell, k credential) backend {
 		return func(channel, text string) outcome {
 			body := fmt.Sprintf(`{"tenant":%q,"channel":%q,"data":%q}`, c.tenant, channel, text)
@@ -62,15 +68,25 @@ var httpBackend = &backendProtocol{
 
 var grpcBackend = &backendProtocol{
 	issue: issueKey,
-	refusals: map[refusal]string{badCredential: `^unauthenticated`, wrongTenant: `^permission_denied`, denied: `^permission_denied.*scope`,
-		overRate: `^resource_exhausted`, suspended: `^permission_denied.*suspended`},
+	refusals: map[refusal]string{
+		badCredential: `^unauthenticated`,
+		wrongTenant:   `^permission_denied`,
+		denied:        `^permission_denied.*scope`,
+		overRate:      `^resource_exhausted`,
+		suspended:     `^permission_denied.*suspended`,
+	},
 	open: func(c *cell, k credential) backend {
 		transport := &http.Transport{Protocols: new(http.Protocols)}
 		transport.Protocols.SetUnencryptedHTTP2(true)
 		c.closers = append(c.closers, transport.CloseIdleConnections)
-		stub := connect.NewClient[appv1.PublishRequest, appv1.PublishResponse](&http.Client{Transport: transport}, "http://"+c.east.app+"/hawser.app.v1.App/Publish", connect.WithGRPC())
+		stub := connect.NewClient[appv1.PublishRequest, appv1.PublishResponse](&http.Client{Transport: transport},
+			"http://"+c.east.app+"/hawser.app.v1.App/Publish", connect.WithGRPC())
 		return func(channel, text string) outcome {
-			request := connect.NewRequest(&appv1.PublishRequest{Tenant: c.tenant, Channel: channel, Data: fmt.Appendf(nil, "%q", text)})
+			request := connect.NewRequest(&appv1.PublishRequest{
+				Tenant:  c.tenant,
+				Channel: channel,
+				Data:    fmt.Appendf(nil, "%q", text),
+			})
 			request.Header().Set("Authorization", "Bearer "+k.secret)
 			if _, err := stub.CallUnary(testkit.Context(c.t), request); err != nil {
 				return outcome(err.Error())
@@ -81,11 +97,18 @@ var grpcBackend = &backendProtocol{
 }
 
 var centrifugoBackend = &backendProtocol{
-	issue:    issueKey,
-	refusals: map[refusal]string{badCredential: `status 401`, wrongTenant: `status 40[13]`, denied: `scope`, overRate: `"code":106.*messages_per_second`, suspended: `suspended`},
+	issue: issueKey,
+	refusals: map[refusal]string{
+		badCredential: `status 401`,
+		wrongTenant:   `status 40[13]`,
+		denied:        `scope`,
+		overRate:      `"code":106.*messages_per_second`,
+		suspended:     `suspended`,
+	},
 	open: func(c *cell, k credential) backend {
 		return func(channel, text string) outcome {
-			return outcomeOf(post(c.t, "http://"+c.east.app+"/api/publish", fmt.Sprintf(`{"channel":%q,"data":%q}`, channel, text), "X-API-Key", k.secret))
+			return outcomeOf(post(c.t, "http://"+c.east.app+"/api/publish",
+				fmt.Sprintf(`{"channel":%q,"data":%q}`, channel, text), "X-API-Key", k.secret))
 		}
 	},
 }
@@ -96,7 +119,13 @@ var pusherBackend = &backendProtocol{
 		c.setAppSecret(c.t, c.east, tenant, k.secret)
 		return k, func() { c.setAppSecret(c.t, c.east, tenant, secretOf(tenant)) }
 	},
-	refusals: map[refusal]string{badCredential: `status 401`, wrongTenant: `status 401`, expired: `status 401.*(?i:timestamp)`, overRate: `status 429`, suspended: `status 403.*suspended`},
+	refusals: map[refusal]string{
+		badCredential: `status 401`,
+		wrongTenant:   `status 401`,
+		expired:       `status 401.*(?i:timestamp)`,
+		overRate:      `status 429`,
+		suspended:     `status 403.*suspended`,
+	},
 	open: func(c *cell, k credential) backend {
 		return func(channel, text string) outcome { return trigger(c, k, time.Now(), channel, text) }
 	},
@@ -104,8 +133,10 @@ var pusherBackend = &backendProtocol{
 
 func trigger(c *cell, k credential, signed time.Time, channel, text string) outcome {
 	path, body := "/apps/"+c.tenant+"/events", fmt.Sprintf(`{"name":"said","channel":%q,"data":%q}`, channel, text)
-	query := fmt.Sprintf("auth_key=%s&auth_timestamp=%d&auth_version=1.0&body_md5=%x", k.tenant, signed.Unix(), md5.Sum([]byte(body)))
-	return outcomeOf(post(c.t, fmt.Sprintf("http://%s%s?%s&auth_signature=%x", c.east.Edge, path, query, sign(k.secret, "POST\n"+path+"\n"+query)), body))
+	query := fmt.Sprintf("auth_key=%s&auth_timestamp=%d&auth_version=1.0&body_md5=%x",
+		k.tenant, signed.Unix(), md5.Sum([]byte(body)))
+	return outcomeOf(post(c.t, fmt.Sprintf("http://%s%s?%s&auth_signature=%x",
+		c.east.Edge, path, query, sign(k.secret, "POST\n"+path+"\n"+query)), body))
 }
 
 var natsBackend = &backendProtocol{
@@ -116,14 +147,19 @@ var natsBackend = &backendProtocol{
 		c.east.patch(c.t, tenant, `{"nats":{"credentials":%s}}`, list)
 		return credential{tenant, password}, func() { c.east.patch(c.t, tenant, `{"nats":null}`) }
 	},
-	refusals: map[refusal]string{badCredential: `(?i)authorization violation|revoked|^disconnected`, wrongTenant: `(?i)permissions violation`, overRate: `"code":429`,
-		suspended: `(?i)authorization violation|revoked|^disconnected`},
+	refusals: map[refusal]string{
+		badCredential: `(?i)authorization violation|revoked|^disconnected`,
+		wrongTenant:   `(?i)permissions violation`,
+		overRate:      `"code":429`,
+		suspended:     `(?i)authorization violation|revoked|^disconnected`,
+	},
 	open: openNATS,
 }
 
 func openNATS(c *cell, k credential) backend {
 	results := make(chan outcome, 64) // more than a check can cause
-	nc, err := nats.Connect("tls://"+c.east.nats, nats.RootCAs(filepath.Join(c.dir, "ca.crt")), nats.UserInfo(k.tenant, k.secret), nats.NoReconnect(), nats.Timeout(testkit.Patience),
+	nc, err := nats.Connect("tls://"+c.east.nats, nats.RootCAs(filepath.Join(c.dir, "ca.crt")),
+		nats.UserInfo(k.tenant, k.secret), nats.NoReconnect(), nats.Timeout(testkit.Patience),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { results <- outcome(err.Error()) }),
 		nats.ClosedHandler(func(*nats.Conn) { results <- "disconnected" }))
 	if err != nil {

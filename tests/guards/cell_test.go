@@ -54,7 +54,9 @@ func (c *cell) near() *region {
 // call calls the API in east with the operator's key. The call must succeed.
 func (c *cell) call(tenant, method, format string, args ...any) string {
 	c.t.Helper()
-	got := post(c.t, "http://"+c.east.app+"/v1/"+method, fmt.Sprintf(`{"tenant":%q,%s}`, tenant, fmt.Sprintf(format, args...)), "Authorization", "Bearer "+config.DevAppKey)
+	got := post(c.t, "http://"+c.east.app+"/v1/"+method,
+		fmt.Sprintf(`{"tenant":%q,%s}`, tenant, fmt.Sprintf(format, args...)), "Authorization",
+		"Bearer "+config.DevAppKey)
 	if !strings.HasPrefix(got, "status 200") {
 		c.t.Fatalf("%s: %s", method, got)
 	}
@@ -134,7 +136,8 @@ func (c *cell) awaitAllowed(what string, action func() outcome) {
 func (c *cell) wantStored(channel, permitted string, forbidden ...string) {
 	c.t.Helper()
 	got := c.history(channel)
-	if !strings.Contains(got, permitted) || slices.ContainsFunc(forbidden, func(text string) bool { return strings.Contains(got, text) }) {
+	if !strings.Contains(got, permitted) ||
+		slices.ContainsFunc(forbidden, func(text string) bool { return strings.Contains(got, text) }) {
 		c.t.Errorf("the history of %s is %s, want %q without %q", channel, got, permitted, forbidden)
 	}
 }

@@ -18,7 +18,9 @@ const address = "ann@example.org"
 // dial connects a client of the given protocol. By default, it has a new user.
 func (c *cell) dial(p *clientProtocol, l login) (client, outcome) {
 	c.t.Helper()
-	l.region, l.tenant, l.user, l.origin = cmp.Or(l.region, c.near()), cmp.Or(l.tenant, c.tenant), cmp.Or(l.user, c.unique("u")), cmp.Or(l.origin, allowedOrigin)
+	l.region, l.tenant, l.user, l.origin =
+		cmp.Or(l.region, c.near()), cmp.Or(l.tenant, c.tenant), cmp.Or(l.user, c.unique("u")),
+		cmp.Or(l.origin, allowedOrigin)
 	return p.connect(c, l)
 }
 
@@ -199,7 +201,8 @@ func checkClientEvents(c *cell) func() {
 		c.wantAllowed("the publication", k.publish(channel, "from a client"))
 		news := c.announce(channel)
 		for observer, mark := range marks {
-			if fromClient, fromBackend := c.wantReceived(observer, "from a client"), c.wantReceived(observer, news); !strings.Contains(fromClient, mark) || strings.Contains(fromBackend, mark) {
+			fromClient, fromBackend := c.wantReceived(observer, "from a client"), c.wantReceived(observer, news)
+			if !strings.Contains(fromClient, mark) || strings.Contains(fromBackend, mark) {
 				c.t.Errorf("only the first publication must contain %s:\n%s\n%s", mark, fromClient, fromBackend)
 			}
 		}
@@ -223,8 +226,12 @@ func checkStateUpdates(c *cell) func() {
 	permitted, forbidden := c.unique("board.mine."), c.unique("board.theirs.")
 	k := c.connect(login{}, permitted, forbidden).(*commander)
 	return func() {
-		for _, op := range []string{`{"op":"set","key":"a","data":"written"}`, `{"op":"append","key":"b","text":"written"}`} {
-			c.wantRefused("an update without a grant", k.command(`"update":{"channel":%q,"ops":[%s]}`, forbidden, op), denied)
+		for _, op := range []string{
+			`{"op":"set","key":"a","data":"written"}`,
+			`{"op":"append","key":"b","text":"written"}`,
+		} {
+			c.wantRefused("an update without a grant",
+				k.command(`"update":{"channel":%q,"ops":[%s]}`, forbidden, op), denied)
 			c.wantAllowed("an update with a grant", k.command(`"update":{"channel":%q,"ops":[%s]}`, permitted, op))
 		}
 		for channel, want := range map[string]int{permitted: 2, forbidden: 0} {
@@ -313,7 +320,8 @@ func checkExpiry(c *cell) func() {
 	var brief client
 	// A busy machine may need more time to connect.
 	for lifetime, result := 4*time.Second, outcome("none"); result != ""; lifetime *= 2 {
-		if brief, result = c.dial(c.client, login{lifetime: lifetime}); lifetime > 10*time.Second {
+		brief, result = c.dial(c.client, login{lifetime: lifetime})
+		if lifetime > 10*time.Second {
 			c.wantAllowed("the login", result)
 		}
 	}
@@ -335,7 +343,8 @@ func checkRevokedGrants(c *cell) func() {
 		change("unsubscribe")
 		secret := c.announce(channel)
 		if own, ok := k.(*commander); ok && c.client != centrifugoSocket { // only hawser's protocol hands out the grant
-			c.wantRefused("a subscription with the revoked grant", own.command(`"subscribe":{"channel":%q,%s}`, channel, grantField.FindString(own.text())), denied)
+			c.wantRefused("a subscription with the revoked grant",
+				own.command(`"subscribe":{"channel":%q,%s}`, channel, grantField.FindString(own.text())), denied)
 			c.wantRefused("reading the history", own.read("history", channel), denied)
 		}
 		witness := c.connectWith(hawserSocket, login{})
@@ -370,7 +379,9 @@ func checkIdentity(c *cell) func() {
 		c.wantRefused("reading a tenant that only the home has registered", k.read("history", channel), denied)
 		_, err = c.west.admin.AddTenant(c.t.Context(), l.tenant, nil)
 		must(c.t, err)
-		c.awaitAllowed("reading a tenant that both regions have registered", func() outcome { return k.read("history", channel) })
+		c.awaitAllowed("reading a tenant that both regions have registered", func() outcome {
+			return k.read("history", channel)
+		})
 	}
 }
 

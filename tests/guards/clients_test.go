@@ -59,7 +59,13 @@ func (l login) headers() []string {
 
 // token returns a connection token, or a subscription token if a channel is given.
 func (l login) token(c *cell, channel string) string {
-	options := auth.MintOptions{Secret: cmp.Or(l.secret, secretOf(l.tenant)), Tenant: l.tenant, User: l.user, TTL: l.lifetime, Channel: channel}
+	options := auth.MintOptions{
+		Secret:  cmp.Or(l.secret, secretOf(l.tenant)),
+		Tenant:  l.tenant,
+		User:    l.user,
+		TTL:     l.lifetime,
+		Channel: channel,
+	}
 	if channel == "" {
 		options.Subscribe, options.Publish = []string{"doc.mine.>"}, []string{"board.mine.>"}
 	}
@@ -145,7 +151,8 @@ var hawserStream = &clientProtocol{refusals: hawserRefusals, connect: func(c *ce
 	var stream struct{ Stream, Secret string }
 	must(c.t, json.Unmarshal([]byte(first), &stream))
 	w.write = func(text string) {
-		post(c.t, url+"?stream="+stream.Stream, "secret="+stream.Secret+"\n"+text, l.headers()...) // the stream reports a failure
+		// The stream reports a failure.
+		post(c.t, url+"?stream="+stream.Stream, "secret="+stream.Secret+"\n"+text, l.headers()...)
 	}
 	return (&commander{wire: w, login: l, sign: l.token}).logIn()
 }}
@@ -158,7 +165,10 @@ type follower struct {
 }
 
 var hawserEvents = &clientProtocol{
-	refusals: withRefusals(hawserRefusals, map[refusal]string{badCredential: `status 401`, blocked: `forbidden|status 403.*blocked`}),
+	refusals: withRefusals(hawserRefusals, map[refusal]string{
+		badCredential: `status 401`,
+		blocked:       `forbidden|status 403.*blocked`,
+	}),
 	connect: func(c *cell, l login) (client, outcome) {
 		f := &follower{wire: &wire{cell: c, close: func() {}}, login: l}
 		return f, f.subscribe(c.unique("open."), "")
@@ -176,7 +186,8 @@ func (f *follower) connection() *wire { return f.wire }
 func (f *follower) subscribe(channel, _ string) outcome {
 	f.close()
 	f.channels = append(f.channels, channel)
-	f.wire = openStream(f.cell, http.MethodGet, "http://"+f.region.Edge+"/ws/"+f.tenant+"?channel="+strings.Join(f.channels, "&channel="),
+	f.wire = openStream(f.cell, http.MethodGet,
+		"http://"+f.region.Edge+"/ws/"+f.tenant+"?channel="+strings.Join(f.channels, "&channel="),
 		append(f.headers(), "Accept", "text/event-stream", "Authorization", "Bearer "+f.token(f.cell, ""))...)
 	var result outcome
 	for i := range f.channels { // the ID of a response is the position of its channel
@@ -259,7 +270,8 @@ var pusherSocket = &clientProtocol{
 		}
 		p.socketID = socketID.FindString(established)
 		user := fmt.Sprintf(`{"id":%q}`, l.user)
-		return p, p.ask("pusher:signin_success", "pusher:error", `{"event":"pusher:signin","data":{"auth":%q,"user_data":%q}}`, p.signature("::user::"+user), user)
+		return p, p.ask("pusher:signin_success", "pusher:error",
+			`{"event":"pusher:signin","data":{"auth":%q,"user_data":%q}}`, p.signature("::user::"+user), user)
 	},
 }
 
@@ -274,7 +286,8 @@ func (p *pusherClient) subscribe(channel, signedFor string) outcome {
 	if signedFor != "" {
 		signature = p.signature(":" + signedFor)
 	}
-	return p.ask("subscription_succeeded", "subscription_error", `{"event":"pusher:subscribe","data":{"channel":%q,"auth":%q}}`, channel, signature)
+	return p.ask("subscription_succeeded", "subscription_error",
+		`{"event":"pusher:subscribe","data":{"channel":%q,"auth":%q}}`, channel, signature)
 }
 
 // publish watches the channel's history, because the protocol does not confirm a client event.

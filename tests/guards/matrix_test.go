@@ -25,27 +25,78 @@ type entrance struct {
 }
 
 var (
-	webSocket   = &entrance{name: "WebSocket", client: hawserSocket, tenant: "socket", covers: []string{"listener edge.listen", "protocol json"}}
+	webSocket = &entrance{
+		name:   "WebSocket",
+		client: hawserSocket,
+		tenant: "socket",
+		covers: []string{"listener edge.listen", "protocol json"},
+	}
 	httpStream  = &entrance{name: "HTTP stream", client: hawserStream, tenant: "stream"}
 	eventSource = &entrance{name: "EventSource", client: hawserEvents, tenant: "events"}
-	pusher      = &entrance{name: "Pusher", client: pusherSocket, tenant: "pusher", covers: []string{"protocol pusher", "endpoint pusher"}}
-	centrifugo  = &entrance{name: "Centrifugo", client: centrifugoSocket, tenant: centrifugoTenant, covers: []string{"protocol centrifugo-json", "endpoint centrifugo"}}
-	link        = &entrance{name: "region link", client: hawserSocket, tenant: "linked", linked: true, covers: []string{"listener region.listen"}}
+	pusher      = &entrance{
+		name:   "Pusher",
+		client: pusherSocket,
+		tenant: "pusher",
+		covers: []string{"protocol pusher", "endpoint pusher"},
+	}
+	centrifugo = &entrance{
+		name:   "Centrifugo",
+		client: centrifugoSocket,
+		tenant: centrifugoTenant,
+		covers: []string{"protocol centrifugo-json", "endpoint centrifugo"},
+	}
+	link = &entrance{
+		name:   "region link",
+		client: hawserSocket,
+		tenant: "linked",
+		linked: true,
+		covers: []string{"listener region.listen"},
+	}
 
 	// An upgrade carries only WebSockets.
 	upgradedSocket     = &entrance{name: "upgraded WebSocket", client: hawserSocket, tenant: "socket", upgraded: true}
 	upgradedPusher     = &entrance{name: "upgraded Pusher", client: pusherSocket, tenant: "pusher", upgraded: true}
-	upgradedCentrifugo = &entrance{name: "upgraded Centrifugo", client: centrifugoSocket, tenant: centrifugoTenant, upgraded: true}
+	upgradedCentrifugo = &entrance{
+		name:     "upgraded Centrifugo",
+		client:   centrifugoSocket,
+		tenant:   centrifugoTenant,
+		upgraded: true,
+	}
 
-	httpAPI       = &entrance{name: "HTTP API", backend: httpBackend, tenant: "socket", covers: []string{"listener applications.listen"}}
-	grpcAPI       = &entrance{name: "gRPC", backend: grpcBackend, tenant: "stream"}
-	pusherAPI     = &entrance{name: "Pusher API", backend: pusherBackend, tenant: "pusher", covers: []string{"gateway pusherapi"}}
-	centrifugoAPI = &entrance{name: "Centrifugo API", backend: centrifugoBackend, tenant: centrifugoTenant, covers: []string{"gateway centrifugoapi"}}
-	natsLogin     = &entrance{name: "NATS", backend: natsBackend, tenant: "events", covers: []string{"listener nats.listen"}}
-	outbox        = &entrance{name: "outbox", backend: outboxBackend, tenant: "linked"}
+	httpAPI = &entrance{
+		name:    "HTTP API",
+		backend: httpBackend,
+		tenant:  "socket",
+		covers:  []string{"listener applications.listen"},
+	}
+	grpcAPI   = &entrance{name: "gRPC", backend: grpcBackend, tenant: "stream"}
+	pusherAPI = &entrance{
+		name:    "Pusher API",
+		backend: pusherBackend,
+		tenant:  "pusher",
+		covers:  []string{"gateway pusherapi"},
+	}
+	centrifugoAPI = &entrance{
+		name:    "Centrifugo API",
+		backend: centrifugoBackend,
+		tenant:  centrifugoTenant,
+		covers:  []string{"gateway centrifugoapi"},
+	}
+	natsLogin = &entrance{
+		name:    "NATS",
+		backend: natsBackend,
+		tenant:  "events",
+		covers:  []string{"listener nats.listen"},
+	}
+	outbox = &entrance{name: "outbox", backend: outboxBackend, tenant: "linked"}
 
 	// The Pusher app of these entrances is a setting of their tenant.
-	tenantApp         = &entrance{name: "tenant app", client: pusherSocket, tenant: appTenant, covers: []string{"tenant setting pusher"}}
+	tenantApp = &entrance{
+		name:   "tenant app",
+		client: pusherSocket,
+		tenant: appTenant,
+		covers: []string{"tenant setting pusher"},
+	}
 	upgradedTenantApp = &entrance{name: "upgraded tenant app", client: pusherSocket, tenant: appTenant, upgraded: true}
 	tenantAppAPI      = &entrance{name: "tenant app API", backend: pusherBackend, tenant: appTenant}
 )
@@ -97,7 +148,8 @@ func skip(reason string, groups ...[]*entrance) span {
 }
 
 var (
-	trustedBackends = skip("a backend may use all channels of its tenant, and hooks and filters apply only to clients", backends)
+	trustedBackends = skip("a backend may use all channels of its tenant, and hooks and filters apply only to clients",
+		backends)
 	userlessBackend = skip("a backend is not a user and has no session", backends)
 	readOnly        = skip("an EventSource cannot send commands", of(eventSource))
 )
@@ -111,8 +163,10 @@ type guard struct {
 
 // guards is the matrix. Suspension is the last row, because it closes the connections of the others.
 var guards = []guard{
-	{"subscribe rules", []string{"access allow", "access token"}, []span{run(checkSubscribeRules, clients), commandless, trustedBackends}},
-	{"publish rules", []string{"access refuse", "access subscriber"}, []span{run(checkPublishRules, publishers), commandless, readOnly, trustedBackends}},
+	{"subscribe rules", []string{"access allow", "access token"},
+		[]span{run(checkSubscribeRules, clients), commandless, trustedBackends}},
+	{"publish rules", []string{"access refuse", "access subscriber"},
+		[]span{run(checkPublishRules, publishers), commandless, readOnly, trustedBackends}},
 	{"history and presence reads", nil, []span{
 		run(checkReads, hawserClients, centrifugoClients, of(link)), commandless,
 		skip("the protocol has no command that reads a channel", pusherClients),
@@ -126,17 +180,20 @@ var guards = []guard{
 		run(checkSubscriptionTokens, publishers), commandless,
 		skip("the request has no place for a subscription token", of(eventSource)),
 		trustedBackends}},
-	{"connect hook", []string{"tenant setting hooks"}, []span{run(checkConnectHook, clients, rawClients), trustedBackends}},
+	{"connect hook", []string{"tenant setting hooks"},
+		[]span{run(checkConnectHook, clients, rawClients), trustedBackends}},
 	{"subscribe hook", []string{"access app"}, []span{run(checkSubscribeHook, clients), commandless, trustedBackends}},
 	{"subscribe hook after a signature", nil, []span{
 		run(checkSignedSubscribeHook, pusherClients), commandless,
-		skip("a subscription token is the backend's decision and replaces the hook", hawserClients, centrifugoClients, of(link)),
+		skip("a subscription token is the backend's decision and replaces the hook", hawserClients,
+			centrifugoClients, of(link)),
 		skip("the request has no place for a subscription token", of(eventSource)),
 		trustedBackends}},
 	{"publish hook", nil, []span{run(checkPublishHook, publishers), commandless, readOnly, trustedBackends}},
 	{"connect proxy", nil, []span{
 		run(checkConnectProxy, of(proxied, upgradedProxied)),
-		skip("the proxy is called only for a Centrifugo client without a token", rawClients, hawserClients, pusherClients, of(centrifugo, upgradedCentrifugo, eventSource, link)),
+		skip("the proxy is called only for a Centrifugo client without a token", rawClients, hawserClients,
+			pusherClients, of(centrifugo, upgradedCentrifugo, eventSource, link)),
 		trustedBackends}},
 	{"subscribe proxy", nil, []span{run(checkSubscribeProxy, clients), commandless, trustedBackends}},
 	{"publish proxy", nil, []span{run(checkPublishProxy, publishers), commandless, readOnly, trustedBackends}},
@@ -158,24 +215,40 @@ var guards = []guard{
 	{"origins", []string{"tenant setting origins"}, []span{
 		run(checkOrigins, clients, rawClients),
 		skip("a backend is not a web page, and a browser does not send its credentials", backends)}},
-	{"sessions per user", []string{"cause session_limit"}, []span{run(checkSessionLimit, clients, rawClients), userlessBackend}},
-	{"tenant keys", []string{"cause bad_token", "tenant setting auth", "tenant setting api_keys", "tenant setting nats"}, []span{
-		run(checkTenantKeys, clients, rawClients),
-		run(checkBackendKeys, callers),
-		skip("a row has no key, and the database decides who may insert it", of(outbox))}},
+	{"sessions per user", []string{"cause session_limit"},
+		[]span{run(checkSessionLimit, clients, rawClients), userlessBackend}},
+	{
+		"tenant keys",
+		[]string{"cause bad_token", "tenant setting auth", "tenant setting api_keys", "tenant setting nats"},
+		[]span{
+			run(checkTenantKeys, clients, rawClients),
+			run(checkBackendKeys, callers),
+			skip("a row has no key, and the database decides who may insert it", of(outbox))},
+	},
 	{"key scopes", nil, []span{
 		run(checkScopes, of(httpAPI, grpcAPI, centrifugoAPI)),
 		skip("the credential has no scopes", of(pusherAPI, tenantAppAPI, natsLogin, outbox)),
 		skip("a client has grants instead of scopes", clients, rawClients)}},
 	{"revoked credentials", nil, []span{run(checkRevokedSecret, clients, rawClients), run(checkRevokedKey, backends)}},
-	{"another tenant's data", nil, []span{run(checkIsolation, clients, rawClients), run(checkBackendIsolation, backends)}},
+	{"another tenant's data", nil,
+		[]span{run(checkIsolation, clients, rawClients), run(checkBackendIsolation, backends)}},
 	{"tenant identity", []string{"tenant setting identity"}, []span{
 		run(checkIdentity, of(link)),
 		skip("a region has only one registration of a name", localClients, rawClients, backends)}},
 	{"connection limit", []string{"cause tenant_limit", "tenant limit connections"}, []span{
 		run(checkConnectionLimit, clients, rawClients),
 		skip("the limit counts only clients", backends)}},
-	{"message rate", []string{"tenant limit messages_per_second"}, []span{run(checkClientRate, publishers), run(checkRawRate, rawClients), run(checkBackendRate, callers), run(checkOutboxRate, of(outbox)), readOnly}},
+	{
+		"message rate",
+		[]string{"tenant limit messages_per_second"},
+		[]span{
+			run(checkClientRate, publishers),
+			run(checkRawRate, rawClients),
+			run(checkBackendRate, callers),
+			run(checkOutboxRate, of(outbox)),
+			readOnly,
+		},
+	},
 	{"suspension", []string{"cause tenant_suspended", "tenant setting suspended"}, []span{
 		run(checkSuspension, localClients, rawClients),
 		run(checkSuspensionAtHome, of(link)),
@@ -198,7 +271,8 @@ func TestMatrixIsComplete(t *testing.T) {
 		for _, e := range all {
 			switch spans := g.spansOf(e); {
 			case len(spans) != 1 || (spans[0].check == nil) == (spans[0].reason == ""):
-				t.Errorf("guard %q on entrance %q needs exactly one check or one reason why it does not apply", g.name, e.name)
+				t.Errorf("guard %q on entrance %q needs exactly one check or one reason why it does not apply",
+					g.name, e.name)
 			case spans[0].check != nil:
 				checks++
 			}
@@ -220,7 +294,8 @@ func TestMatrix(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			upgrades := r.entrances[0].upgraded
 			if upgrades && (runtime.GOOS != "linux" || testkit.RaceEnabled) {
-				t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race detector can miss")
+				t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race " +
+					"detector can miss")
 			}
 			cells := prepareCells(t, w, r.entrances)
 			if upgrades {

@@ -19,14 +19,20 @@ var outboxBackend = &backendProtocol{
 		c.setOutboxTenant(tenant)
 		return credential{tenant: tenant}, func() { c.setOutboxTenant("nobody") }
 	},
-	refusals: map[refusal]string{badCredential: `outbox.tenants`, wrongTenant: `outbox.tenants`, overRate: `^waits`, suspended: `^waits`},
+	refusals: map[refusal]string{
+		badCredential: `outbox.tenants`,
+		wrongTenant:   `outbox.tenants`,
+		overRate:      `^waits`,
+		suspended:     `^waits`,
+	},
 	open: func(c *cell, _ credential) backend {
 		return func(channel, text string) (result outcome) {
 			retries := c.east.Metric("hawser_app_outbox_retries_total")
 			c.database.Run(c.t, "DELETE FROM hawser.outbox_failed")
 			c.database.Run(c.t, "SELECT hawser.publish($1, $2, to_jsonb($3::text))", c.tenant, channel, text)
 			testkit.Eventually(c.t, "the row has been tried", func() bool {
-				result = outcome(c.database.Text(c.t, "SELECT 'waits' FROM hawser.outbox UNION SELECT reason FROM hawser.outbox_failed"))
+				result = outcome(c.database.Text(c.t,
+					"SELECT 'waits' FROM hawser.outbox UNION SELECT reason FROM hawser.outbox_failed"))
 				return result != "waits" || c.east.Metric("hawser_app_outbox_retries_total") > retries
 			})
 			return result
@@ -45,7 +51,9 @@ func (c *cell) setOutboxTenant(tenant string) {
 	before := c.east.Log.Count("configuration reloaded")
 	c.east.Configure(c.configText + fmt.Sprintf("outbox: {url: %q, tenants: [%s]}\n", c.database.URL(), tenant))
 	c.east.Signal(syscall.SIGHUP)
-	testkit.Eventually(c.t, "the node has reloaded", func() bool { return c.east.Log.Count("configuration reloaded") > before })
+	testkit.Eventually(c.t, "the node has reloaded", func() bool {
+		return c.east.Log.Count("configuration reloaded") > before
+	})
 }
 
 // A row over the rate, or of a suspended tenant, is delayed instead of refused.

@@ -22,14 +22,24 @@ import (
 // outsideMatrix lists the features that are neither an entrance nor a guard, by the reason.
 var outsideMatrix = map[string][]string{
 	"only operators, nodes and load balancers use the port": {
-		"listener admin.listen", "listener cluster.listen", "listener nats.cluster_listen", "listener edge.balancer_listen", "listener acme.http_listen"},
-	"it is another encoding of the commands of a protocol in the matrix": {"protocol proto", "protocol typed", "protocol centrifugo-proto"},
+		"listener admin.listen",
+		"listener cluster.listen",
+		"listener nats.cluster_listen",
+		"listener edge.balancer_listen",
+		"listener acme.http_listen",
+	},
+	"it is another encoding of the commands of a protocol in the matrix": {"protocol proto", "protocol typed",
+		"protocol centrifugo-proto"},
 	"it reports a malformed message, a failure or a move, and refuses no permission": {
-		"cause protocol_error", "cause wrong_data_type", "cause bad_utf8", "cause bad_request", "cause internal", "cause shutdown", "cause moved",
-		"cause pong_timeout", "cause connect_timeout", "cause replaced", "cause auth_unavailable", "cause missed_publications"},
-	"it protects the node from one connection, whatever the client may do":       {"cause too_big", "cause overload", "cause slow_consumer", "cause rate_limited"},
+		"cause protocol_error", "cause wrong_data_type", "cause bad_utf8", "cause bad_request", "cause internal",
+		"cause shutdown", "cause moved", "cause pong_timeout", "cause connect_timeout", "cause replaced",
+		"cause auth_unavailable", "cause missed_publications",
+	},
+	"it protects the node from one connection, whatever the client may do": {"cause too_big", "cause overload",
+		"cause slow_consumer", "cause rate_limited"},
 	"it takes the same path as a suspension, and package tests/tenants tests it": {"cause tenant_removed"},
-	"the streams enforce it behind all entrances":                                {"tenant limit history_bytes", "tenant limit state_bytes"},
+	"the streams enforce it behind all entrances": {"tenant limit history_bytes",
+		"tenant limit state_bytes"},
 	"it refuses nothing": {"tenant setting reason", "tenant setting pool", "tenant setting webhooks"},
 }
 
@@ -48,7 +58,9 @@ func TestMatrixCoversTheProduct(t *testing.T) {
 	features := slices.Concat(findEntrances(t), findGuards())
 	for _, f := range features {
 		if !slices.Contains(claimed, f) {
-			t.Errorf("the matrix does not cover %q; add an entrance or a guard that covers it, or add it to outsideMatrix", f)
+			t.Errorf(
+				"the matrix does not cover %q; add an entrance or a guard that covers it, or add it to outsideMatrix",
+				f)
 		}
 	}
 	for _, f := range claimed {

@@ -15,8 +15,19 @@ import (
 
 // The clients of these entrances have no token, and Centrifugo's connect proxy identifies them.
 var (
-	proxied         = &entrance{name: "connect proxy", client: centrifugoSocket, byProxy: true, tenant: centrifugoTenant}
-	upgradedProxied = &entrance{name: "upgraded connect proxy", client: centrifugoSocket, byProxy: true, tenant: centrifugoTenant, upgraded: true}
+	proxied = &entrance{
+		name:    "connect proxy",
+		client:  centrifugoSocket,
+		byProxy: true,
+		tenant:  centrifugoTenant,
+	}
+	upgradedProxied = &entrance{
+		name:     "upgraded connect proxy",
+		client:   centrifugoSocket,
+		byProxy:  true,
+		tenant:   centrifugoTenant,
+		upgraded: true,
+	}
 )
 
 // proxyLogin is the name of the field that marks such a login. The connect hook then supplies the

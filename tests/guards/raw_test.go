@@ -10,7 +10,12 @@ import (
 )
 
 var (
-	rawPath     = &entrance{name: "raw", client: rawSocket, tenant: "raw", covers: []string{"protocol raw-text", "protocol raw-binary", "endpoint raw"}}
+	rawPath = &entrance{
+		name:   "raw",
+		client: rawSocket,
+		tenant: "raw",
+		covers: []string{"protocol raw-text", "protocol raw-binary", "endpoint raw"},
+	}
 	upgradedRaw = &entrance{name: "upgraded raw", client: rawSocket, tenant: "raw", upgraded: true}
 
 	rawClients  = of(rawPath, upgradedRaw)
@@ -62,7 +67,8 @@ func checkRawRate(c *cell) func() {
 		defer c.near().patch(c.t, c.tenant, `{"limits":null}`)
 		began := time.Now()
 		for sent := 0; time.Since(began) < time.Second; sent++ {
-			if c.wantAllowed("a message", k.exchange()); sent > 10 {
+			c.wantAllowed("a message", k.exchange())
+			if sent > 10 {
 				c.t.Fatalf("%d messages reached the backend in a second", sent)
 			}
 		}

@@ -39,7 +39,8 @@ const (
 // configTemplate takes the directory of the test's files, the URL of the hooks and the Pusher apps.
 // All channels are shared, so that every check also works across the link.
 const configTemplate = `
-auth: {hmac_secret: "` + harness.Secret + `", resume_secret: "resume-` + harness.Secret + `", leeway: 0s, max_sessions_per_user: 1}
+auth: {hmac_secret: "` + harness.Secret + `", resume_secret: "resume-` + harness.Secret +
+	`", leeway: 0s, max_sessions_per_user: 1}
 edge: {accept_rate: 0, ping_interval: 10m, pong_timeout: 5m, origins: ["*"], rate_messages: 0, connect_timeout: 1m}
 hooks: {url: %[2]q, connect: true, headers: [X-Visitor], timeout: 30s}
 centrifugo: {tenant: ` + centrifugoTenant + `, token_secret: "` + centrifugoSecret + `", proxies: PROXIES,
@@ -92,7 +93,9 @@ func secretOf(tenant string) string { return tenant + "-" + harness.Secret }
 
 func startWorld(t *testing.T) *world {
 	w := &world{dir: t.TempDir()}
-	w.write(t, "refuse.wasm", string(wasmtest.Respond(&appv1.PublishDecision{Error: &clientv1.Error{Code: 403, Message: "refused by the filter"}}).Bytes()))
+	w.write(t, "refuse.wasm", string(wasmtest.Respond(&appv1.PublishDecision{
+		Error: &clientv1.Error{Code: 403, Message: "refused by the filter"},
+	}).Bytes()))
 	w.write(t, "redact.wasm", string(wasmtest.Respond(&appv1.PublishDecision{Data: []byte(`"[hidden]"`)}).Bytes()))
 	names := map[string]bool{otherTenant: true}
 	for _, r := range rounds {
@@ -106,7 +109,8 @@ func startWorld(t *testing.T) *world {
 			continue
 		}
 		w.write(t, name+".secret", secretOf(name))
-		apps = append(apps, fmt.Sprintf("{id: %s, key: %[1]s, secret_file: %s/%[1]s.secret, client_events: true}", name, w.dir))
+		apps = append(apps,
+			fmt.Sprintf("{id: %s, key: %[1]s, secret_file: %s/%[1]s.secret, client_events: true}", name, w.dir))
 	}
 	text := fmt.Sprintf(configTemplate, w.dir, startHooks(t), strings.Join(apps, ", "))
 	text = strings.Replace(text, "PROXIES", startProxies(t), 1)
@@ -119,14 +123,20 @@ func startWorld(t *testing.T) *world {
 	must(t, err)
 	_, err = w.west.admin.LinkRegion(t.Context(), api.LinkRegion{URL: invitation.URL, Token: invitation.Token})
 	must(t, err)
-	testkit.Eventually(t, "west reaches the home", func() bool { return w.west.Metric(`hawser_region_home_up{region="east"}`) == 1 })
+	testkit.Eventually(t, "west reaches the home", func() bool {
+		return w.west.Metric(`hawser_region_home_up{region="east"}`) == 1
+	})
 	for name := range names {
 		for _, r := range []*region{w.east, w.west} {
-			_, err := r.admin.PutTenant(t.Context(), name, tenants.Settings{Auth: tenants.Auth{HMACSecret: tenants.Secret(secretOf(name))}, Origins: []string{allowedOrigin}})
+			_, err := r.admin.PutTenant(t.Context(), name, tenants.Settings{
+				Auth:    tenants.Auth{HMACSecret: tenants.Secret(secretOf(name))},
+				Origins: []string{allowedOrigin},
+			})
 			must(t, err)
 		}
 	}
-	w.east.patch(t, appTenant, `{"pusher":{"id":%q,"key":%[1]q,"secret":%q,"client_events":true}}`, appTenant, secretOf(appTenant))
+	w.east.patch(t, appTenant, `{"pusher":{"id":%q,"key":%[1]q,"secret":%q,"client_events":true}}`,
+		appTenant, secretOf(appTenant))
 	return w
 }
 
@@ -149,11 +159,25 @@ func (w *world) startRegion(t *testing.T, name, configText string) *region {
 	r, links := &region{app: pick(), nats: pick()}, pick()
 	ports.Release()
 	harness.MustRun(t, "cert", "node", w.dir, name, "--host", host)
-	r.Process = harness.Start(t, harness.Setup{Config: configText, Errors: refusedLogins, Environ: []string{"HAWSER_NATS_PASSWORD=" + harness.Secret}, Args: []string{
-		"--node.id=" + name, "--region.name=" + name, "--region.secret=" + harness.Secret + name, "--region.listen=" + links, "--region.advertise=" + links,
-		"--applications.listen=" + r.app, "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
-		"--nats.listen=" + r.nats, "--nats.tls=required", "--nats.user=operator",
-		"--nats.tls_cert_file=" + filepath.Join(w.dir, name+".crt"), "--nats.tls_key_file=" + filepath.Join(w.dir, name+".key")}})
+	r.Process = harness.Start(t, harness.Setup{
+		Config:  configText,
+		Errors:  refusedLogins,
+		Environ: []string{"HAWSER_NATS_PASSWORD=" + harness.Secret},
+		Args: []string{
+			"--node.id=" + name,
+			"--region.name=" + name,
+			"--region.secret=" + harness.Secret + name,
+			"--region.listen=" + links,
+			"--region.advertise=" + links,
+			"--applications.listen=" + r.app,
+			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+			"--nats.listen=" + r.nats,
+			"--nats.tls=required",
+			"--nats.user=operator",
+			"--nats.tls_cert_file=" + filepath.Join(w.dir, name+".crt"),
+			"--nats.tls_key_file=" + filepath.Join(w.dir, name+".key"),
+		},
+	})
 	r.admin = harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + r.Admin}})
 	return r
 }
@@ -203,7 +227,9 @@ func (w *world) setAppSecret(t *testing.T, r *region, app, secret string) {
 	w.write(t, app+".secret", secret)
 	before := r.Log.Count("configuration reloaded")
 	r.Signal(syscall.SIGHUP)
-	testkit.Eventually(t, "the node has reloaded", func() bool { return r.Log.Count("configuration reloaded") > before })
+	testkit.Eventually(t, "the node has reloaded", func() bool {
+		return r.Log.Count("configuration reloaded") > before
+	})
 }
 
 func (r *region) upgrade(t *testing.T) {

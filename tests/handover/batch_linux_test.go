@@ -20,10 +20,15 @@ import (
 // startCoreSite starts three core nodes, followed by client nodes.
 func startCoreSite(t *testing.T, clients int) *site {
 	s := startSiteWith(t, 3, "file", func(_ int, n *harness.Node) []string {
-		return []string{"--nats.listen=" + n.Host + ":4222", "--nats.cluster_listen=" + n.Host + ":6222", "--node.supervised"}
+		return []string{
+			"--nats.listen=" + n.Host + ":4222",
+			"--nats.cluster_listen=" + n.Host + ":6222",
+			"--node.supervised",
+		}
 	})
 	s.Add(clients)
-	if out := s.runCommand(func() {}, "cluster", "core", "n1", "n2", "n3"); !strings.Contains(out, fmt.Sprint("client nodes  ", clients)) {
+	out := s.runCommand(func() {}, "cluster", "core", "n1", "n2", "n3")
+	if !strings.Contains(out, fmt.Sprint("client nodes  ", clients)) {
 		t.Fatalf("want %d client nodes:\n%s", clients, out)
 	}
 	return s
@@ -70,7 +75,8 @@ func TestBatch(t *testing.T) {
 	before := s.Nodes[0].MustView()
 	s.restartBatch(func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE })
 	for _, n := range batch {
-		if got := n.MustView().Node(n.ID); got.GetIncarnation() <= before.Node(n.ID).GetIncarnation() || !got.GetNatsClient() {
+		got := n.MustView().Node(n.ID)
+		if got.GetIncarnation() <= before.Node(n.ID).GetIncarnation() || !got.GetNatsClient() {
 			t.Errorf("got the record %v, want a client node with a new incarnation", got)
 		}
 	}
@@ -103,7 +109,8 @@ func (s *site) restartBatch(isAbsent func(*clusterv1.Node) bool, flags ...string
 		}
 	}
 	// With --force, a node that a busy test machine makes unhealthy does not stop the command.
-	out := s.runCommand(supervise, slices.Concat([]string{"cluster", "restart", "n4", "n5", "--batch=2", "--force"}, flags)...)
+	out := s.runCommand(supervise,
+		slices.Concat([]string{"cluster", "restart", "n4", "n5", "--batch=2", "--force"}, flags)...)
 	if !overlapped || !strings.Contains(out, "restart order: n4 + n5\n") {
 		s.T.Errorf("the nodes were not restarted together:\n%s", out)
 	}

@@ -108,11 +108,14 @@ func (w *witness) join(t *testing.T, n *harness.Node) (*client.Client, *client.S
 		OnDirect:   func(_ context.Context, data []byte) { w.flows.receive(data) },
 		OnDegraded: func(_ context.Context, d client.Degraded) { w.add("degraded by " + d.Reason) }})
 	for i := range lobbies {
-		_, err := c.SubscribeWith(ctx, client.SubscriptionConfig{Channel: fmt.Sprint("lobby.", i), MemberData: []byte(`"here"`),
+		_, err := c.SubscribeWith(ctx, client.SubscriptionConfig{
+			Channel:        fmt.Sprint("lobby.", i),
+			MemberData:     []byte(`"here"`),
 			Handler:        func(context.Context, client.Publication) {},
 			OnJoin:         func(context.Context, client.Member) { w.add("join") },
 			OnLeave:        func(context.Context, client.Member) { w.add("leave") },
-			OnMemberChange: func(context.Context, client.Member) { w.add("change") }})
+			OnMemberChange: func(context.Context, client.Member) { w.add("change") },
+		})
 		must(t, err)
 	}
 	board, err := c.Watch(ctx, "board.1")
@@ -135,7 +138,11 @@ func startSite(t *testing.T, nodes int, storage string) *site {
 		if nodes == 1 {
 			return nil
 		}
-		return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + routes[index], "--nats.routes=nats://" + strings.Join(routes, ",nats://")}
+		return []string{
+			"--nats.cluster_name=tests",
+			"--nats.cluster_listen=" + routes[index],
+			"--nats.routes=nats://" + strings.Join(routes, ",nats://"),
+		}
 	})
 }
 
@@ -144,19 +151,25 @@ func startSiteWith(t *testing.T, nodes int, storage string, ownArgs func(index i
 	s := &site{witness: &witness{ids: map[string]bool{}, counts: map[string]int{}}, programs: map[string]*node{}}
 	receiver := httptest.NewServer(s.witness)
 	t.Cleanup(receiver.Close)
-	s.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Errors: slices.Concat(harness.EvictionErrors, []string{"nats server", "nats error"}),
-		Config: fmt.Sprintf(clusterConfig, receiver.URL, webhook.NewSecret(), storage, sha256.Sum256([]byte(apiKey))), Args: []string{"--edge.ebpf=off"},
+	s.Cluster = harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  nodes,
+		Errors: slices.Concat(harness.EvictionErrors, []string{"nats server", "nats error"}),
+		Config: fmt.Sprintf(clusterConfig, receiver.URL, webhook.NewSecret(), storage, sha256.Sum256([]byte(apiKey))),
+		Args:   []string{"--edge.ebpf=off"},
 		Binary: func(n *harness.Node) string {
 			p := &node{t: t, program: filepath.Join(t.TempDir(), "hawser")}
 			p.install(harness.HawserBinary(t))
 			s.programs[n.ID] = p
 			return p.program
 		},
-		Own: func(n *harness.Node) []string { return ownArgs(len(s.programs), n) }})
+		Own: func(n *harness.Node) []string { return ownArgs(len(s.programs), n) },
+	})
 	testkit.Within(t, harness.DrainTime, "the streams are replicated and the webhook has begun", func() bool {
 		c, err := s.Admin().Cluster(t.Context())
 		return err == nil && c.NATS != nil && len(c.NATS.Streams) == 4 &&
-			!slices.ContainsFunc(c.NATS.Streams, func(stream api.NATSStream) bool { return stream.Missing > 0 || stream.Replicas != nodes }) &&
+			!slices.ContainsFunc(c.NATS.Streams, func(stream api.NATSStream) bool {
+				return stream.Missing > 0 || stream.Replicas != nodes
+			}) &&
 			s.countLogs("new webhook started; it will receive only events that occur from now on") > 0
 	})
 	return s
@@ -179,17 +192,20 @@ func (s *site) upgrade(n *harness.Node) api.Upgrade {
 	if code != 0 || u.State != api.UpgradeDone || u.Carried == 0 || u.Closed != 0 {
 		s.T.Fatalf("upgrade of %s: exit code %d, %+v, %s; want no connection closed", n.ID, code, u, stderr)
 	}
-	s.T.Logf("%s paused for %d ms and moved %d clients: %v", n.ID, u.PauseMs, u.Moved, n.Log.Find("upgraded in place")["steps"])
+	s.T.Logf("%s paused for %d ms and moved %d clients: %v",
+		n.ID, u.PauseMs, u.Moved, n.Log.Find("upgraded in place")["steps"])
 	return u
 }
 
-// watchReadiness checks a node like a load balancer until stop is called. The new process must not report that it is starting.
+// watchReadiness checks a node like a load balancer until stop is called. The new process must not report
+// that it is starting.
 func (s *site) watchReadiness(n *harness.Node) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var checking sync.WaitGroup
 	checking.Go(func() {
 		for range ticks.Each(ctx, 20*time.Millisecond) {
-			if status, body, err := harness.Get("http://" + n.Process.Admin + "/readyz"); strings.Contains(body, "node: starting") {
+			status, body, err := harness.Get("http://" + n.Process.Admin + "/readyz")
+			if strings.Contains(body, "node: starting") {
 				s.T.Errorf("/readyz of %s: got %d %s", n.ID, status, body)
 			} else if status != http.StatusOK { // a busy machine can cause other failures
 				s.T.Logf("/readyz of %s: got %d %s, %v", n.ID, status, body, err)
@@ -204,7 +220,8 @@ func (s *site) watchReadiness(n *harness.Node) (stop func()) {
 
 // delayStart makes the next process of a node run a shell command before it starts.
 func (s *site) delayStart(n *harness.Node, command string) {
-	s.programs[n.ID].installScript(fmt.Sprintf("case \"$*\" in *check-upgrade*) ;; *) %s ;; esac\nexec %s \"$@\"", command, harness.HawserBinary(s.T)))
+	s.programs[n.ID].installScript(fmt.Sprintf("case \"$*\" in *check-upgrade*) ;; *) %s ;; esac\nexec %s \"$@\"",
+		command, harness.HawserBinary(s.T)))
 }
 
 // checkInvisible runs the given upgrades under traffic. It verifies that they leave no trace in
@@ -224,7 +241,12 @@ func (s *site) checkInvisible(t *testing.T, upgrades func(awaitTraffic func())) 
 	crowd.ResetEvents()
 	start, err := s.Admin().Audit(testkit.Context(t)) // on a busy machine, some clients have needed two attempts
 	must(t, err)
-	want := map[string]int{"session.opened": int(start.Opened), "channel.occupied": lobbies, "member.joined": nodes * lobbies, "join": nodes * nodes * lobbies}
+	want := map[string]int{
+		"session.opened":   int(start.Opened),
+		"channel.occupied": lobbies,
+		"member.joined":    nodes * lobbies,
+		"join":             nodes * nodes * lobbies,
+	}
 	if start.Closed > 0 {
 		want["session.closed"] = int(start.Closed)
 	}
@@ -248,7 +270,10 @@ func (s *site) checkInvisible(t *testing.T, upgrades func(awaitTraffic func())) 
 	s.await(t, want)
 	awaitKeys := func(board *client.SharedState, want int) {
 		t.Helper()
-		testkit.Eventually(t, fmt.Sprint("there are ", want, " ephemeral keys"), func() bool { keys, _ := board.Snapshot(); return len(keys) == want })
+		testkit.Eventually(t, fmt.Sprint("there are ", want, " ephemeral keys"), func() bool {
+			keys, _ := board.Snapshot()
+			return len(keys) == want
+		})
 	}
 	for _, b := range boards {
 		awaitKeys(b, nodes+1)
@@ -264,12 +289,16 @@ func (s *site) checkInvisible(t *testing.T, upgrades func(awaitTraffic func())) 
 	s.await(t, want)
 	awaitKeys(board, nodes)
 	audit, err := s.Admin().Audit(testkit.Context(t))
-	if must(t, err); !audit.Exact || audit.Opened != start.Opened+1 || audit.Closed != start.Closed+1 {
+	must(t, err)
+	if !audit.Exact || audit.Opened != start.Opened+1 || audit.Closed != start.Closed+1 {
 		t.Errorf("got the audit %+v, want one more open and one more close than in %+v", audit, start)
 	}
 	for _, n := range s.Nodes {
-		testkit.Eventually(t, n.ID+" has ended its pause", func() bool { return n.MustView().Node(n.ID).GetPausedAtMs() == 0 })
-		if got := n.MustView().Node(n.ID); got.GetIncarnation() != before.Node(n.ID).GetIncarnation() || !ring.IsUp(got) {
+		testkit.Eventually(t, n.ID+" has ended its pause", func() bool {
+			return n.MustView().Node(n.ID).GetPausedAtMs() == 0
+		})
+		got := n.MustView().Node(n.ID)
+		if got.GetIncarnation() != before.Node(n.ID).GetIncarnation() || !ring.IsUp(got) {
 			t.Errorf("got the record %v, want the same incarnation as before", got)
 		}
 	}
@@ -283,7 +312,9 @@ func TestLoneNode(t *testing.T) {
 		s.upgrade(s.Nodes[0])
 		awaitTraffic()
 		s.Leader() // the node serves clients before it has elected itself again
-		if stdout, stderr, code := harness.Run(t, nil, "cluster", "restart", "--upgrade", "--admin=http://"+s.Nodes[0].Process.Admin); code != 0 || !strings.Contains(stdout, "11 kept open, 0 moved, 0 closed") {
+		stdout, stderr, code := harness.Run(t, nil, "cluster", "restart", "--upgrade",
+			"--admin=http://"+s.Nodes[0].Process.Admin)
+		if code != 0 || !strings.Contains(stdout, "11 kept open, 0 moved, 0 closed") {
 			t.Errorf("hawser cluster restart --upgrade: exit code %d\n%s%s", code, stdout, stderr)
 		}
 		awaitTraffic()
@@ -306,7 +337,8 @@ func TestCluster(t *testing.T) {
 		}
 	})
 	for _, n := range s.Nodes {
-		if text := n.Log.String(); strings.Contains(text, `"event":"down"`) || strings.Contains(text, `"event":"duplicate"`) {
+		text := n.Log.String()
+		if strings.Contains(text, `"event":"down"`) || strings.Contains(text, `"event":"duplicate"`) {
 			t.Errorf("%s has evicted a node or seen one twice:\n%s", n.ID, text)
 		}
 	}
@@ -322,7 +354,9 @@ func TestCluster(t *testing.T) {
 		c, err := leader.AdminClient().Cluster(t.Context())
 		return err == nil && slices.Equal(c.Paused, []string{lost.ID})
 	})
-	testkit.Within(t, harness.DrainTime, lost.ID+" is evicted", func() bool { return !ring.IsUp(leader.MustView().Node(lost.ID)) })
+	testkit.Within(t, harness.DrainTime, lost.ID+" is evicted", func() bool {
+		return !ring.IsUp(leader.MustView().Node(lost.ID))
+	})
 	if took := time.Since(began); took < ring.MaxPause {
 		t.Errorf("%s was evicted after %v, before its deadline", lost.ID, took)
 	}

@@ -23,9 +23,13 @@ func TestDescriptors(t *testing.T) {
 		n.upgrade(1, 0)
 		testkit.Eventually(t, "the node is ready", n.Ready)
 	}
-	testkit.Eventually(t, "the node has gained less than one descriptor per upgrade", func() bool { return n.Metric("process_open_fds") < before+upgrades })
+	testkit.Eventually(t, "the node has gained less than one descriptor per upgrade", func() bool {
+		return n.Metric("process_open_fds") < before+upgrades
+	})
 
-	n.installScript(`echo "inherited $(ls -l /proc/$$/fd | grep -c -e socket: -e memfd: -e eventpoll -e /hawser)" >&2; exit 1`)
+	n.installScript(
+		`echo "inherited $(ls -l /proc/$$/fd | grep -c -e socket: -e memfd: -e eventpoll -e /hawser)" >&2; exit 1`,
+	)
 	n.wantRefusal("inherited 0")
 	c.Ping(t, "the upgrades")
 }

@@ -20,7 +20,8 @@ import (
 // values from the start must never return, because they may include a revoked admin token.
 func TestEnvFile(t *testing.T) {
 	t.Parallel()
-	const upgraded, rolledBack = "upgraded in place", "upgrade rolled back; the old binary serves with its previous configuration"
+	const upgraded, rolledBack = "upgraded in place", "upgrade rolled back; " +
+		"the old binary serves with its previous configuration"
 	var tokens, entries [4]string
 	for i := range tokens {
 		token, sum, err := access.NewToken(rand.Reader)
@@ -52,7 +53,8 @@ func TestEnvFile(t *testing.T) {
 			if i == valid {
 				want = http.StatusOK
 			}
-			if response.Body.Close(); response.StatusCode != want {
+			response.Body.Close()
+			if response.StatusCode != want {
 				t.Fatalf("after %s, token %d gets status %d, want %d", name, i, response.StatusCode, want)
 			}
 		}

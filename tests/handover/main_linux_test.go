@@ -44,10 +44,16 @@ type node struct {
 
 func startNode(t *testing.T, secure bool, s harness.Setup) *node {
 	t.Helper()
-	n := &node{t: t, program: filepath.Join(t.TempDir(), "hawser"), dataDir: cmp.Or(s.DataDir, filepath.Join(t.TempDir(), "data"))}
+	n := &node{
+		t:       t,
+		program: filepath.Join(t.TempDir(), "hawser"),
+		dataDir: cmp.Or(s.DataDir, filepath.Join(t.TempDir(), "data")),
+	}
 	n.install(harness.HawserBinary(t))
 	s.Binary, s.DataDir = n.program, n.dataDir
-	s.Args = append([]string{"--edge.ebpf=off", "--edge.accept_rate=0", "--nats.listen=" + freeAddress(t), "--edge.header_timeout=1m"}, s.Args...)
+	s.Args = append([]string{
+		"--edge.ebpf=off", "--edge.accept_rate=0", "--nats.listen=" + freeAddress(t), "--edge.header_timeout=1m",
+	}, s.Args...)
 	if secure {
 		files := peertest.NewCA(t).Files(t, "edge")
 		s.Args = append(s.Args, "--edge.tls_cert_file="+files.Cert, "--edge.tls_key_file="+files.Key)
@@ -90,7 +96,8 @@ func (n *node) installScript(text string) {
 // tryUpgrade runs "hawser node upgrade". The report is empty if the node refused.
 func (n *node) tryUpgrade(args ...string) (report api.Upgrade, stderr string, code int) {
 	n.t.Helper()
-	stdout, stderr, code := harness.Run(n.t, nil, append([]string{"node", "upgrade", "--admin=http://" + n.Admin, "--output=json"}, args...)...)
+	stdout, stderr, code := harness.Run(n.t, nil,
+		append([]string{"node", "upgrade", "--admin=http://" + n.Admin, "--output=json"}, args...)...)
 	if stdout != "" {
 		if err := json.Unmarshal([]byte(stdout), &report); err != nil {
 			n.t.Fatalf("hawser node upgrade printed %q: %v", stdout, err)
@@ -104,7 +111,8 @@ func (n *node) upgrade(carried, closed int) api.Upgrade {
 	n.t.Helper()
 	report, stderr, code := n.tryUpgrade(strings.Fields(n.id)...)
 	if code != 0 || report.State != api.UpgradeDone || report.Carried != carried || report.Closed != closed {
-		n.t.Fatalf("upgrade: exit code %d, %+v, %s; want %d carried and %d closed", code, report, stderr, carried, closed)
+		n.t.Fatalf("upgrade: exit code %d, %+v, %s; want %d carried and %d closed",
+			code, report, stderr, carried, closed)
 	}
 	return report
 }
@@ -115,7 +123,8 @@ func (n *node) wantRefusal(texts ...string) {
 	report, stderr, code := n.tryUpgrade()
 	for _, text := range texts {
 		if code != 1 || report.State != "" || !strings.Contains(stderr, text) {
-			n.t.Errorf("upgrade: exit code %d, state %q, %q; want a refusal that mentions %q", code, report.State, stderr, text)
+			n.t.Errorf("upgrade: exit code %d, state %q, %q; want a refusal that mentions %q",
+				code, report.State, stderr, text)
 		}
 	}
 }

@@ -66,9 +66,11 @@ func (n *node) dialPusher(user string, members int) *scripted {
 	n.t.Helper()
 	s := n.dialScripted("/app/shop?protocol=7")
 	socketID := regexp.MustCompile(`\d+\.\d+`).FindString(s.want(`{"event":"pusher:connection_established"…`))
-	data, mac := fmt.Sprintf(`{"user_id":%q,"user_info":{"of":%[1]q}}`, user), hmac.New(sha256.New, []byte(pusherSecret))
+	data := fmt.Sprintf(`{"user_id":%q,"user_info":{"of":%[1]q}}`, user)
+	mac := hmac.New(sha256.New, []byte(pusherSecret))
 	fmt.Fprintf(mac, "%s:presence-hall:%s", socketID, data)
-	s.send(`{"event":"pusher:subscribe","data":{"channel":"presence-hall","auth":"shop:%x","channel_data":%q}}`, mac.Sum(nil), data)
+	s.send(`{"event":"pusher:subscribe","data":{"channel":"presence-hall","auth":"shop:%x","channel_data":%q}}`,
+		mac.Sum(nil), data)
 	s.want(fmt.Sprintf(`{"event":"pusher_internal:subscription_succeeded"…\"count\":%d…`, members))
 	return s
 }
@@ -79,7 +81,8 @@ func TestEveryProtocol(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, false, harness.Setup{Config: protocolsConfig})
 	publisher, watcher, reader := n.dialHawser(), n.dialHawser(), n.dialHawser()
-	watcher.send(`{"id":2,"subscribe":{"channel":"lobby","presence":true,"data":{"mood":"calm"}}}`).want(`{"id":2,"subscribed"…`)
+	watcher.send(`{"id":2,"subscribe":{"channel":"lobby","presence":true,"data":{"mood":"calm"}}}`).
+		want(`{"id":2,"subscribed"…`)
 	testkit.Eventually(t, "the watcher is listed", func() bool {
 		got := watcher.send(`{"id":3,"presence":{"channel":"lobby"}}`).want("…")
 		if strings.HasPrefix(got, `{"join"`) { // a client may or may not see its own join
@@ -102,7 +105,8 @@ func TestEveryProtocol(t *testing.T) {
 		publisher.send(`{"id":3,"publish":{"channel":"room.1","data":%d}}`, round).want(`{"id":3,"published"…`)
 		centrifugo.want(fmt.Sprintf(`{"push":{"channel":"room.1","pub":{"data":%d,…"offset":…`, round))
 
-		publisher.send(`{"id":4,"update":{"channel":"board","ops":[{"op":"set","key":"k%d","data":1}]}}`, round).want(`{"id":4,"updated"…`)
+		publisher.send(`{"id":4,"update":{"channel":"board","ops":[{"op":"set","key":"k%d","data":1}]}}`, round).
+			want(`{"id":4,"updated"…`)
 		if got := reader.want(fmt.Sprintf(`{"state":…"key":"k%d"…`, round)); strings.Count(got, `"key"`) != 1 {
 			t.Errorf("got %s, want only the new key", got)
 		}

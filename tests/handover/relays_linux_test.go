@@ -20,10 +20,17 @@ import (
 func startRelay(t *testing.T, binary string) (entry, home *node) {
 	files, nodes := peertest.NewCA(t).Files(t, "edge"), map[string]*node{}
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors,
-		Config: strings.Replace(baseConfig, "true}", "true, resume_secret: "+harness.Secret+"}", 1) + "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, accept_rate: 0}\n",
-		Args:   append(slowPings(), "--edge.ebpf=off", "--edge.tls_cert_file="+files.Cert, "--edge.tls_key_file="+files.Key),
+		Config: strings.Replace(baseConfig, "true}", "true, resume_secret: "+harness.Secret+"}", 1) +
+			"edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, accept_rate: 0}\n",
+		Args: append(slowPings(), "--edge.ebpf=off", "--edge.tls_cert_file="+files.Cert,
+			"--edge.tls_key_file="+files.Key),
 		Binary: func(n *harness.Node) string {
-			p := &node{t: t, id: n.ID, program: filepath.Join(t.TempDir(), "hawser"), tls: &tls.Config{InsecureSkipVerify: true}}
+			p := &node{
+				t:       t,
+				id:      n.ID,
+				program: filepath.Join(t.TempDir(), "hawser"),
+				tls:     &tls.Config{InsecureSkipVerify: true},
+			}
 			p.install(binary)
 			nodes[n.ID] = p
 			return p.program
@@ -33,7 +40,9 @@ func startRelay(t *testing.T, binary string) (entry, home *node) {
 	}
 	_, err := c.Admin().SetWeight(testkit.Context(t), "n2", 0)
 	must(t, err)
-	testkit.Eventually(t, "n2 accepts no sessions", func() bool { return !ring.Placeable(c.Node("n2").MustView().Node("n2")) })
+	testkit.Eventually(t, "n2 accepts no sessions", func() bool {
+		return !ring.Placeable(c.Node("n2").MustView().Node("n2"))
+	})
 	return nodes["n2"], nodes["n1"]
 }
 
@@ -84,7 +93,9 @@ func TestRelayedClients(t *testing.T) {
 	halfFrame.Wire.Close()
 	slow.Wire.Close()
 	home.awaitKinds("carriable", map[string]float64{"relayed": 0})
-	testkit.Eventually(t, "only the event stream has a slot", func() bool { return home.Metric("hawser_edge_sockets")+entry.Metric("hawser_edge_sockets") == 1 })
+	testkit.Eventually(t, "only the event stream has a slot", func() bool {
+		return home.Metric("hawser_edge_sockets")+entry.Metric("hawser_edge_sockets") == 1
+	})
 }
 
 // TestPreviousRelease upgrades two nodes in place from the previous release, and back. Direct and
@@ -135,7 +146,8 @@ func TestTLS12AndPreviousRelease(t *testing.T) {
 	kept.Ping(t, "a TLS 1.3 client")
 	for {
 		r, err := direct.Next()
-		if must(t, err); r.Disconnect != nil {
+		must(t, err)
+		if r.Disconnect != nil {
 			if !r.Disconnect.Reconnect {
 				t.Errorf("the TLS 1.2 client received %s, want advice to reconnect", r.Text)
 			}

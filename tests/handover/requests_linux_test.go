@@ -33,7 +33,11 @@ func newPoster(t *testing.T, http2 bool, url, body string) func(context.Context)
 		if err != nil {
 			return err
 		}
-		r.Header = http.Header{"Authorization": {"Bearer " + apiKey}, "X-Api-Key": {apiKey}, "Content-Type": {"application/json"}}
+		r.Header = http.Header{
+			"Authorization": {"Bearer " + apiKey},
+			"X-Api-Key":     {apiKey},
+			"Content-Type":  {"application/json"},
+		}
 		response, err := transport.RoundTrip(r)
 		if err != nil {
 			return err
@@ -52,9 +56,10 @@ func requestsTo(t *testing.T, n *harness.Node) map[string]func(context.Context) 
 	c := harness.DialSDK(t, n.Process, client.Config{CommandTimeout: testkit.Patience})
 	app := fmt.Sprint("http://", n.Log.Find("application API listening")["app"], "/v1/")
 	return map[string]func(context.Context) error{
-		"HTTP/1.1":        newPoster(t, false, app+"publish", `{"channel":"room.calls","data":1}`),
-		"HTTP/2":          newPoster(t, true, app+"publish", `{"channel":"fire.calls","data":1}`),
-		"session change":  newPoster(t, true, app+"subscribe", fmt.Sprintf(`{"session":%q,"channels":["fire.other"]}`, c.Session().ID)),
+		"HTTP/1.1": newPoster(t, false, app+"publish", `{"channel":"room.calls","data":1}`),
+		"HTTP/2":   newPoster(t, true, app+"publish", `{"channel":"fire.calls","data":1}`),
+		"session change": newPoster(t, true, app+"subscribe",
+			fmt.Sprintf(`{"session":%q,"channels":["fire.other"]}`, c.Session().ID)),
 		"client port":     newPoster(t, false, "http://"+n.Edge+"/api/publish", `{"channel":"room.calls","data":1}`),
 		"SDK publication": func(ctx context.Context) error { return c.Publish(ctx, "room.calls", []byte("1")) },
 		"SDK update": func(ctx context.Context) error {

@@ -25,10 +25,13 @@ func (s *site) checkRevocations(t *testing.T) {
 	program := s.programs[n.ID]
 	program.Process = n.Process
 	c := program.dialScripted("/ws/demo", "hawser.v1.json")
-	session := regexp.MustCompile(`"session":"([^"]+)"`).FindStringSubmatch(c.send(`{"id":1,"connect":{}}`).want(`{"id":1,"connected"…`))[1]
+	session := regexp.MustCompile(`"session":"([^"]+)"`).FindStringSubmatch(
+		c.send(`{"id":1,"connect":{}}`).want(`{"id":1,"connected"…`),
+	)[1]
 	backend := harness.ConnectApp(t, s.Nodes[0].NATS)
 	call := func(method string, channel int) (response string, temporary bool) {
-		m, err := backend.Request("hw.app.demo."+method, fmt.Appendf(nil, `{"session":%q,"channels":["fire.%d"]}`, session, channel), 5*time.Second)
+		m, err := backend.Request("hw.app.demo."+method,
+			fmt.Appendf(nil, `{"session":%q,"channels":["fire.%d"]}`, session, channel), 5*time.Second)
 		if err != nil { // the request was sent to the node that is being upgraded
 			return err.Error(), true
 		}
@@ -68,7 +71,8 @@ func (s *site) checkRevocations(t *testing.T) {
 				t.Errorf("subscribe returned %s, want one session or a temporary error", response)
 				return
 			}
-			if response, temporary = call("unsubscribe", channel); !temporary && !strings.Contains(response, `"sessions":1`) {
+			response, temporary = call("unsubscribe", channel)
+			if !temporary && !strings.Contains(response, `"sessions":1`) {
 				uncounted = append(uncounted, channel)
 			}
 		}
@@ -79,7 +83,8 @@ func (s *site) checkRevocations(t *testing.T) {
 	calling.Wait()
 	for _, channel := range uncounted {
 		if response, _ := call("unsubscribe", channel); strings.Contains(response, `"sessions":1`) {
-			t.Errorf("the session was still subscribed to fire.%d after a successful request to unsubscribe it", channel)
+			t.Errorf("the session was still subscribed to fire.%d after a successful request to unsubscribe it",
+				channel)
 		}
 	}
 }

@@ -27,8 +27,17 @@ import (
 func TestRefusedWithoutRollback(t *testing.T) {
 	t.Parallel()
 	files, audit := peertest.NewCA(t).Files(t, "api"), filepath.Join(t.TempDir(), "audit.jsonl")
-	n := startNode(t, false, harness.Setup{Config: baseConfig + fmt.Sprintf("admin: {audit_file: '%s'}\napplications: {listen: '%s', tls_cert_file: '%s', tls_key_file: '%s'}",
-		audit, freeAddress(t), files.Cert, files.Key), Args: slowPings()})
+	n := startNode(t, false, harness.Setup{
+		Config: baseConfig +
+			fmt.Sprintf(
+				"admin: {audit_file: '%s'}\napplications: {listen: '%s', tls_cert_file: '%s', tls_key_file: '%s'}",
+				audit,
+				freeAddress(t),
+				files.Cert,
+				files.Key,
+			),
+		Args: slowPings(),
+	})
 	c := n.open(t, "")
 	c.MustCall(t, `"connect":{}`)
 	n.Configure(baseConfig) // the new configuration needs neither the certificate nor the audit file
@@ -44,7 +53,9 @@ func TestRefusedWithoutRollback(t *testing.T) {
 	without(filepath.Dir(audit), func() {
 		refused := n.Log.Count("upgrade refused; nothing was changed")
 		n.Signal(syscall.SIGUSR2) // the admin API accepts no request without its audit file
-		testkit.Eventually(t, "the upgrade is refused", func() bool { return n.Log.Count("upgrade refused; nothing was changed") > refused })
+		testkit.Eventually(t, "the upgrade is refused", func() bool {
+			return n.Log.Count("upgrade refused; nothing was changed") > refused
+		})
 	})
 	n.upgrade(1, 0)
 	c.Ping(t, "after the upgrade")
@@ -58,8 +69,12 @@ func TestFullDisk(t *testing.T) {
 		t.Skipf("a small disk requires root and CAP_SYS_ADMIN: mount: %v", err)
 	}
 	t.Cleanup(func() { must(t, syscall.Unmount(disk, syscall.MNT_DETACH)) })
-	n := startNode(t, false, harness.Setup{DataDir: filepath.Join(disk, "data"), Args: slowPings(),
-		Config: fmt.Sprintf("auth: {allow_anonymous: true}\njournal: {mode: 'off'}\nadmin: {audit_file: '%s'}", filepath.Join(t.TempDir(), "audit.jsonl"))})
+	n := startNode(t, false, harness.Setup{
+		DataDir: filepath.Join(disk, "data"),
+		Args:    slowPings(),
+		Config: fmt.Sprintf("auth: {allow_anonymous: true}\njournal: {mode: 'off'}\nadmin: {audit_file: '%s'}",
+			filepath.Join(t.TempDir(), "audit.jsonl")),
+	})
 	c := n.open(t, "")
 	c.MustCall(t, `"connect":{}`)
 
@@ -96,7 +111,9 @@ func TestWithoutMemfd(t *testing.T) {
 	}
 	program := &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
 	must(t, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
-	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(program))); errno != 0 {
+	_, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER,
+		uintptr(unsafe.Pointer(program)))
+	if errno != 0 {
 		t.Skipf("this kernel has no seccomp filters: %v", errno)
 	}
 	n := startNode(t, false, harness.Setup{Config: baseConfig, Args: slowPings()})
@@ -112,9 +129,13 @@ func (n *node) installGate(then string) (awaitPause, open func()) {
 	dir := n.t.TempDir()
 	paused, gate := filepath.Join(dir, "paused"), filepath.Join(dir, "gate")
 	must(n.t, unix.Mkfifo(gate, 0o600))
-	n.installScript(fmt.Sprintf(`case "$*" in *--check-upgrade) exec '%s' "$@";; esac; : >'%s'; read go <'%s'; %s`, harness.HawserBinary(n.t), paused, gate, then))
+	n.installScript(fmt.Sprintf(`case "$*" in *--check-upgrade) exec '%s' "$@";; esac; : >'%s'; read go <'%s'; %s`,
+		harness.HawserBinary(n.t), paused, gate, then))
 	return func() {
-			testkit.Eventually(n.t, "the node has released its sockets", func() bool { _, err := os.Stat(paused); return err == nil })
+			testkit.Eventually(n.t, "the node has released its sockets", func() bool {
+				_, err := os.Stat(paused)
+				return err == nil
+			})
 		}, func() {
 			must(n.t, os.WriteFile(gate, []byte("\n"), 0o600))
 		}
@@ -135,7 +156,9 @@ func TestPortTakenDuringPause(t *testing.T) {
 	thief, err := net.Listen("tcp", address)
 	must(t, err)
 	open()
-	testkit.Eventually(t, "the rollback has failed", func() bool { return n.Log.Count("cannot start after the rollback; trying again") > 0 })
+	testkit.Eventually(t, "the rollback has failed", func() bool {
+		return n.Log.Count("cannot start after the rollback; trying again") > 0
+	})
 	thief.Close()
 	c.Ping(t, "after the port has become free")
 }
@@ -144,7 +167,8 @@ func TestPortTakenDuringPause(t *testing.T) {
 func TestDeadNodeIsReported(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, false, harness.Setup{Config: baseConfig})
-	n.installScript(fmt.Sprintf(`case "$*" in *--check-upgrade) exec '%s' "$@";; esac; exit 9`, harness.HawserBinary(t)))
+	n.installScript(fmt.Sprintf(`case "$*" in *--check-upgrade) exec '%s' "$@";; esac; exit 9`,
+		harness.HawserBinary(t)))
 	report, stderr, code := n.tryUpgrade("--wait-limit=1h")
 	if code != 1 || report != (api.Upgrade{}) || !strings.Contains(stderr, "the process has exited") {
 		t.Errorf("exit code %d, %+v, %q; want a report that the process has exited", code, report, stderr)

@@ -21,7 +21,10 @@ import (
 // client stays connected throughout.
 func TestSafeToTry(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, true, harness.Setup{Config: baseConfig, Errors: []string{"upgrade rolled back; the old binary serves with its previous configuration"}})
+	n := startNode(t, true, harness.Setup{
+		Config: baseConfig,
+		Errors: []string{"upgrade rolled back; the old binary serves with its previous configuration"},
+	})
 	c := n.open(t, "")
 	session := c.MustCall(t, `"connect":{}`).Connected
 	step := func(name string, f func()) {
@@ -30,7 +33,8 @@ func TestSafeToTry(t *testing.T) {
 		n.install(harness.HawserBinary(t))
 		n.Configure(baseConfig)
 		f()
-		if c.Ping(t, name); t.Failed() {
+		c.Ping(t, name)
+		if t.Failed() {
 			t.FailNow()
 		}
 	}
@@ -64,14 +68,17 @@ func TestSafeToTry(t *testing.T) {
 	})
 	step("a request that names a program", func() {
 		id := n.Log.Find("serving")["node"]
-		response, err := harness.Web.Post(fmt.Sprintf("http://%s/v1/nodes/%s/upgrade", n.Admin, id), "application/json", strings.NewReader(`{"program":"/bin/true"}`))
+		response, err := harness.Web.Post(fmt.Sprintf("http://%s/v1/nodes/%s/upgrade", n.Admin, id), "application/json",
+			strings.NewReader(`{"program":"/bin/true"}`))
 		must(t, err)
-		if response.Body.Close(); response.StatusCode != http.StatusBadRequest {
+		response.Body.Close()
+		if response.StatusCode != http.StatusBadRequest {
 			t.Errorf("status %d, want 400", response.StatusCode)
 		}
 	})
 	step("a dry run", func() {
-		if report, stderr, code := n.tryUpgrade("--dry-run"); code != 0 || report.State != api.UpgradeChecked || report.Carried != 1 || report.Program != n.program {
+		report, stderr, code := n.tryUpgrade("--dry-run")
+		if code != 0 || report.State != api.UpgradeChecked || report.Carried != 1 || report.Program != n.program {
 			t.Errorf("exit code %d, %+v, %s; want a successful check of %s", code, report, stderr, n.program)
 		}
 		if started := n.Log.Count("upgrading in place"); started != 0 {
@@ -81,7 +88,8 @@ func TestSafeToTry(t *testing.T) {
 	step("a binary that passes its check but cannot start", func() {
 		n.Configure(baseConfig + fmt.Sprintf("admin: {audit_file: '%s'}", t.TempDir()))
 		report, stderr, code := n.tryUpgrade()
-		if code != 1 || report.State != api.UpgradeRolledBack || report.Carried != 1 || !strings.Contains(stderr, "audit file") {
+		if code != 1 || report.State != api.UpgradeRolledBack || report.Carried != 1 ||
+			!strings.Contains(stderr, "audit file") {
 			t.Errorf("exit code %d, %+v, %s; want a rollback because of the audit file", code, report, stderr)
 		}
 	})
@@ -102,11 +110,14 @@ func TestSafeToTry(t *testing.T) {
 		n.Signal(syscall.SIGUSR2)
 		testkit.Eventually(t, "the node has upgraded", func() bool { return n.Log.Count("upgraded in place") == 2 })
 		if isListening(first) || !isListening(second) {
-			t.Errorf("listening on the old address: %v, on the new address: %v", isListening(first), isListening(second))
+			t.Errorf("listening on the old address: %v, on the new address: %v",
+				isListening(first), isListening(second))
 		}
 		testkit.Eventually(t, "the node is ready", n.Ready)
 		n.Signal(syscall.SIGHUP)
-		testkit.Eventually(t, "the node has reloaded", func() bool { return n.Log.Count("configuration reloaded") == 1 })
+		testkit.Eventually(t, "the node has reloaded", func() bool {
+			return n.Log.Count("configuration reloaded") == 1
+		})
 	})
 
 	for outcome, want := range map[string]float64{"done": 2, "refused": 7, "rolled_back": 1, "failed": 0} {
@@ -120,7 +131,8 @@ func TestSafeToTry(t *testing.T) {
 		t.Errorf("the audit log has %d lines about upgrades, want two for each of 11 requests:\n%s", lines, audit)
 	}
 	c.Wire.Close()
-	if again := n.open(t, "").MustCall(t, `"connect":{"resume_token":%q}`, session.ResumeToken).Connected; !again.Resumed || again.Session != session.Session {
+	again := n.open(t, "").MustCall(t, `"connect":{"resume_token":%q}`, session.ResumeToken).Connected
+	if !again.Resumed || again.Session != session.Session {
 		t.Errorf("a resume token from before the upgrades gives %+v, want session %s", again, session.Session)
 	}
 }

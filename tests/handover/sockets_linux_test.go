@@ -24,7 +24,8 @@ func TestIncompleteIO(t *testing.T) {
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const limits = "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, connect_timeout: 1m, header_timeout: 1m, compression: %v}\n"
+			const limits = "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, connect_timeout: " +
+				"1m, header_timeout: 1m, compression: %v}\n"
 			n := startNode(t, secure, harness.Setup{Config: baseConfig + fmt.Sprintf(limits, "on"), Args: slowPings()})
 			ping := harness.Masked(frame.Text, harness.PingCommand)
 
@@ -36,7 +37,8 @@ func TestIncompleteIO(t *testing.T) {
 			must(t, halfRecord.Write(ping))
 
 			fragmented := n.connect(t)
-			first, last := harness.Masked(frame.Text, harness.PingCommand[:5]), harness.Masked(frame.Continuation, harness.PingCommand[5:])
+			first := harness.Masked(frame.Text, harness.PingCommand[:5])
+			last := harness.Masked(frame.Continuation, harness.PingCommand[5:])
 			first[0] &^= 0x80 // clear the FIN bit
 			must(t, fragmented.Write(append(first, last[:1]...)))
 
@@ -61,7 +63,9 @@ func TestIncompleteIO(t *testing.T) {
 				_, err := io.WriteString(halfRequest.Conn, request[:40])
 				must(t, err)
 			}
-			testkit.Eventually(t, "the publisher has left", func() bool { return n.Metric("hawser_actors_connections") == float64(carried+closed) })
+			testkit.Eventually(t, "the publisher has left", func() bool {
+				return n.Metric("hawser_actors_connections") == float64(carried+closed)
+			})
 
 			n.upgrade(carried, closed)
 			n.Configure(baseConfig + fmt.Sprintf(limits, "off"))
@@ -78,7 +82,9 @@ func TestIncompleteIO(t *testing.T) {
 			compressed.WantPong(t, "a compressed message after compression was turned off")
 			wantLarge(t, slow, publications)
 			if secure {
-				if r, err := oldTLS.Next(); err != nil || r.Disconnect == nil || r.Disconnect.Code != int(cause.Shutdown) || !r.Disconnect.Reconnect {
+				r, err := oldTLS.Next()
+				if err != nil || r.Disconnect == nil || r.Disconnect.Code != int(cause.Shutdown) ||
+					!r.Disconnect.Reconnect {
 					t.Errorf("the client with a CBC suite received %s, %v; want advice to reconnect", r.Text, err)
 				}
 			} else {
@@ -101,7 +107,10 @@ func tls12(suite uint16) *tls.Config {
 // through two upgrades, with a rollback between them.
 func TestTLS12(t *testing.T) {
 	t.Parallel()
-	for _, suite := range []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256} {
+	for _, suite := range []uint16{
+		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+		tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+	} {
 		t.Run(tls.CipherSuiteName(suite), func(t *testing.T) {
 			t.Parallel()
 			const limits = "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0}\n"
@@ -117,7 +126,8 @@ func TestTLS12(t *testing.T) {
 			n.awaitKinds("carriable", map[string]float64{"event_stream": 1, "websocket": 2})
 
 			n.upgrade(3, 0)
-			n.Configure(baseConfig + limits + fmt.Sprintf("admin: {audit_file: '%s'}", t.TempDir())) // passes the check, but cannot start
+			// Passes the check, but cannot start.
+			n.Configure(baseConfig + limits + fmt.Sprintf("admin: {audit_file: '%s'}", t.TempDir()))
 			if report, stderr, _ := n.tryUpgrade(); report.State != api.UpgradeRolledBack || report.Carried != 3 {
 				t.Fatalf("got %+v, %s; want a rollback with 3 connections", report, stderr)
 			}
@@ -156,7 +166,8 @@ func wantLarge(t *testing.T, slow *harness.PlainClient, publications int) {
 	t.Helper()
 	for i := range publications {
 		r, err := slow.Next()
-		if must(t, err); r.Publication == nil || string(r.Publication.Data) != largeData(i) {
+		must(t, err)
+		if r.Publication == nil || string(r.Publication.Data) != largeData(i) {
 			t.Fatalf("the slow client received %.80s, want publication %d", r.Text, i)
 		}
 	}

@@ -18,10 +18,18 @@ channels:
   - {pattern: 'fire.>', subscribe: allow, publish: allow, publish_to: channel}
   - {pattern: 'room.>', subscribe: allow, publish: allow, publish_to: channel, class: history, history_messages: 5000, storage: memory}
 `
-	n := startNode(t, true, harness.Setup{Config: config, Args: []string{"--nats.cluster_listen=" + harness.Loopback() + ":6222"}})
-	harness.UpgradeUnderTraffic(t, harness.UpgradeTarget{Edge: n.Edge, TLS: n.tls, NATS: n.NATS, Upgrade: func(clients int) int64 {
-		pause := n.upgrade(clients, 0).PauseMs
-		t.Logf("pause %d ms: %v", pause, n.Log.Find("upgraded in place")["steps"])
-		return pause
-	}})
+	n := startNode(t, true, harness.Setup{
+		Config: config,
+		Args:   []string{"--nats.cluster_listen=" + harness.Loopback() + ":6222"},
+	})
+	harness.UpgradeUnderTraffic(t, harness.UpgradeTarget{
+		Edge: n.Edge,
+		TLS:  n.tls,
+		NATS: n.NATS,
+		Upgrade: func(clients int) int64 {
+			pause := n.upgrade(clients, 0).PauseMs
+			t.Logf("pause %d ms: %v", pause, n.Log.Find("upgraded in place")["steps"])
+			return pause
+		},
+	})
 }

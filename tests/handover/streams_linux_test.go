@@ -34,7 +34,8 @@ func (n *node) follow(version, query string, config *tls.Config) *eventSource {
 	n.t.Helper()
 	c := n.dial(n.t, config)
 	must(n.t, c.Wire.Conn.(*net.TCPConn).SetReadBuffer(64<<10))
-	_, err := fmt.Fprintf(c.Conn, "GET /ws/demo?%s HTTP/%s\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n", query, version)
+	_, err := fmt.Fprintf(c.Conn, "GET /ws/demo?%s HTTP/%s\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n",
+		query, version)
 	must(n.t, err)
 	return &eventSource{t: n.t, conn: c.Conn}
 }
@@ -42,7 +43,8 @@ func (n *node) follow(version, query string, config *tls.Config) *eventSource {
 func (s *eventSource) wantStatus(status int, mediaType string) *eventSource {
 	s.t.Helper()
 	response, err := http.ReadResponse(bufio.NewReader(s.conn), nil)
-	if must(s.t, err); response.StatusCode != status || response.Header.Get("Content-Type") != mediaType {
+	must(s.t, err)
+	if response.StatusCode != status || response.Header.Get("Content-Type") != mediaType {
 		s.t.Fatalf("got %s with %v, want %d with %s", response.Status, response.Header, status, mediaType)
 	}
 	s.body = bufio.NewReader(response.Body)
@@ -78,14 +80,21 @@ func (s *eventSource) wantOpen(response string) *eventSource {
 func (n *node) dialFallback(commands *node) *scripted {
 	n.t.Helper()
 	var opened atomic.Bool
-	transport := &http.Transport{TLSClientConfig: n.tls, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		if opened.Swap(true) {
-			address = commands.Edge
-		}
-		return new(net.Dialer).DialContext(ctx, network, address)
-	}}
+	transport := &http.Transport{
+		TLSClientConfig: n.tls,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if opened.Swap(true) {
+				address = commands.Edge
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		},
+	}
 	dial := func(_, _ string) (net.Conn, error) {
-		return httpstream.Dial(httpstream.Config{Transport: transport, TLS: n.tls != nil, MaxMessageBytes: 1 << 20}), nil
+		return httpstream.Dial(httpstream.Config{
+			Transport:       transport,
+			TLS:             n.tls != nil,
+			MaxMessageBytes: 1 << 20,
+		}), nil
 	}
 	cfg := wsclient.Config{Subprotocols: []string{"hawser.v1.json"}, Dial: dial, Split: wsclient.SplitLines}
 	s := &scripted{conn: harness.DialSocket(n.t, "ws://"+n.Edge+"/ws/demo", cfg), t: n.t}
@@ -140,8 +149,12 @@ func TestEventStreams(t *testing.T) {
 				}
 			}))
 			t.Cleanup(hook.Close)
-			n := startNode(t, secure, harness.Setup{Args: slowPings(), Config: baseConfig + "  - {pattern: 'app.*', subscribe: app}\n" +
-				"edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, connect_timeout: 1m}\nhooks: {timeout: 50s, url: '" + hook.URL + "'}\n"})
+			n := startNode(t, secure, harness.Setup{
+				Args: slowPings(),
+				Config: baseConfig + "  - {pattern: 'app.*', subscribe: app}\n" +
+					"edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, connect_timeout: 1m}\n" +
+					"hooks: {timeout: 50s, url: '" + hook.URL + "'}\n",
+			})
 
 			const publications = 40
 			slow := n.follow("1.1", "channel=fire.large", n.tls).wantOpen(`"subscribed"`)
@@ -149,7 +162,8 @@ func TestEventStreams(t *testing.T) {
 			named := n.follow("1.1", "channel=room.1&namedEvents=true", n.tls).wantOpen(`"subscribed"`)
 			unchunked := n.follow("1.0", "channel=room.1", n.tls).wantOpen(`"subscribed"`)
 			retried := n.follow("1.1", "channel=app.retried", n.tls).wantOpen(`"later"`)
-			allowed, refused := n.follow("1.1", "channel=app.allowed", n.tls), n.follow("1.1", "channel=app.refused", n.tls)
+			allowed := n.follow("1.1", "channel=app.allowed", n.tls)
+			refused := n.follow("1.1", "channel=app.refused", n.tls)
 			sdk, closed := n.dialFallback(n), 0
 			if secure {
 				n.follow("1.1", "channel=room.1", tls12(cbcSuite)).wantOpen(`"subscribed"`)
@@ -171,7 +185,8 @@ func TestEventStreams(t *testing.T) {
 			named.want("event: note\nid: room.1=", ".1\ndata: ", `"data":7`)
 			unchunked.want(".1\ndata: ", `"data":7`)
 			allowed.wantOpen(`"subscribed"`)
-			if body, err := io.ReadAll(refused.wantStatus(http.StatusForbidden, "application/json").body); err != nil || !strings.Contains(string(body), "never") {
+			body, err := io.ReadAll(refused.wantStatus(http.StatusForbidden, "application/json").body)
+			if err != nil || !strings.Contains(string(body), "never") {
 				t.Errorf("got the refusal %q, %v; want the hook's message", body, err)
 			}
 			for !strings.Contains(retried.want(), "event: gap") {

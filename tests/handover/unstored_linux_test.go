@@ -53,16 +53,20 @@ func (fs *flows) receive(data []byte) {
 // start sends publications and direct messages to a client through a NATS server, until the returned function is
 // called. That function verifies that each confirmed message has arrived once and in order.
 func (fs *flows) start(t *testing.T, c *client.Client, url string) (check func()) {
-	backend, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond), nats.ReconnectBufSize(-1))
+	backend, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond),
+		nats.ReconnectBufSize(-1))
 	must(t, err)
 	t.Cleanup(backend.Close)
 	channel, direct := "fire."+c.Session().ID, "hw.session.demo."+c.Session().ID
-	_, err = c.Subscribe(testkit.Context(t), channel, func(_ context.Context, p client.Publication) { fs.receive(p.Data) })
+	_, err = c.Subscribe(testkit.Context(t), channel, func(_ context.Context, p client.Publication) {
+		fs.receive(p.Data)
+	})
 	must(t, err)
 	own := []*flow{
 		{subject: channel, send: func(data []byte) bool {
 			before := backend.Stats().Reconnects
-			return backend.Publish("hw.fire.demo."+channel, data) == nil && backend.FlushTimeout(time.Second) == nil && backend.Stats().Reconnects == before
+			return backend.Publish("hw.fire.demo."+channel, data) == nil && backend.FlushTimeout(time.Second) == nil &&
+				backend.Stats().Reconnects == before
 		}},
 		{subject: direct, send: func(data []byte) bool {
 			m, err := backend.Request(direct, data, time.Second)

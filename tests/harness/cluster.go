@@ -33,7 +33,8 @@ channels:
 var EvictionErrors = []string{
 	"cluster event",
 	"evicted while running; the node keeps its connections and registers again",
-	"other nodes recorded this node's connections as lost; the journal will be corrected after this node rejoins the cluster",
+	"other nodes recorded this node's connections as lost; " +
+		"the journal will be corrected after this node rejoins the cluster",
 }
 
 // FrontAddress is the placeholder address of a cluster's load balancer.
@@ -99,7 +100,11 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 		c.config.URL = c.NATS.URL()
 	}
 	c.Add(1)
-	token, err := c.Admin().CreateToken(testkit.Context(t), api.CreateToken{Uses: new(uint32), Voter: true, TTLSeconds: 3600})
+	token, err := c.Admin().CreateToken(testkit.Context(t), api.CreateToken{
+		Uses:       new(uint32),
+		Voter:      true,
+		TTLSeconds: 3600,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,8 +141,13 @@ func (c *Cluster) Add(n int) {
 // Launch starts a node's process without waiting for it.
 func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 	c.T.Helper()
-	args := append([]string{"--node.id=" + n.ID, "--edge.listen=" + edge, "--admin.listen=" + admin, "--cluster.listen=" + peer,
-		fmt.Sprintf("--cluster.voters=%d", c.config.Voters)}, n.Join...)
+	args := append([]string{
+		"--node.id=" + n.ID,
+		"--edge.listen=" + edge,
+		"--admin.listen=" + admin,
+		"--cluster.listen=" + peer,
+		fmt.Sprintf("--cluster.voters=%d", c.config.Voters),
+	}, n.Join...)
 	if c.config.URL != "" {
 		args = append(args, "--nats.url="+c.config.URL)
 	}
@@ -168,7 +178,8 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 func (c *Cluster) Serve(n *Node) {
 	c.T.Helper()
 	n.AwaitServing()
-	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil { // a single embedded NATS server cannot serve JetStream until the other servers join
+	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil {
+		// A single embedded NATS server cannot serve JetStream until the other servers join.
 		n.awaitReady()
 	}
 	n.Up = true
@@ -292,7 +303,10 @@ func (n *Node) View(ctx context.Context) *ring.View {
 func (n *Node) MustView() *ring.View {
 	n.T.Helper()
 	var v *ring.View
-	testkit.Eventually(n.T, n.ID+" returns its placement ring", func() bool { v = n.View(n.T.Context()); return v != nil })
+	testkit.Eventually(n.T, n.ID+" returns its placement ring", func() bool {
+		v = n.View(n.T.Context())
+		return v != nil
+	})
 	return v
 }
 
@@ -302,7 +316,10 @@ func (c *Cluster) AwaitRing() {
 	c.T.Helper()
 	for _, n := range c.Live() {
 		var err error
-		if !testkit.Poll(func() bool { err = testbed.CheckRing(c.T.Context(), n.AdminClient(), IDs(c.Live())); return err == nil }) {
+		if !testkit.Poll(func() bool {
+			err = testbed.CheckRing(c.T.Context(), n.AdminClient(), IDs(c.Live()))
+			return err == nil
+		}) {
 			c.T.Fatalf("%s: %v", n.ID, err)
 		}
 	}

@@ -47,8 +47,13 @@ func (c *Cluster) Gather(n int, channels []string) *Crowd {
 	w, front, guard := &Crowd{T: c.T, channels: channels}, c.Front, c.Guard
 	for i := range n {
 		l := &Listener{Number: i, channel: channels[i%len(channels)]}
-		l.Client = NewSDK(c.T, nil, client.Config{URL: "ws://" + FrontAddress + "/ws/demo", Protocol: Protocols[i/len(channels)%2], QueueLen: 64,
-			OnState: l.changed, OnResubscribed: l.back, OnGap: l.missed,
+		l.Client = NewSDK(c.T, nil, client.Config{
+			URL:            "ws://" + FrontAddress + "/ws/demo",
+			Protocol:       Protocols[i/len(channels)%2],
+			QueueLen:       64,
+			OnState:        l.changed,
+			OnResubscribed: l.back,
+			OnGap:          l.missed,
 			Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 				conn, err := front.Dial(ctx, network, address)
 				if err == nil && guard != nil {
@@ -58,7 +63,8 @@ func (c *Cluster) Gather(n int, channels []string) *Crowd {
 					l.dialed(conn)
 				}
 				return conn, err
-			}})
+			},
+		})
 		w.Listeners = append(w.Listeners, l)
 	}
 	InParallel(c.T, n, 16, func(i int) error { return w.Listeners[i].begin(testkit.Context(c.T)) })
@@ -71,7 +77,9 @@ func (l *Listener) begin(ctx context.Context) error {
 		return fmt.Errorf("client %d: %w", l.Number, err)
 	}
 	for channel, tally := range map[string]*Tally{l.channel: &l.history, "fire." + l.channel: &l.fire} {
-		_, err := l.Client.Subscribe(ctx, channel, func(_ context.Context, p client.Publication) { tally.Record(p.Data) })
+		_, err := l.Client.Subscribe(ctx, channel, func(_ context.Context, p client.Publication) {
+			tally.Record(p.Data)
+		})
 		if err != nil {
 			return fmt.Errorf("client %d: subscribe %s: %w", l.Number, channel, err)
 		}
@@ -198,7 +206,9 @@ func (w *Crowd) AwaitNewsOf(p *Publisher, some []*Listener) {
 		floor[i] = p.numbers[i].Load() + 1 // the message with the next number may already be in flight
 	}
 	testkit.Within(w.T, DrainTime, "every client receives a new publication", func() bool {
-		return !slices.ContainsFunc(some, func(l *Listener) bool { return l.history.Last() <= floor[l.Number%len(floor)] })
+		return !slices.ContainsFunc(some, func(l *Listener) bool {
+			return l.history.Last() <= floor[l.Number%len(floor)]
+		})
 	})
 }
 
@@ -212,7 +222,8 @@ func (w *Crowd) AwaitLast(p *Publisher) {
 		few := FirstErrors{T: w.T}
 		for _, l := range w.Listeners {
 			if state, err := l.Client.State(); l.history.Last() < p.LastFor(l) {
-				few.Errorf("client %d is %v (%v) and has received %d of %d publications on %s", l.Number, state, err, l.history.Last(), p.LastFor(l), l.channel)
+				few.Errorf("client %d is %v (%v) and has received %d of %d publications on %s",
+					l.Number, state, err, l.history.Last(), p.LastFor(l), l.channel)
 			}
 		}
 		few.Done()
@@ -248,7 +259,8 @@ func (w *Crowd) CheckHistory(p *Publisher) {
 		fire.Late += l.fire.sequence.Late
 		l.fire.mu.Unlock()
 	}
-	w.T.Logf("checked %d clients and %d publications with history; on channels without history: %d lost, %d duplicated, %d out of order; %d publish retries",
+	w.T.Logf("checked %d clients and %d publications with history; on channels without history: "+
+		"%d lost, %d duplicated, %d out of order; %d publish retries",
 		len(w.Listeners), p.Published(), lost, fire.Twice, fire.Late, p.retries.Load())
 }
 
@@ -263,7 +275,8 @@ const fewErrors = 5 // number of errors reported in full
 // Errorf reports an error. After the first few errors, it only counts them.
 func (f *FirstErrors) Errorf(format string, args ...any) {
 	f.T.Helper()
-	if f.n++; f.n <= fewErrors {
+	f.n++
+	if f.n <= fewErrors {
 		f.T.Errorf(format, args...)
 	}
 }
@@ -285,7 +298,8 @@ func (w *Crowd) CheckUndisturbed() {
 	for _, l := range w.Listeners {
 		l.mu.Lock()
 		if len(l.Changes) > 0 {
-			few.Errorf("client %d saw %d state changes, starting with %v (%v); want none", l.Number, len(l.Changes), l.Changes[0].To, l.Changes[0].Err)
+			few.Errorf("client %d saw %d state changes, starting with %v (%v); want none",
+				l.Number, len(l.Changes), l.Changes[0].To, l.Changes[0].Err)
 		}
 		l.mu.Unlock()
 	}
@@ -299,7 +313,8 @@ func (w *Crowd) CheckSessions() {
 	defer few.Done()
 	for _, l := range w.Listeners {
 		if s := l.Client.Session(); s.ID != l.session {
-			few.Errorf("client %d has session %s on %s, want its original session %s", l.Number, s.ID, s.Node, l.session)
+			few.Errorf("client %d has session %s on %s, want its original session %s",
+				l.Number, s.ID, s.Node, l.session)
 		}
 	}
 }
@@ -338,7 +353,8 @@ func (l *Listener) CheckBack(t *testing.T, lost string) {
 	defer l.mu.Unlock()
 	s := l.Client.Session()
 	if s.ID != l.session || !s.Resumed || s.Node == lost {
-		t.Errorf("client %d reconnected as %+v; want session %s resumed on a node other than %s", l.Number, s, l.session, lost)
+		t.Errorf("client %d reconnected as %+v; want session %s resumed on a node other than %s",
+			l.Number, s, l.session, lost)
 	}
 	i := slices.IndexFunc(l.resumed, func(r client.Resubscribed) bool { return r.Channel == l.channel })
 	if i < 0 || !l.resumed[i].Recovered {

@@ -46,9 +46,14 @@ func StartConfiguredNATS(t *testing.T) *ConfiguredNATS {
 		toRoutes, _, _ := strings.Cut(routes[n], ":") // in production, toRoutes and host are the same address
 		MustRun(t, "cert", "node", f.Dir, name, "--host", host, "--host", toRoutes)
 		file := filepath.Join(f.Dir, name+".conf")
-		config := strings.NewReplacer("0.0.0.0:4222", listen, "0.0.0.0:6222", routes[n], "127.0.0.1:8222", "127.0.0.1:-1",
-			"/etc/nats/tls/nats.", filepath.Join(f.Dir, name+"."), "/etc/nats/tls/ca.crt", filepath.Join(f.Dir, "ca.crt"),
-			"/var/lib/nats", filepath.Join(f.Dir, name)).Replace(text)
+		config := strings.NewReplacer(
+			"0.0.0.0:4222", listen,
+			"0.0.0.0:6222", routes[n],
+			"127.0.0.1:8222", "127.0.0.1:-1",
+			"/etc/nats/tls/nats.", filepath.Join(f.Dir, name+"."),
+			"/etc/nats/tls/ca.crt", filepath.Join(f.Dir, "ca.crt"),
+			"/var/lib/nats", filepath.Join(f.Dir, name),
+		).Replace(text)
 		if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 			t.Fatal(err)
 		}

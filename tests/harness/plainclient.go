@@ -49,7 +49,8 @@ func DialPlain(address string, config *tls.Config) (*PlainClient, error) {
 		return nil, err
 	}
 	c := &PlainClient{Wire: &HeldConn{Conn: socket}}
-	if c.Conn = c.Wire; config != nil {
+	c.Conn = c.Wire
+	if config != nil {
 		c.Conn = tls.Client(c.Wire, config)
 	}
 	return c, nil

@@ -95,5 +95,7 @@ func (p Postgres) Text(t testing.TB, query string, args ...any) (text string) {
 // AwaitEmpty waits until the outbox has no rows.
 func (p Postgres) AwaitEmpty(t testing.TB) {
 	t.Helper()
-	testkit.Within(t, 3*testkit.Patience, "the outbox is empty", func() bool { return p.Text(t, "SELECT 1 FROM hawser.outbox LIMIT 1") == "" })
+	testkit.Within(t, 3*testkit.Patience, "the outbox is empty", func() bool {
+		return p.Text(t, "SELECT 1 FROM hawser.outbox LIMIT 1") == ""
+	})
 }

@@ -36,10 +36,11 @@ type Setup struct {
 	Environ []string // extra environment variables, as NAME=value
 	DataDir string   // the node's data directory; the default is a new temporary directory
 	Plain   bool     // if true, run the hawser binary built without the race detector
-	Kernel  bool     // if this or Plain is true, edge.ebpf keeps its default; otherwise eBPF is off for a faster startup
-	Binary  string   // path of the hawser binary to run; the default is the binary under test
-	Errors  []string // ERROR log messages that the test expects
-	name    string   // identifies the node in failure messages
+	// If this or Plain is true, edge.ebpf keeps its default; otherwise eBPF is off for a faster startup.
+	Kernel bool
+	Binary string   // path of the hawser binary to run; the default is the binary under test
+	Errors []string // ERROR log messages that the test expects
+	name   string   // identifies the node in failure messages
 }
 
 // Process is a running hawser command. It adapts one run of a testbed.Node to a test.
@@ -293,9 +294,12 @@ func ClosedBy(name string) string { return `hawser_actors_closed_total{cause="` 
 func (h *Process) CheckAccounts() {
 	h.T.Helper()
 	var opened, closed, up float64
-	if !testkit.Poll(func() bool { // a scrape does not read the three metrics at the same instant, and clients may still be moving
+	if !testkit.Poll(func() bool {
+		// A scrape does not read the three metrics at the same instant, and clients may still be moving.
 		all := testbed.Metrics(h.Metrics())
-		opened, closed, up = all["hawser_actors_opened_total"], all.Sum("hawser_actors_closed_total"), all["hawser_actors_connections"]
+		opened = all["hawser_actors_opened_total"]
+		closed = all.Sum("hawser_actors_closed_total")
+		up = all["hawser_actors_connections"]
 		return opened == closed+up
 	}) {
 		h.T.Errorf("opened %v connections, want the sum of %v closed and %v connected", opened, closed, up)
@@ -380,7 +384,8 @@ func (j *Log) Complaints(allowed []string) (all []string) {
 		isJSON := json.Unmarshal([]byte(line), &fields) == nil
 		message, _ := fields["msg"].(string)
 		switch {
-		case !isJSON && strings.Contains(line, "DATA RACE"): // the report may be older than the part that String returns
+		case !isJSON && strings.Contains(line, "DATA RACE"):
+			// The report may be older than the part that String returns.
 			report, _, _ := strings.Cut(strings.Join(lines[i:], "\n"), "\n==================")
 			all = append(all, report)
 		case isJSON && fields["level"] == "ERROR" && !slices.Contains(allowed, message):
@@ -398,7 +403,8 @@ func (h *Process) WantCleanLog(what string) {
 	h.T.Helper()
 	for _, line := range h.Log.lines() {
 		var fields struct{ Level string }
-		if err := json.Unmarshal([]byte(line), &fields); line != "" && (err != nil || fields.Level == "WARN" || fields.Level == "ERROR") {
+		err := json.Unmarshal([]byte(line), &fields)
+		if line != "" && (err != nil || fields.Level == "WARN" || fields.Level == "ERROR") {
 			h.T.Errorf("%s: want no warnings or errors in the log, got %s", what, line)
 		}
 	}

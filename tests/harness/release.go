@@ -18,8 +18,9 @@ type Release struct {
 	// HasBackend reports whether the release has the HTTP API and webhooks.
 	HasBackend bool
 
-	isPrevious   bool
-	tree, binary func() (string, error) // return the source directory and the binary's path; each is created on first use
+	isPrevious bool
+	// Return the source directory and the binary's path; each is created on first use.
+	tree, binary func() (string, error)
 }
 
 // Releases lists the published versions of hawser, oldest first. The script .ci/apidiff
@@ -107,7 +108,8 @@ func (r *Release) Tree(t *testing.T) string {
 	git := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}")
 	git.Dir = FromRoot(".")
 	if output, err := git.CombinedOutput(); err != nil {
-		t.Skipf("the release commit is not available: %v %s (in a shallow clone, run git fetch --unshallow)", err, output)
+		t.Skipf("the release commit is not available: %v %s (in a shallow clone, run git fetch --unshallow)",
+			err, output)
 	}
 	return compiled(t, r.tree)
 }

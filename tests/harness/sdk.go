@@ -56,7 +56,8 @@ type Sink struct {
 func SubscribeSDK(t *testing.T, c *client.Client, channel string) *Sink {
 	t.Helper()
 	s := new(Sink)
-	if _, err := c.Subscribe(testkit.Context(t), channel, func(_ context.Context, p client.Publication) { s.Add(p.Data) }); err != nil {
+	_, err := c.Subscribe(testkit.Context(t), channel, func(_ context.Context, p client.Publication) { s.Add(p.Data) })
+	if err != nil {
 		t.Fatalf("subscribe %s: %v", channel, err)
 	}
 	return s
@@ -82,7 +83,8 @@ func (s *Sink) Want(t *testing.T, want ...[]byte) {
 	t.Helper()
 	testkit.Poll(func() bool { return len(s.All()) >= len(want) })
 	if got := s.All(); !slices.EqualFunc(got, want, bytes.Equal) {
-		t.Errorf("got %d publications, want %d in order; first difference at index %d", len(got), len(want), firstDifference(got, want))
+		t.Errorf("got %d publications, want %d in order; first difference at index %d",
+			len(got), len(want), firstDifference(got, want))
 	}
 }
 

@@ -150,7 +150,8 @@ func (s *Swarm) Check(channel string, want []string) {
 	defer s.mu.Unlock()
 	for i, p := range s.peers {
 		if slices.Contains(p.Channels, channel) && !slices.Equal(p.got[channel], want) {
-			s.t.Fatalf("peer %d received %d publications on %s, want %d: %v", i, len(p.got[channel]), channel, len(want), clipList(p.got[channel]))
+			s.t.Fatalf("peer %d received %d publications on %s, want %d: %v",
+				i, len(p.got[channel]), channel, len(want), clipList(p.got[channel]))
 		}
 	}
 }

@@ -39,8 +39,10 @@ func (h *Process) AwaitFootprint(want Footprint) {
 		got = h.Footprint()
 		return got.goroutines <= want.goroutines && len(got.fds) <= len(want.fds)
 	}) {
-		h.T.Errorf("after all clients closed: %d goroutines and %d descriptors, want at most %d and %d; descriptors before: %q; after: %q",
-			got.goroutines, len(got.fds), want.goroutines, len(want.fds), h.describeSockets(want.fds), h.describeSockets(got.fds))
+		h.T.Errorf("after all clients closed: %d goroutines and %d descriptors, want at most %d and %d; "+
+			"descriptors before: %q; after: %q",
+			got.goroutines, len(got.fds), want.goroutines, len(want.fds), h.describeSockets(want.fds),
+			h.describeSockets(got.fds))
 	}
 }
 

@@ -61,7 +61,13 @@ func newPodman(t *testing.T, archive string, i *image) (p *podman, why string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p = &podman{image: i, flags: []string{"--root=" + dir + "/root", "--runroot=" + dir + "/run", "--storage-driver=vfs", "--cgroup-manager=cgroupfs", "--events-backend=none"}}
+	p = &podman{
+		image: i,
+		flags: []string{
+			"--root=" + dir + "/root", "--runroot=" + dir + "/run", "--storage-driver=vfs", "--cgroup-manager=cgroupfs",
+			"--events-backend=none",
+		},
+	}
 	t.Cleanup(func() {
 		for _, words := range []string{"rm --all --force --time 0", "volume rm --all --force", "rmi --all --force"} {
 			if out, err := p.command(strings.Fields(words)...).CombinedOutput(); err != nil {
@@ -79,10 +85,12 @@ func newPodman(t *testing.T, archive string, i *image) (p *podman, why string) {
 	_, p.name, _ = strings.Cut(strings.TrimSpace(string(out)), ": ")
 	flags := p.flags
 	for _, runtime := range []string{"", "runc", "crun"} { // not every runtime supports every cgroup version
-		if p.flags = flags; runtime != "" {
+		p.flags = flags
+		if runtime != "" {
 			p.flags = append(flags[:len(flags):len(flags)], "--runtime="+runtime)
 		}
-		words := append(append([]string{"run", "--rm", "--network=host", "--no-healthcheck"}, limits...), p.name, "version")
+		words := append(append([]string{"run", "--rm", "--network=host", "--no-healthcheck"}, limits...),
+			p.name, "version")
 		if _, err = p.command(words...).Output(); err == nil {
 			return p, ""
 		}
@@ -110,7 +118,10 @@ const containerName = "hawser-install"
 
 func (p *podman) run(host string, env []string) *exec.Cmd {
 	// Podman needs systemd to run health checks, so the test runs the check itself.
-	words := append([]string{"run", "--rm", "--name=" + containerName, "--hostname=" + host, "--network=host", "--no-healthcheck", "--volume=hawser:/data"}, limits...)
+	words := append([]string{
+		"run", "--rm", "--name=" + containerName, "--hostname=" + host, "--network=host", "--no-healthcheck",
+		"--volume=hawser:/data",
+	}, limits...)
 	for _, entry := range env {
 		words = append(words, "--env="+entry)
 	}
@@ -145,7 +156,8 @@ func newChroot(t *testing.T, archive string, i *image) *chroot {
 }
 
 func (c *chroot) run(host string, env []string) *exec.Cmd {
-	words := append([]string{"--uts", "sh", "-euc", `hostname "$1"; shift; exec "$@"`, "sh", host}, c.inside(append(c.image.Config.Entrypoint, c.image.Config.Cmd...))...)
+	words := append([]string{"--uts", "sh", "-euc", `hostname "$1"; shift; exec "$@"`, "sh", host},
+		c.inside(append(c.image.Config.Entrypoint, c.image.Config.Cmd...))...)
 	return c.command(env, "unshare", words...)
 }
 

@@ -74,6 +74,13 @@ func goEnviron(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	cache, proxy, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	return []string{"GOMODCACHE=" + t.TempDir(), "GOPROXY=file://" + filepath.ToSlash(cache) + "/cache/download," + proxy,
-		"GOPRIVATE=" + host, "GOSUMDB=off", "GOWORK=off", "CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw '-gcflags=hawser/...=-dwarf=false -l'"}
+	return []string{
+		"GOMODCACHE=" + t.TempDir(),
+		"GOPROXY=file://" + filepath.ToSlash(cache) + "/cache/download," + proxy,
+		"GOPRIVATE=" + host,
+		"GOSUMDB=off",
+		"GOWORK=off",
+		"CGO_ENABLED=0",
+		"GOFLAGS=-trimpath -modcacherw '-gcflags=hawser/...=-dwarf=false -l'",
+	}
 }

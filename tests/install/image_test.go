@@ -34,8 +34,15 @@ func TestImage(t *testing.T) {
 	e := newEngine(t, filepath.Join(dist(t), "hawser-image-"+runtime.GOARCH+".tar"))
 	t.Logf("the image runs %s", e)
 	secret, token := strings.Repeat("s", 43), "t0ken"
-	env := []string{"HAWSER_AUTH_HMAC_SECRET=" + secret, "HAWSER_NATS_TOKEN=" + token, "HAWSER_VERSION=1.0",
-		"HAWSER_EDGE_LISTEN=127.0.0.1:0", "HAWSER_NATS_LISTEN=127.0.0.1:0", "HAWSER_CLUSTER_LISTEN=127.0.0.1:0", "HAWSER_ADMIN_LISTEN=" + freeAddress(t)}
+	env := []string{
+		"HAWSER_AUTH_HMAC_SECRET=" + secret,
+		"HAWSER_NATS_TOKEN=" + token,
+		"HAWSER_VERSION=1.0",
+		"HAWSER_EDGE_LISTEN=127.0.0.1:0",
+		"HAWSER_NATS_LISTEN=127.0.0.1:0",
+		"HAWSER_CLUSTER_LISTEN=127.0.0.1:0",
+		"HAWSER_ADMIN_LISTEN=" + freeAddress(t),
+	}
 
 	n := start(t, e.run("web-1", env))
 	if n.name != "web-1" {
@@ -73,7 +80,9 @@ func deliver(t *testing.T, n *node, secret, natsToken string) {
 		t.Fatal(err)
 	}
 	got := make(chan string, 1)
-	if _, err := c.Subscribe(ctx, "chat", func(_ context.Context, p client.Publication) { got <- string(p.Data) }); err != nil {
+	if _, err := c.Subscribe(ctx, "chat", func(_ context.Context, p client.Publication) {
+		got <- string(p.Data)
+	}); err != nil {
 		t.Fatal(err)
 	}
 	app, err := nats.Connect(n.nats, nats.Token(natsToken), nats.Timeout(testkit.Patience))
@@ -123,7 +132,8 @@ func readImage(t *testing.T, archive string) *image {
 		Config string
 		Layers []string
 	}
-	if err := json.Unmarshal(entry(t, archive, "manifest.json"), &list); err != nil || len(list) != 1 || len(list[0].Layers) != 1 {
+	err := json.Unmarshal(entry(t, archive, "manifest.json"), &list)
+	if err != nil || len(list) != 1 || len(list[0].Layers) != 1 {
 		t.Fatalf("manifest.json has %+v (%v), want one image with one layer", list, err)
 	}
 	i := &image{layer: list[0].Layers[0]}

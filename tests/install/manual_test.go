@@ -45,7 +45,8 @@ func TestContainerExamples(t *testing.T) {
 
 	n := &node{edge: freeAddress(t), nats: freeAddress(t)}
 	run(t, dir, env, "sh", "-ec", harness.Example(t, containersPage, "--restart",
-		"docker run", dockerRun+" --network=host -e HAWSER_CLUSTER_LISTEN=127.0.0.1:0 -e HAWSER_ADMIN_LISTEN="+freeAddress(t),
+		"docker run",
+		dockerRun+" --network=host -e HAWSER_CLUSTER_LISTEN=127.0.0.1:0 -e HAWSER_ADMIN_LISTEN="+freeAddress(t),
 		"-p 8080:8080", "-e HAWSER_EDGE_LISTEN="+n.edge,
 		"-p 127.0.0.1:4222:4222", "-e HAWSER_NATS_LISTEN="+n.nats))
 	var compose struct{ Healthcheck struct{ Test []string } }
@@ -53,7 +54,9 @@ func TestContainerExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, check := range [][]string{compose.Healthcheck.Test[1:], p.health()} {
-		testkit.Within(t, patience, strings.Join(check, " "), func() bool { return p.command(append([]string{"exec", "hawser"}, check...)...).Run() == nil })
+		testkit.Within(t, patience, strings.Join(check, " "), func() bool {
+			return p.command(append([]string{"exec", "hawser"}, check...)...).Run() == nil
+		})
 	}
 	secret := func(name string) string { return strings.TrimSpace(harness.MustRead(t, filepath.Join(dir, name))) }
 	deliver(t, n, secret("hmac.secret"), secret("nats.secret"))

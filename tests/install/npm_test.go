@@ -18,14 +18,16 @@ func TestNPM(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := environ("npm_config_cache="+t.TempDir(), "npm_config_audit=false", "npm_config_fund=false", "npm_config_update_notifier=false",
+	env := environ("npm_config_cache="+t.TempDir(), "npm_config_audit=false", "npm_config_fund=false",
+		"npm_config_update_notifier=false",
 		"npm_config_allow_remote=none") // the default since npm 12
 	version := strings.TrimPrefix(hosted(t).tag, "v")
 	url := "http://" + n.edge + "/hawser"
 	for name, steps := range map[string][]string{
-		"from a node":             {"npm install --allow-remote=root " + url + ".tgz"},
-		"a version from a node":   {"npm install --allow-remote=root " + url + "-" + version + ".tgz"},
-		"from a file of the node": {"curl -fO " + url + ".tgz", "npm install ./hawser.tgz", "rm -r node_modules", "npm ci"},
+		"from a node":           {"npm install --allow-remote=root " + url + ".tgz"},
+		"a version from a node": {"npm install --allow-remote=root " + url + "-" + version + ".tgz"},
+		"from a file of the node": {"curl -fO " + url + ".tgz", "npm install ./hawser.tgz",
+			"rm -r node_modules", "npm ci"},
 		"as in a Dockerfile": {
 			"curl -fOJ " + url + ".tgz && npm install ./hawser-*.tgz && test -f hawser-" + version + ".tgz",
 			"mkdir image && cp package*.json hawser-*.tgz image && rm -r node_modules hawser-*.tgz",
@@ -41,7 +43,8 @@ func TestNPM(t *testing.T) {
 			}
 			// Node.js 20 needs a flag to enable WebSocket.
 			program := append([]string{"node"}, webSocketFlag(t)...)
-			if got := run(t, app, env, append(program, "app.mjs", "ws://"+n.edge+"/ws/demo")...); got != "got \"hello\"\n" {
+			got := run(t, app, env, append(program, "app.mjs", "ws://"+n.edge+"/ws/demo")...)
+			if got != "got \"hello\"\n" {
 				t.Errorf("the program printed %q, want the message", got)
 			}
 		})

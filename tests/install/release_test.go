@@ -39,7 +39,8 @@ func release(name, first, command string) (string, error) {
 	make := exec.Command("sh", "-euc", first+`
 git clone --quiet --branch "$1" "$2" "$3"
 cd "$3"
-`+command+` -platforms "$4" >&2`, "sh", r.tag, filepath.Join(r.dir, "hawser.git"), clone, runtime.GOOS+"/"+runtime.GOARCH)
+`+command+` -platforms "$4" >&2`, "sh", r.tag, filepath.Join(r.dir, "hawser.git"), clone,
+		runtime.GOOS+"/"+runtime.GOARCH)
 	make.Env = environ("GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1")
 	if out, err := make.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("release: %w\n%s", err, out)
@@ -111,8 +112,15 @@ func TestRPM(t *testing.T) {
 	if _, err := exec.LookPath("rpm"); err != nil || runtime.GOOS != "linux" {
 		t.Skip("requires Linux and the program rpm")
 	}
-	out := run(t, dist(t), environ(), "rpm", "--query", "--package", "--info", "--list", "--scripts", "hawser-linux-"+runtime.GOARCH+".rpm")
-	for _, want := range []string{": " + strings.TrimPrefix(hosted(t).tag, "v") + "\n", "/usr/bin/hawser\n", "/usr/lib/systemd/system/hawser.service\n", "useradd", "systemctl disable"} {
+	out := run(t, dist(t), environ(), "rpm", "--query", "--package", "--info", "--list",
+		"--scripts", "hawser-linux-"+runtime.GOARCH+".rpm")
+	for _, want := range []string{
+		": " + strings.TrimPrefix(hosted(t).tag, "v") + "\n",
+		"/usr/bin/hawser\n",
+		"/usr/lib/systemd/system/hawser.service\n",
+		"useradd",
+		"systemctl disable",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("want %q in\n%s", want, out)
 		}

@@ -62,7 +62,8 @@ func publish() (*repository, error) {
 	} {
 		git := exec.Command("git", strings.Fields(words)...)
 		git.Dir = tree
-		git.Env = environ("GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t@example.org",
+		git.Env = environ("GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1", "GIT_AUTHOR_NAME=t",
+			"GIT_AUTHOR_EMAIL=t@example.org",
 			"GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t@example.org")
 		if !strings.HasPrefix(words, "init") {
 			git.Env = append(git.Env, "GIT_DIR="+store, "GIT_WORK_TREE="+tree)

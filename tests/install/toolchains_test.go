@@ -23,7 +23,8 @@ func TestJavaScriptToolchains(t *testing.T) {
 	write(t, filepath.Join(app, "hawser.tgz"), string(js.Package()))
 	const tsc = "npx tsc --strict --target es2020 --types react --skipLibCheck "
 	for _, step := range []string{
-		"npm install --no-audit --no-fund --ignore-scripts ./hawser.tgz typescript@5.9.3 jest@30.2.0 react@19.3.1 @types/react@19.3.4 yjs@13.6.33 y-protocols@1.0.7",
+		"npm install --no-audit --no-fund --ignore-scripts ./hawser.tgz typescript@5.9.3 jest@30.2.0 react@19.3.1 " +
+			"@types/react@19.3.4 yjs@13.6.33 y-protocols@1.0.7",
 		"cp entries.ts entries.mts",
 		tsc + "--noEmit --module esnext --moduleResolution bundler entries.ts",
 		tsc + "--noEmit --module node16 entries.ts entries.mts",

@@ -33,7 +33,9 @@ func followRing(t *testing.T, c *cluster, w *crowd) {
 		{"node undrain node-2", "node-2", "UP 100"},
 	} {
 		c.admin(t, strings.Fields(step.command)...)
-		took := eventually(t, "HAProxy has "+step.node+" as "+step.want, func() bool { return strings.HasSuffix(c.server(t, step.node), step.want) })
+		took := eventually(t, "HAProxy has "+step.node+" as "+step.want, func() bool {
+			return strings.HasSuffix(c.server(t, step.node), step.want)
+		})
 		t.Logf("hawser %s: seen by HAProxy after %v", step.command, took.Round(10*time.Millisecond))
 	}
 	if n := w.cut(); n > 0 {

@@ -59,7 +59,8 @@ func startCapture(t *testing.T, machines []*machine) *capture {
 
 // record stores the payload of an IPv4 packet if it is a TCP segment from the given address.
 func (c *capture) record(sender string, packet []byte) {
-	if len(packet) < 40 || packet[0]>>4 != 4 || packet[9] != unix.IPPROTO_TCP || netip.AddrFrom4([4]byte(packet[12:])).String() != sender {
+	if len(packet) < 40 || packet[0]>>4 != 4 || packet[9] != unix.IPPROTO_TCP ||
+		netip.AddrFrom4([4]byte(packet[12:])).String() != sender {
 		return
 	}
 	segment := packet[4*int(packet[0]&15):]

@@ -81,15 +81,18 @@ func (c chart) publish(t *testing.T, ordinal int) {
 	t.Helper()
 	key := string(c.secret(t, "demo-hawser")["api.key"])
 	c.await(t, "the generated API key can publish with history", func() bool {
-		status, _ := request(http.MethodPost, "http://"+podAddress(ordinal)+":8060/v1/publish", key, `{"tenant":"demo","channel":"chat","data":1}`)
+		status, _ := request(http.MethodPost, "http://"+podAddress(ordinal)+":8060/v1/publish", key,
+			`{"tenant":"demo","channel":"chat","data":1}`)
 		return status == http.StatusOK && c.containers[ordinal].ready
 	})
 }
 
 func (c chart) install(t *testing.T) {
 	finish(t, c.helm("lint", "--strict", c.dir, "--set=image.repository=example"))
-	must(t, os.WriteFile(c.kubernetes.dir+"/values.yaml", []byte(c.example(t, "```yaml")+"drainSeconds: 20\nstorage: {className: fast}\n"), 0o600))
-	install, status, _ := strings.Cut(c.example(t, "helm install"), "kubectl exec demo-hawser-0 -- hawser") // the kubelet has no API for exec
+	must(t, os.WriteFile(c.kubernetes.dir+"/values.yaml",
+		[]byte(c.example(t, "```yaml")+"drainSeconds: 20\nstorage: {className: fast}\n"), 0o600))
+	// The kubelet has no API for exec.
+	install, status, _ := strings.Cut(c.example(t, "helm install"), "kubectl exec demo-hawser-0 -- hawser")
 	c.runScript(t, install)
 	c.awaitRollout(t, 3)
 	c.publish(t, 0)
@@ -98,7 +101,8 @@ func (c chart) install(t *testing.T) {
 		out, err := c.command(t, p, strings.Fields(status)...).Output()
 		return err == nil && strings.Contains(string(out), "failure tolerance")
 	})
-	if grace, config := p.Spec.TerminationGracePeriodSeconds, c.data(t, p.configMap())["hawser.yml"]; grace != 65 || !strings.Contains(config, "drain_timeout: 20s") {
+	grace, config := p.Spec.TerminationGracePeriodSeconds, c.data(t, p.configMap())["hawser.yml"]
+	if grace != 65 || !strings.Contains(config, "drain_timeout: 20s") {
 		t.Errorf("the grace period is %d s for this configuration:\n%s", grace, config)
 	}
 }
@@ -111,7 +115,9 @@ func (c chart) badConfiguration(t *testing.T) {
 	})
 	c.crash(t, 0)
 	delete(c.broken, 0)
-	c.await(t, "another pod restarts with its own configuration", func() bool { return c.containers[0].ready && c.containers[1].ready })
+	c.await(t, "another pod restarts with its own configuration", func() bool {
+		return c.containers[0].ready && c.containers[1].ready
+	})
 	c.wantStopped(t, 2)
 
 	// The rollback runs the check Job, and replaces only the failed pod.
@@ -134,9 +140,12 @@ func (c chart) podIsDown(t *testing.T) {
 	rollback := background(t, c.helm("rollback", "demo", "2"))
 	c.await(t, "the Job refuses the rollback", func() bool {
 		job := c.containers[maxPods]
-		return job.Metadata.UID != earlier && !job.running() && strings.Contains(job.output.String(), "the cluster cannot spare")
+		return job.Metadata.UID != earlier && !job.running() &&
+			strings.Contains(job.output.String(), "the cluster cannot spare")
 	})
-	c.call(t, http.MethodPatch, "/apis/batch/v1/namespaces/default/jobs/demo-hawser-check", `{"spec": {"activeDeadlineSeconds": 1}}`) // skips the retries
+	// Skips the retries.
+	c.call(t, http.MethodPatch, "/apis/batch/v1/namespaces/default/jobs/demo-hawser-check",
+		`{"spec": {"activeDeadlineSeconds": 1}}`)
 	c.await(t, "the rollback ends", func() bool { return !rollback.running() })
 	if rollback.ProcessState.Success() {
 		t.Error("the rollback has succeeded")
@@ -167,7 +176,8 @@ func (c chart) podFailsDuringRollout(t *testing.T) {
 	c.crash(t, 0)
 	var since time.Time
 	c.await(t, "the new pod delays the rollout", func() bool {
-		if !strings.Contains(c.containers[2].reason, "cannot spare demo-hawser-1, because demo-hawser-0") || since.IsZero() {
+		if !strings.Contains(c.containers[2].reason, "cannot spare demo-hawser-1, because demo-hawser-0") ||
+			since.IsZero() {
 			since = time.Now()
 		}
 		return len(c.stopped) > 1 || time.Since(since) > 2*time.Second
@@ -186,7 +196,8 @@ func (c chart) podFailsDuringRollout(t *testing.T) {
 
 // storage follows "Expand the volumes" in the manual.
 func (c chart) storage(t *testing.T) {
-	c.wantRefused(t, "storage.size cannot change from 16Gi to 64Gi", "--set=storage.size=64Gi,config.nats.max_store=50GiB")
+	c.wantRefused(t, "storage.size cannot change from 16Gi to 64Gi",
+		"--set=storage.size=64Gi,config.nats.max_store=50GiB")
 	c.wantRefused(t, "storage.className cannot change", "--set=storage.className=slow")
 	c.upgrade(t, "--set=storage.size=16384Mi") // the same size
 
@@ -199,16 +210,19 @@ func (c chart) storage(t *testing.T) {
 	c.awaitPods(t)
 	c.upgrade(t) // creates the StatefulSet again
 	c.awaitRollout(t, 3)
-	c.call(t, http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses", `{"metadata": {"name": "fast"}, "provisioner": "example.org/disks", "allowVolumeExpansion": true}`)
+	c.call(t, http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses",
+		`{"metadata": {"name": "fast"}, "provisioner": "example.org/disks", "allowVolumeExpansion": true}`)
 	for i := range 3 {
 		claim := coreAPI + "persistentvolumeclaims/data-" + podName(i)
 		c.call(t, http.MethodPatch, claim+"/status", `{"status": {"phase": "Bound"}}`)
 		c.await(t, "the claim can be expanded", func() bool {
-			status, _ := request(http.MethodPatch, kubernetesURL+claim+"?dryRun=All", c.token, `{"spec": {"resources": {"requests": {"storage": "64Gi"}}}}`)
+			status, _ := request(http.MethodPatch, kubernetesURL+claim+"?dryRun=All", c.token,
+				`{"spec": {"resources": {"requests": {"storage": "64Gi"}}}}`)
 			return status == http.StatusOK
 		})
 	}
-	expand, upgrade, _ := strings.Cut(c.example(t, "patch pvc", "values.yaml", "values.yaml --set=storage.size=64Gi"), "helm ")
+	expand, upgrade, _ := strings.Cut(c.example(t, "patch pvc", "values.yaml", "values.yaml --set=storage.size=64Gi"),
+		"helm ")
 	c.runScript(t, saveValues+expand)
 	c.awaitPods(t)
 	c.runScript(t, "helm "+upgrade)
@@ -218,7 +232,9 @@ func (c chart) storage(t *testing.T) {
 
 func (c chart) awaitPods(t *testing.T) {
 	t.Helper()
-	c.await(t, "the pods are ready", func() bool { return c.containers[0].ready && c.containers[1].ready && c.containers[2].ready })
+	c.await(t, "the pods are ready", func() bool {
+		return c.containers[0].ready && c.containers[1].ready && c.containers[2].ready
+	})
 }
 
 func (c chart) scale(t *testing.T) {
@@ -232,7 +248,8 @@ func (c chart) scale(t *testing.T) {
 	c.wantRefused(t, "would stop demo-hawser-2 and demo-hawser-3 at the same time", "--set=replicas=3,image.tag=next")
 	c.wantStopped(t)
 	var maps struct{ Items []any }
-	if c.get(t, coreAPI+"configmaps?labelSelector=app.kubernetes.io/instance=demo", &maps); len(maps.Items) != 1 {
+	c.get(t, coreAPI+"configmaps?labelSelector=app.kubernetes.io/instance=demo", &maps)
+	if len(maps.Items) != 1 {
 		t.Errorf("got %d ConfigMaps, want only the one in use", len(maps.Items))
 	}
 }
@@ -240,7 +257,9 @@ func (c chart) scale(t *testing.T) {
 // releasedChart upgrades a second release, whose pods do not run, from the chart of release 0.3.0.
 func (c chart) releasedChart(t *testing.T) {
 	old := t.TempDir()
-	if out, err := exec.Command("sh", "-c", `git -C ../.. archive 7398eeef deploy/helm | tar -x -C "$0"`, old).CombinedOutput(); err != nil {
+	out, err := exec.Command("sh",
+		"-c", `git -C ../.. archive 7398eeef deploy/helm | tar -x -C "$0"`, old).CombinedOutput()
+	if err != nil {
 		t.Skipf("the checkout lacks the release: %v: %s", err, out)
 	}
 	finish(t, c.helm("install", "old", old+"/deploy/helm/hawser", "--set=image.repository=example,storage.size=1.5Gi"))

@@ -41,7 +41,8 @@ const saveValues = "helm get values demo -o yaml >values.yaml\n"
 
 // existingSecret creates the Secret without a release, as for Argo CD.
 func (c chart) existingSecret(t *testing.T) {
-	out := c.runScript(t, "kubectl create namespace argo\n"+c.example(t, "helm template", "NAMESPACE", "argo")+"kubectl describe secret demo-hawser --namespace argo")
+	out := c.runScript(t, "kubectl create namespace argo\n"+c.example(t, "helm template", "NAMESPACE", "argo")+
+		"kubectl describe secret demo-hawser --namespace argo")
 	for key := range c.secret(t, "demo-hawser") {
 		if !strings.Contains(out, key+":") {
 			t.Errorf("the Secret has no key %s:\n%s", key, out)

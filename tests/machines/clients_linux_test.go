@@ -85,7 +85,8 @@ func (c *cluster) gather(t *testing.T, joiners ...int) *crowd {
 
 func (c *cluster) clientToken(t *testing.T) string {
 	t.Helper()
-	return strings.TrimSpace(run(t, c.hawser, "token", "gen", "--secret-file", c.file("secrets/hmac.secret"), "--tenant", tenant, "--user", "ann", "--sub", ">"))
+	return strings.TrimSpace(run(t, c.hawser, "token", "gen", "--secret-file", c.file("secrets/hmac.secret"),
+		"--tenant", tenant, "--user", "ann", "--sub", ">"))
 }
 
 // connect connects and subscribes the client, which stays open until the test ends.
@@ -104,7 +105,11 @@ func (l *listener) connect(t *testing.T, cfg client.Config) {
 	if err := l.client.Connect(bounded(t)); err != nil {
 		t.Fatalf("connect to %s: %v", cfg.URL, err)
 	}
-	if _, err := l.client.SubscribeWith(bounded(t), client.SubscriptionConfig{Channel: channel, Handler: l.hear, Recover: l.missed}); err != nil {
+	if _, err := l.client.SubscribeWith(bounded(t), client.SubscriptionConfig{
+		Channel: channel,
+		Handler: l.hear,
+		Recover: l.missed,
+	}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -143,7 +148,8 @@ func (l *listener) changed(_ context.Context, change client.StateChange) {
 	case change.From == client.Connected && change.To != client.Closed:
 		l.cuts++
 		l.gone = time.Now()
-		l.why = fmt.Sprintf("%s on %s: %v", l.gone.UTC().Format(time.TimeOnly+".000"), l.client.Session().Node, change.Err)
+		l.why = fmt.Sprintf("%s on %s: %v",
+			l.gone.UTC().Format(time.TimeOnly+".000"), l.client.Session().Node, change.Err)
 	case change.To == client.Connected && !l.gone.IsZero():
 		l.away = max(l.away, time.Since(l.gone))
 		l.gone = time.Time{}
@@ -199,7 +205,8 @@ func (w *crowd) report(t *testing.T) {
 			}
 			l.mu.Lock()
 			if lost, doubled := l.heard.Skipped(), l.heard.Late+l.heard.Twice; lost > 0 || doubled > 0 || l.gaps > 0 {
-				t.Errorf("client %d: %d publications lost, %d doubled, told of %d gaps; want none", i, lost, doubled, l.gaps)
+				t.Errorf("client %d: %d publications lost, %d doubled, told of %d gaps; want none",
+					i, lost, doubled, l.gaps)
 			}
 			if l.cuts > 0 {
 				cut++
@@ -211,7 +218,8 @@ func (w *crowd) report(t *testing.T) {
 			away, latest = max(away, l.away), max(latest, l.latest)
 			l.mu.Unlock()
 		}
-		t.Logf("by %-8s %d of %d clients lost their connection, for %v at most; %d were told degraded; the latest publication came after %v", way+":", cut, each,
+		t.Logf("by %-8s %d of %d clients lost their connection, for %v at most; %d were told degraded; "+
+			"the latest publication came after %v", way+":", cut, each,
 			away.Round(10*time.Millisecond), degraded, latest.Round(10*time.Millisecond))
 	}
 	t.Logf("application: %d publications, each acknowledged within %v", n, w.press.longest().Round(10*time.Millisecond))
@@ -244,7 +252,8 @@ func (c *cluster) startPress(t *testing.T) *press {
 	t.Helper()
 	// Use the recommended short PingInterval, so that the client leaves a hung server
 	// quickly.
-	nc, err := nats.Connect(c.urls("tls://", ":4222"), nats.RootCAs(c.file("pki/ca.crt")), nats.UserInfo("hawser", c.secret(t, "nats")), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1),
+	nc, err := nats.Connect(c.urls("tls://", ":4222"), nats.RootCAs(c.file("pki/ca.crt")),
+		nats.UserInfo("hawser", c.secret(t, "nats")), nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1),
 		nats.ReconnectWait(100*time.Millisecond), nats.PingInterval(time.Second), nats.Timeout(time.Second))
 	if err != nil {
 		t.Fatal(err)

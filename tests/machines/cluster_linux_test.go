@@ -85,7 +85,9 @@ func newSite(t *testing.T, name string, numbers ...int) *cluster {
 // logs writes the end of each node's log to the test log.
 func (c *cluster) logs(t *testing.T) {
 	for _, m := range c.all {
-		out, err := m.command("systemctl status --no-pager hawser; journalctl --no-pager -o cat -u hawser -n 40").CombinedOutput()
+		out, err := m.command(
+			"systemctl status --no-pager hawser; journalctl --no-pager -o cat -u hawser -n 40",
+		).CombinedOutput()
 		t.Logf("%s: %v\n%s", m.id(), err, out)
 	}
 }
@@ -111,7 +113,8 @@ func (c *cluster) up(t *testing.T) string {
 	t.Helper()
 	script := exec.Command("sh", "-ec", harness.Example(t, "operate/manual-setup.md", "cluster-3vm.sh"))
 	script.Dir = harness.FromRoot(".")
-	script.Env = append(os.Environ(), "PATH="+filepath.Join(c.dir, "bin")+":"+os.Getenv("PATH"), "HAWSER="+c.hawser, "DIR="+c.keys(),
+	script.Env = append(os.Environ(), "PATH="+filepath.Join(c.dir, "bin")+":"+os.Getenv("PATH"),
+		"HAWSER="+c.hawser, "DIR="+c.keys(),
 		"SETTINGS=HAWSER_CLUSTER_PUBLIC_URL=wss://"+balancer+"\nHAWSER_EDGE_PROXY_PROTOCOL_FROM="+balancer+"/32")
 	return finish(t, script)
 }
@@ -127,7 +130,8 @@ func (c *cluster) urls(scheme, port string) string {
 
 // command returns a hawser command with admin credentials.
 func (c *cluster) command(args ...string) *exec.Cmd {
-	return exec.Command(c.hawser, append(args, "--admin", c.urls("https://", ":8090"), "--ca", c.file("pki/ca.crt"), "--token-file", c.file("secrets/admin.token"))...)
+	return exec.Command(c.hawser, append(args, "--admin", c.urls("https://", ":8090"), "--ca", c.file("pki/ca.crt"),
+		"--token-file", c.file("secrets/admin.token"))...)
 }
 
 func (c *cluster) admin(t *testing.T, args ...string) string {
@@ -151,7 +155,10 @@ func (c *cluster) trust(t *testing.T) *tls.Config {
 func (c *cluster) readyz(t *testing.T, m *machine) string {
 	t.Helper()
 	if c.web == nil {
-		c.web = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{TLSClientConfig: c.trust(t), DisableKeepAlives: true}}
+		c.web = &http.Client{
+			Timeout:   2 * time.Second,
+			Transport: &http.Transport{TLSClientConfig: c.trust(t), DisableKeepAlives: true},
+		}
 	}
 	answer, err := c.web.Get("https://" + m.address() + ":8090/readyz")
 	if err != nil {
@@ -215,7 +222,8 @@ func (c *cluster) leader(t *testing.T) (leader *machine) {
 	t.Helper()
 	eventually(t, "the cluster has a leader", func() bool {
 		for _, node := range c.nodes() {
-			if i := slices.IndexFunc(c.members, func(m *machine) bool { return m.id() == node.ID }); node.Leader && i >= 0 {
+			i := slices.IndexFunc(c.members, func(m *machine) bool { return m.id() == node.ID })
+			if node.Leader && i >= 0 {
 				leader = c.members[i]
 			}
 		}
@@ -240,9 +248,11 @@ func (c *cluster) startBalancer(t *testing.T, joiners ...int) {
 	}
 	run(t, "sh", "-euc", `cat "$1.crt" "$1.key" >"$1.pem"`, "sh", c.file("pki/balancer"))
 	config := strings.NewReplacer("/etc/haproxy/certs/hawser.pem", c.file("pki/balancer.pem"),
-		"maxconn 200000", "maxconn 100\n    stats socket "+c.file("haproxy.sock")).Replace(string(text)) // HAProxy inherits this process's open file limit
+		// HAProxy inherits this process's open file limit.
+		"maxconn 200000", "maxconn 100\n    stats socket "+c.file("haproxy.sock")).Replace(string(text))
 	for _, n := range joiners {
-		config += fmt.Sprintf("    server node-%d 10.0.0.%[1]d:8080 tcp-ut 15s\n", n) // reported as down until the machine exists
+		// Reported as down until the machine exists.
+		config += fmt.Sprintf("    server node-%d 10.0.0.%[1]d:8080 tcp-ut 15s\n", n)
 	}
 	file := filepath.Join(c.dir, "haproxy.cfg")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
@@ -293,17 +303,26 @@ func (c *cluster) join(t *testing.T, n int) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := strings.NewReplacer("=node-3", "="+m.id(), "ADVERTISE=10.0.0.3", "ADVERTISE="+m.address(), "ADMIN_URL=https://10.0.0.3", "ADMIN_URL=https://"+m.address()).Replace(string(template)) +
+	env := strings.NewReplacer(
+		"=node-3", "="+m.id(),
+		"ADVERTISE=10.0.0.3", "ADVERTISE="+m.address(),
+		"ADMIN_URL=https://10.0.0.3", "ADMIN_URL=https://"+m.address(),
+	).Replace(string(template)) +
 		"HAWSER_CLUSTER_BOOTSTRAP_EXPECT=0\nHAWSER_CLUSTER_JOIN_TOKEN=" + token.Secret +
-		"\nHAWSER_CLUSTER_JOIN=" + c.urls("https://", ":8090") + "\nHAWSER_NATS_ROUTES=" + c.urls("nats://", ":6222") + "\n"
+		"\nHAWSER_CLUSTER_JOIN=" + c.urls("https://", ":8090") + "\nHAWSER_NATS_ROUTES=" +
+		c.urls("nats://", ":6222") + "\n"
 	m.on(t, `useradd --system --home-dir /var/lib/hawser --shell /usr/sbin/nologin hawser
 		install -d -m 750 -g hawser /etc/hawser /etc/hawser/tls /etc/hawser/secrets`)
 	for _, f := range []struct{ from, to, mode string }{
-		{c.hawser, "/usr/local/bin/hawser", "755"}, {c.deploy("hawser-cluster.yml"), "/etc/hawser/hawser.yml", "640"},
+		{c.hawser, "/usr/local/bin/hawser", "755"},
+		{c.deploy("hawser-cluster.yml"), "/etc/hawser/hawser.yml", "640"},
 		{c.deploy("systemd/hawser.service"), "/etc/systemd/system/hawser.service", "644"},
-		{c.file("pki/ca.crt"), "/etc/hawser/tls/ca.crt", "644"}, {c.file("pki/" + m.id() + ".crt"), "/etc/hawser/tls/node.crt", "644"},
-		{c.file("pki/" + m.id() + ".key"), "/etc/hawser/tls/node.key", "640"}, {c.file("secrets/hmac.secret"), "/etc/hawser/secrets/hmac.secret", "640"},
-		{c.file("secrets/resume.secret"), "/etc/hawser/secrets/resume.secret", "640"}, {c.file("secrets/nats.secret"), "/etc/hawser/secrets/nats.secret", "640"},
+		{c.file("pki/ca.crt"), "/etc/hawser/tls/ca.crt", "644"},
+		{c.file("pki/" + m.id() + ".crt"), "/etc/hawser/tls/node.crt", "644"},
+		{c.file("pki/" + m.id() + ".key"), "/etc/hawser/tls/node.key", "640"},
+		{c.file("secrets/hmac.secret"), "/etc/hawser/secrets/hmac.secret", "640"},
+		{c.file("secrets/resume.secret"), "/etc/hawser/secrets/resume.secret", "640"},
+		{c.file("secrets/nats.secret"), "/etc/hawser/secrets/nats.secret", "640"},
 	} {
 		m.put(t, f.from, f.to, f.mode)
 	}

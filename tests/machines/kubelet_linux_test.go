@@ -96,7 +96,8 @@ func (l *kubelet) sync(t *testing.T, p pod) {
 	switch {
 	case p.Metadata.DeletionTimestamp != "":
 		if isNew || !c.running() {
-			request(http.MethodDelete, url, l.token, fmt.Sprintf(`{"gracePeriodSeconds": 0, "preconditions": {"uid": %q}}`, p.Metadata.UID))
+			request(http.MethodDelete, url, l.token,
+				fmt.Sprintf(`{"gracePeriodSeconds": 0, "preconditions": {"uid": %q}}`, p.Metadata.UID))
 		} else if !c.stopping {
 			c.stopping, c.ready, l.stopped = true, false, append(l.stopped, p.ordinal())
 			must(t, c.Process.Signal(syscall.SIGTERM))
@@ -106,7 +107,8 @@ func (l *kubelet) sync(t *testing.T, p pod) {
 		return // an earlier attempt of the Job
 	case isNew:
 		// Kubernetes waits for the kubelet only if the deleted pod was bound to a machine.
-		l.call(t, http.MethodPost, coreAPI+"pods/"+p.Metadata.Name+"/binding", fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "machine"}}`, p.Metadata.Name))
+		l.call(t, http.MethodPost, coreAPI+"pods/"+p.Metadata.Name+"/binding",
+			fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "machine"}}`, p.Metadata.Name))
 		*c = container{pod: p, process: l.startContainer(l.owner, p)}
 	case c.running() || isJob || l.broken[p.ordinal()]:
 	case !c.ProcessState.Exited(): // the test has killed the process
@@ -115,7 +117,8 @@ func (l *kubelet) sync(t *testing.T, p pod) {
 		t.Fatalf("%s has ended with %v", p.Metadata.Name, c.ProcessState)
 	}
 	if status := c.probe(t); status != c.status {
-		request(http.MethodPatch, url+"/status", l.token, fmt.Sprintf(`{"metadata": {"uid": %q}, "status": %s}`, p.Metadata.UID, status))
+		request(http.MethodPatch, url+"/status", l.token,
+			fmt.Sprintf(`{"metadata": {"uid": %q}, "status": %s}`, p.Metadata.UID, status))
 		c.status = status
 	}
 }
@@ -139,7 +142,8 @@ func (c *container) probe(t *testing.T) string {
 	case c.started:
 		c.ready, c.reason = c.check(spec.ReadinessProbe)
 	default:
-		if c.started, _ = c.check(spec.StartupProbe); c.started {
+		c.started, _ = c.check(spec.StartupProbe)
+		if c.started {
 			if alive, reason := c.check(spec.LivenessProbe); !alive {
 				t.Errorf("the liveness probe of %s fails: %s", c.Metadata.Name, reason)
 			}

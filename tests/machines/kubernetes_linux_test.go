@@ -25,11 +25,15 @@ func request(method, url, token, body string) (int, []byte) {
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	if r.Header.Set("Content-Type", "application/json"); method == http.MethodPatch {
+	r.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
 		r.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	// Like the kubelet's probes, this client does not verify certificates.
-	web := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
+	web := &http.Client{
+		Timeout:   20 * time.Second,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true},
+	}
 	response, err := web.Do(r)
 	if err != nil {
 		return 0, nil
@@ -92,20 +96,26 @@ func startKubernetes(t *testing.T) *kubernetes {
 	k := &kubernetes{dir: "/run/kubernetes", token: rand.Text()}
 	must(t, os.Mkdir(k.dir, 0o700))
 	must(t, os.WriteFile(k.dir+"/tokens", []byte(k.token+",admin,admin,system:masters\n"), 0o600))
-	must(t, os.WriteFile(k.dir+"/config", fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "test",
+	must(t, os.WriteFile(k.dir+"/config",
+		fmt.Appendf(nil, `{"apiVersion": "v1", "kind": "Config", "current-context": "test",
 		"clusters": [{"name": "test", "cluster": {"server": %q, "insecure-skip-tls-verify": true}}], "users": [{"name": "test", "user": {"token": %q}}],
-		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, kubernetesURL, k.token), 0o600))
+		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, kubernetesURL, k.token),
+		0o600))
 	run(t, "openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", k.dir+"/key")
 	background(t, exec.Command("etcd", "--data-dir="+k.dir+"/etcd", "--log-level=error"))
-	background(t, exec.Command("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir="+k.dir, "--token-auth-file="+k.dir+"/tokens",
-		"--watch-cache=false", "--bind-address=127.0.0.1", "--advertise-address="+operator, "--service-cluster-ip-range=10.96.0.0/24",
-		"--service-account-issuer="+kubernetesURL, "--service-account-key-file="+k.dir+"/key", "--service-account-signing-key-file="+k.dir+"/key"))
+	background(t, exec.Command("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir="+k.dir,
+		"--token-auth-file="+k.dir+"/tokens",
+		"--watch-cache=false", "--bind-address=127.0.0.1", "--advertise-address="+operator,
+		"--service-cluster-ip-range=10.96.0.0/24",
+		"--service-account-issuer="+kubernetesURL, "--service-account-key-file="+k.dir+"/key",
+		"--service-account-signing-key-file="+k.dir+"/key"))
 	eventually(t, "the API server is ready", func() bool {
 		ready, _ := request(http.MethodGet, kubernetesURL+"/readyz", k.token, "")
 		namespace, _ := request(http.MethodGet, kubernetesURL+coreAPI, k.token, "")
 		return ready == http.StatusOK && namespace == http.StatusOK
 	})
-	background(t, exec.Command("kube-controller-manager", "--kubeconfig="+k.dir+"/config", "--leader-elect=false", "--secure-port=0",
+	background(t, exec.Command("kube-controller-manager", "--kubeconfig="+k.dir+"/config",
+		"--leader-elect=false", "--secure-port=0",
 		"--controllers=statefulset,job,serviceaccount,garbagecollector"))
 	return k
 }

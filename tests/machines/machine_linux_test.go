@@ -127,8 +127,10 @@ func (m *machine) start(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer console.Close()
-	m.nspawn = exec.Command("systemd-nspawn", "--quiet", "--directory="+m.system(), "--machine="+m.network(), "--register=no", "--keep-unit",
-		"--network-namespace-path=/run/netns/"+m.network(), "--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=pipe",
+	m.nspawn = exec.Command("systemd-nspawn", "--quiet", "--directory="+m.system(), "--machine="+m.network(),
+		"--register=no", "--keep-unit",
+		"--network-namespace-path=/run/netns/"+m.network(), "--resolv-conf=off", "--timezone=off",
+		"--link-journal=no", "--console=pipe",
 		"--tmpfs=/home", "--tmpfs=/root", "--tmpfs=/tmp", "--bind="+filepath.Join(m.dir, "disk")+":/var/lib/hawser",
 		"--boot", "systemd.unit=multi-user.target")
 	m.nspawn.Stdout, m.nspawn.Stderr = console, console
@@ -148,7 +150,8 @@ func (m *machine) await(t *testing.T) {
 		if err != nil || first == "" || os.WriteFile(filepath.Join(m.dir, "pid"), []byte(first), 0o600) != nil {
 			return false
 		}
-		state, _ := m.command("systemctl is-system-running").Output() // "degraded" exits with an error but counts as booted
+		// "degraded" exits with an error but counts as booted.
+		state, _ := m.command("systemctl is-system-running").Output()
 		return bytes.HasPrefix(state, []byte("running")) || bytes.HasPrefix(state, []byte("degraded"))
 	})
 }
@@ -168,7 +171,8 @@ func (m *machine) cutPower(t *testing.T) {
 
 // command returns a command that runs text in the machine's shell, like ssh.
 func (m *machine) command(text string) *exec.Cmd {
-	return exec.Command(filepath.Join(filepath.Dir(m.dir), "bin", "ssh"), "-o", "BatchMode=yes", "root@"+m.address(), text)
+	return exec.Command(filepath.Join(filepath.Dir(m.dir), "bin", "ssh"), "-o", "BatchMode=yes",
+		"root@"+m.address(), text)
 }
 
 // on runs a command on the machine and fails the test if the command fails.

@@ -95,7 +95,8 @@ func rollingRestart(t *testing.T, c *cluster, w *crowd) {
 		drained := time.Since(began)
 		m.on(t, "systemctl restart hawser")
 		c.awaitGreen(t)
-		t.Logf("%s: empty after %v, green again after %v", m.id(), drained.Round(10*time.Millisecond), time.Since(began).Round(10*time.Millisecond))
+		t.Logf("%s: empty after %v, green again after %v",
+			m.id(), drained.Round(10*time.Millisecond), time.Since(began).Round(10*time.Millisecond))
 	}
 	if n := w.cut(); n > 0 {
 		t.Errorf("%d clients lost their connection, want none", n)
@@ -180,7 +181,9 @@ func fullDisks(t *testing.T, c *cluster, w *crowd) {
 		m.on(t, "cat /dev/zero >/var/lib/hawser/ballast 2>/dev/null || true")
 	}
 	for _, m := range c.members {
-		eventually(t, "/readyz of "+m.id()+" names the disk", func() bool { return strings.Contains(c.readyz(t, m), "disk") })
+		eventually(t, "/readyz of "+m.id()+" names the disk", func() bool {
+			return strings.Contains(c.readyz(t, m), "disk")
+		})
 	}
 	t.Logf("/readyz of a full disk: %s", c.readyz(t, c.members[0]))
 	for _, m := range c.members {
@@ -200,13 +203,16 @@ func replaceEach(t *testing.T, c *cluster, w *crowd) {
 		old.cutPower(t)
 		c.forget(old)
 		eventually(t, old.id()+" is down", func() bool {
-			return slices.ContainsFunc(c.nodes(), func(n api.Node) bool { return n.ID == old.id() && n.State == "down" })
+			return slices.ContainsFunc(c.nodes(), func(n api.Node) bool {
+				return n.ID == old.id() && n.State == "down"
+			})
 		})
 		c.join(t, n)
 		c.awaitGreen(t)
 		c.admin(t, "node", "remove", old.id())
 		eventually(t, "one node may fail again", func() bool { return c.spare() == 1 })
-		t.Logf("node-%d has the place of %s, and one node may fail again, after %v", n, old.id(), time.Since(began).Round(10*time.Millisecond))
+		t.Logf("node-%d has the place of %s, and one node may fail again, after %v",
+			n, old.id(), time.Since(began).Round(10*time.Millisecond))
 	}
 	victim := c.leader(t)
 	victim.on(t, "systemctl kill --signal=KILL hawser; systemctl stop hawser")

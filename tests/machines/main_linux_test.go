@@ -36,7 +36,8 @@ var unable string
 func TestMain(m *testing.M) {
 	cgroup := os.Getenv(insideEnv)
 	if cgroup == "" {
-		if unable = missing(); unable == "" {
+		unable = missing()
+		if unable == "" {
 			code, err := buildAndRun()
 			if err == nil {
 				os.Exit(code)
@@ -57,7 +58,15 @@ func missing() string {
 	if os.Getuid() != 0 {
 		return "only root can start machines"
 	}
-	for program, debian := range map[string]string{"systemd-nspawn": "systemd-container", "ip": "iproute2", "nsenter": "util-linux", "haproxy": "haproxy", "dbus-daemon": "dbus", "curl": "curl", "dpkg": "dpkg"} {
+	for program, debian := range map[string]string{
+		"systemd-nspawn": "systemd-container",
+		"ip":             "iproute2",
+		"nsenter":        "util-linux",
+		"haproxy":        "haproxy",
+		"dbus-daemon":    "dbus",
+		"curl":           "curl",
+		"dpkg":           "dpkg",
+	} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Sprintf("no %s: install Debian's package %s", program, debian)
 		}
@@ -74,7 +83,8 @@ func buildAndRun() (code int, err error) {
 	}
 	defer os.RemoveAll(dist)
 	build := exec.Command("sh", "-euc", `go build -trimpath -ldflags='-s -w' -o "$1/hawser" hawser/edge/cmd/hawser
-		go run hawser/deploy/release -binary "$1/hawser" -platforms "$2" -images=false -out "$1"`, "sh", dist, "linux/"+runtime.GOARCH)
+		go run hawser/deploy/release -binary "$1/hawser" -platforms "$2" -images=false -out "$1"`, "sh", dist,
+		"linux/"+runtime.GOARCH)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "cannot build the release: %v\n%s", err, out)
@@ -111,7 +121,8 @@ func outside(dist string) (code int, err error) {
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
 		fmt.Fprintln(os.Stderr, err)
 	}
-	if code = command.ProcessState.ExitCode(); code < 0 { // killed by a signal
+	code = command.ProcessState.ExitCode()
+	if code < 0 { // killed by a signal
 		code = 1
 	}
 	return code, nil

@@ -34,22 +34,47 @@ var manualSteps = []struct {
 }{
 	{"install", "tar xzf", ". ./example; hawser version", `hawser +v`, nil},
 	{"install", "hawser serve", ". ./example; curl -sS 127.0.0.1:8090/livez", "ok", []string{"hawser serve", "serve"}},
-	{"cluster", "--dir n1", ". ./example", `n1[ *]+active.*n2[ *]+active`,
-		[]string{"hawser serve", "serve", "--address 127.0.0.1", "--address 127.0.0.1 >printed", "TOKEN", `$(grep -oE -m 1 'hwj_\S+' printed)`}},
+	{
+		"cluster",
+		"--dir n1",
+		". ./example",
+		`n1[ *]+active.*n2[ *]+active`,
+		[]string{
+			"hawser serve", "serve", "--address 127.0.0.1", "--address 127.0.0.1 >printed", "TOKEN",
+			`$(grep -oE -m 1 'hwj_\S+' printed)`,
+		},
+	},
 	// The kernel settings have no effect, because they are read-only in a container.
-	{"capacity", "sysctl", "cd hawser-release; . ../example", `Applying /etc/sysctl.d/90-hawser.conf.*connections_per_second`,
-		[]string{"bench cluster", "bench cluster --conns 30 --channels 10 --phases connect --rest 1ms"}},
-	{"install", "useradd", "cd hawser-release; . ../example; await 'hawser ready'; systemctl is-enabled hawser", "enabled", nil},
-	{"upgrade-in-place", "SIGUSR2", `. ./example; await 'journalctl -u hawser | grep "upgraded in place"'`, "upgraded in place", nil},
-	{"capacity", "MemoryMax", "override; systemctl show --property=MemoryMax hawser; environment", "MemoryMax=8589934592.*GOMEMLIMIT=7200MiB", nil},
+	{
+		"capacity",
+		"sysctl",
+		"cd hawser-release; . ../example",
+		`Applying /etc/sysctl.d/90-hawser.conf.*connections_per_second`,
+		[]string{"bench cluster", "bench cluster --conns 30 --channels 10 --phases connect --rest 1ms"},
+	},
+	{"install", "useradd",
+		"cd hawser-release; . ../example; await 'hawser ready'; systemctl is-enabled hawser", "enabled", nil},
+	{"upgrade-in-place", "SIGUSR2", `. ./example; await 'journalctl -u hawser | grep "upgraded in place"'`,
+		"upgraded in place", nil},
+	{"capacity", "MemoryMax", "override; systemctl show --property=MemoryMax hawser; environment",
+		"MemoryMax=8589934592.*GOMEMLIMIT=7200MiB", nil},
 	// The container itself lacks these capabilities, so the node starts without them.
-	{"monitoring", "CAP_BPF", "override; systemctl show --property=AmbientCapabilities hawser", "cap_perfmon cap_bpf", nil},
-	{"tls", "```ini", "echo HAWSER_EDGE_LISTEN=127.0.0.1:443 >/etc/hawser/node.env; override; await 'curl -sSfI 127.0.0.1:443/hawser.js'", "200 OK", nil},
+	{"monitoring", "CAP_BPF", "override; systemctl show --property=AmbientCapabilities hawser",
+		"cap_perfmon cap_bpf", nil},
+	{
+		"tls",
+		"```ini",
+		"echo HAWSER_EDGE_LISTEN=127.0.0.1:443 >/etc/hawser/node.env; override; " +
+			"await 'curl -sSfI 127.0.0.1:443/hawser.js'",
+		"200 OK",
+		nil,
+	},
 	// Without package lists, apt starts quickly.
 	{"cluster", "apt install", `systemctl disable --now hawser
 		rm -rf /usr/local/bin/hawser /etc/hawser /etc/systemd/system/hawser.* /etc/needrestart/conf.d/hawser.conf /var/lib/hawser/* /var/lib/apt/lists/*
 		cd dist; . ../example; command -v hawser`, "/usr/bin/hawser", nil},
-	{"install", "apt install", ". ./example; systemctl is-active hawser", "hawser cluster join https://10.0.0.14:8090 hwj_", nil},
+	{"install", "apt install", ". ./example; systemctl is-active hawser",
+		"hawser cluster join https://10.0.0.14:8090 hwj_", nil},
 }
 
 // TestManual runs the manual's examples for systemd, the kernel, the package and the default ports.
@@ -64,7 +89,8 @@ func TestManual(t *testing.T) {
 	m.start(t)
 	m.await(t)
 	for _, step := range manualSteps {
-		example := strings.ReplaceAll(harness.Example(t, "operate/"+step.page+".md", step.marker, step.swap...), "amd64", runtime.GOARCH)
+		example := strings.ReplaceAll(harness.Example(t, "operate/"+step.page+".md", step.marker, step.swap...),
+			"amd64", runtime.GOARCH)
 		must(t, os.WriteFile(filepath.Join(files, "example"), []byte(example), 0o644))
 		if out := m.on(t, manualFunctions+step.script); !regexp.MustCompile("(?s)" + step.want).MatchString(out) {
 			t.Fatalf("%s\ngot:\n%s\nwant a match for %s", example, out, step.want)
@@ -81,10 +107,12 @@ func TestManual(t *testing.T) {
 	m.cutPower(t)
 
 	// These settings belong to the machine's network namespace. The others would change the host.
-	tune := exec.Command("ip", "netns", "exec", m.network(), "sysctl", "--load=-", `--pattern=^net\.(ipv4\.|core\.somaxconn)`)
+	tune := exec.Command("ip", "netns", "exec", m.network(), "sysctl", "--load=-",
+		`--pattern=^net\.(ipv4\.|core\.somaxconn)`)
 	tune.Stdin = strings.NewReader(harness.Example(t, "operate/balancers.md", "```ini", "fs.nr_open", "# fs.nr_open"))
 	finish(t, tune)
-	if ports := run(t, "ip", "netns", "exec", m.network(), "sysctl", "--values", "net.ipv4.ip_local_port_range"); ports != "1024\t65535\n" {
+	ports := run(t, "ip", "netns", "exec", m.network(), "sysctl", "--values", "net.ipv4.ip_local_port_range")
+	if ports != "1024\t65535\n" {
 		t.Errorf("the balancer's source ports are %q", ports)
 	}
 }

@@ -44,7 +44,12 @@ func TestPackages(t *testing.T) {
 			eventually(t, "the cluster tolerates a failure", func() bool { return c.spare() == 1 })
 			w.awaitNews(t)
 			w.report(t)
-			secrets := map[string]string{"a publication": payloadMark, "the channel name": channel, "the join token": join[strings.LastIndex(join, " ")+1:], "a private key": "PRIVATE KEY"}
+			secrets := map[string]string{
+				"a publication":    payloadMark,
+				"the channel name": channel,
+				"the join token":   join[strings.LastIndex(join, " ")+1:],
+				"a private key":    "PRIVATE KEY",
+			}
 			for _, name := range []string{"hmac.secret", "resume.secret", "nats.secret", "admin.token", "api.key"} {
 				secrets[name] = strings.TrimSpace(first.on(t, "cat /etc/hawser/secrets/"+name))
 			}
@@ -52,7 +57,8 @@ func TestPackages(t *testing.T) {
 		}},
 		{"UpgradePackage", func(t *testing.T) {
 			before := first.on(t, showProcess)
-			if out := first.on(t, "dpkg -i /var/tmp/hawser.deb"); !strings.Contains(out, "still runs the previous version") {
+			out := first.on(t, "dpkg -i /var/tmp/hawser.deb")
+			if !strings.Contains(out, "still runs the previous version") {
 				t.Errorf("dpkg printed no advice:\n%s", out)
 			}
 			first.on(t, "grep override_rc /etc/needrestart/conf.d/hawser.conf")
@@ -72,7 +78,8 @@ func TestPackages(t *testing.T) {
 				m.on(t, "systemctl kill --signal=KILL hawser; dpkg --purge hawser")
 			}
 			for _, m := range c.all {
-				m.on(t, "! systemctl is-active hawser && test -d /etc/hawser/secrets && rm -rf /etc/hawser /var/lib/hawser/* && dpkg -i /var/tmp/hawser.deb")
+				m.on(t, "! systemctl is-active hawser && test -d /etc/hawser/secrets && rm -rf /etc/hawser "+
+					"/var/lib/hawser/* && dpkg -i /var/tmp/hawser.deb")
 			}
 			c.members = nil
 			join := c.initialize(t, c.all[2], "--name", "new-1")
@@ -122,13 +129,18 @@ func (c *cluster) initialize(t *testing.T, m *machine, flags ...string) (join st
 	began := time.Now()
 	out := m.on(t, "hawser cluster init "+strings.Join(flags, " "))
 	t.Logf("hawser cluster init took %v", time.Since(began).Round(10*time.Millisecond))
-	for to, from := range map[string]string{"pki/ca.crt": "/var/lib/hawser/tls/ca.crt", "secrets/admin.token": "/etc/hawser/secrets/admin.token",
-		"secrets/hmac.secret": "/etc/hawser/secrets/hmac.secret", "secrets/nats.secret": "/etc/hawser/secrets/nats.secret"} {
+	for to, from := range map[string]string{
+		"pki/ca.crt":          "/var/lib/hawser/tls/ca.crt",
+		"secrets/admin.token": "/etc/hawser/secrets/admin.token",
+		"secrets/hmac.secret": "/etc/hawser/secrets/hmac.secret",
+		"secrets/nats.secret": "/etc/hawser/secrets/nats.secret",
+	} {
 		must(t, os.MkdirAll(filepath.Dir(c.file(to)), 0o700))
 		must(t, os.WriteFile(c.file(to), []byte(m.on(t, "cat "+from)), 0o600))
 	}
 	c.members, c.web = []*machine{m}, nil
-	if join = regexp.MustCompile(`hawser cluster join \S+ \S+`).FindString(out); join == "" {
+	join = regexp.MustCompile(`hawser cluster join \S+ \S+`).FindString(out)
+	if join == "" {
 		t.Fatalf("the output has no join command:\n%s", out)
 	}
 	return join
@@ -148,7 +160,10 @@ func (c *cluster) gatherAt(t *testing.T, m *machine) *crowd {
 	w, token := new(crowd), c.clientToken(t)
 	for range each {
 		l := &listener{way: "node"}
-		l.connect(t, client.Config{URL: direct(m.address()), Token: func(context.Context, client.TokenReason) (string, error) { return token, nil }})
+		l.connect(t, client.Config{
+			URL:   direct(m.address()),
+			Token: func(context.Context, client.TokenReason) (string, error) { return token, nil },
+		})
 		w.clients = append(w.clients, l)
 	}
 	w.press = c.startPress(t)
@@ -161,7 +176,8 @@ func readHistory(t *testing.T, m *machine) (publications []any) {
 	var out []byte
 	eventually(t, "history is available on "+m.network(), func() bool {
 		out, _ = m.command(fmt.Sprintf(`curl -s http://127.0.0.1:8060/v1/history -H "Authorization: Bearer $(cat /etc/hawser/secrets/api.key)" `+
-			`-d '{"tenant":%q,"channel":%q,"limit":100}'`, tenant, channel)).Output() // a failure leaves no publications
+			// A failure leaves no publications.
+			`-d '{"tenant":%q,"channel":%q,"limit":100}'`, tenant, channel)).Output()
 		var page struct{ Publications []any }
 		_ = json.Unmarshal(out, &page)
 		publications = page.Publications

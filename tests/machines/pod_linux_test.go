@@ -94,7 +94,10 @@ func (p pod) configMap() string {
 func (p pod) check(probe probe) (ok bool, body string) {
 	for _, port := range p.Spec.Containers[0].Ports {
 		if get := probe.HTTPGet; port.Name == get.Port {
-			status, body := request(http.MethodGet, fmt.Sprintf("%s://%s:%d%s", strings.ToLower(get.Scheme), podAddress(p.ordinal()), port.ContainerPort, get.Path), "", "")
+			status, body := request(http.MethodGet,
+				fmt.Sprintf("%s://%s:%d%s",
+					strings.ToLower(get.Scheme), podAddress(p.ordinal()), port.ContainerPort, get.Path),
+				"", "")
 			return status == http.StatusOK, string(body)
 		}
 	}
@@ -145,7 +148,8 @@ func (l *kubelet) volumeFiles(t *testing.T, p pod, name string) map[string]strin
 		}
 		addSecret(v.Secret)
 		for _, source := range v.Projected.Sources {
-			if addSecret(source.Secret); source.ConfigMap != nil {
+			addSecret(source.Secret)
+			if source.ConfigMap != nil {
 				files["hawser.yml"] = l.data(t, source.ConfigMap.Name)["hawser.yml"]
 			}
 		}
@@ -166,15 +170,24 @@ var variableReference = regexp.MustCompile(`\$\(\w+\)`)
 // command returns a command that runs hawser in a pod, like "kubectl exec".
 func (l *kubelet) command(t *testing.T, p pod, args ...string) *exec.Cmd {
 	user, root := p.Spec.SecurityContext, l.root(p.ordinal())
-	command := exec.Command("nsenter", append([]string{"--net=/run/netns/" + podName(p.ordinal()), "--root=" + root, "--wd=" + root,
-		fmt.Sprint("--setuid=", user.RunAsUser), fmt.Sprint("--setgid=", user.RunAsGroup), "/usr/local/bin/hawser"}, args...)...)
+	command := exec.Command("nsenter", append([]string{
+		"--net=/run/netns/" + podName(p.ordinal()),
+		"--root=" + root,
+		"--wd=" + root,
+		fmt.Sprint("--setuid=", user.RunAsUser),
+		fmt.Sprint("--setgid=", user.RunAsGroup),
+		"/usr/local/bin/hawser",
+	}, args...)...)
 	values, fields := map[string]string{}, map[string]string{"metadata.name": p.Metadata.Name}
 	for label, value := range p.Metadata.Labels {
 		fields["metadata.labels['"+label+"']"] = value
 	}
 	command.Env = []string{}
 	for _, v := range p.Spec.Containers[0].Env {
-		value := variableReference.ReplaceAllStringFunc(v.Value, func(reference string) string { return values[reference] }) + fields[v.ValueFrom.FieldRef.FieldPath]
+		value := variableReference.ReplaceAllStringFunc(v.Value, func(reference string) string {
+			return values[reference]
+		}) +
+			fields[v.ValueFrom.FieldRef.FieldPath]
 		if key := v.ValueFrom.SecretKeyRef; key.Name != "" {
 			value = string(l.secret(t, key.Name)[key.Key])
 		}

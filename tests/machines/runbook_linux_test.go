@@ -32,16 +32,19 @@ func (c *cluster) awaitWell(t *testing.T) {
 // The new values must take effect without a restart, and no client may notice.
 func secrets(t *testing.T, c *cluster, w *crowd) {
 	var token struct{ Token, Config string }
-	if err := json.Unmarshal([]byte(run(t, c.hawser, "token", "admin", "ops-2", "--role", "admin", "-o", "json")), &token); err != nil {
+	err := json.Unmarshal([]byte(run(t, c.hawser, "token", "admin", "ops-2", "--role", "admin", "-o", "json")), &token)
+	if err != nil {
 		t.Fatal(err)
 	}
 	works := func(m *machine) bool {
-		command := exec.Command(c.hawser, "node", "ls", "--admin", "https://"+m.address()+":8090", "--ca", c.file("pki/ca.crt"))
+		command := exec.Command(c.hawser, "node", "ls", "--admin", "https://"+m.address()+":8090",
+			"--ca", c.file("pki/ca.crt"))
 		command.Env = append(os.Environ(), "HAWSER_ADMIN_TOKEN="+token.Token)
 		return command.Run() == nil
 	}
 	for _, m := range c.members {
-		m.on(t, fmt.Sprintf("sed -i 's/^HAWSER_ADMIN_TOKENS=.*/&,%s/' /etc/hawser/node.env && systemctl reload hawser", token.Config))
+		m.on(t, fmt.Sprintf("sed -i 's/^HAWSER_ADMIN_TOKENS=.*/&,%s/' /etc/hawser/node.env && systemctl reload hawser",
+			token.Config))
 	}
 	for _, m := range c.members { // a node forwards the request to the leader, which must know the token too
 		eventually(t, m.id()+" knows the new token", func() bool { return works(m) })
@@ -58,7 +61,9 @@ func secrets(t *testing.T, c *cluster, w *crowd) {
 	m.put(t, filepath.Join(fresh, m.id()+".crt"), "/etc/hawser/tls/node.crt", "644")
 	m.put(t, filepath.Join(fresh, m.id()+".key"), "/etc/hawser/tls/node.key", "640")
 	eventually(t, m.id()+" has the new certificate in use", func() bool {
-		return m.command("journalctl --no-pager -o cat -u hawser -n 20 | grep -q 'peer certificate reloaded'").Run() == nil
+		return m.command(
+			"journalctl --no-pager -o cat -u hawser -n 20 | grep -q 'peer certificate reloaded'",
+		).Run() == nil
 	})
 	c.awaitWell(t)
 	if n := w.cut(); n > 0 {
@@ -116,19 +121,32 @@ func (c *cluster) userData(t *testing.T, m *machine) []byte {
 		t.Fatal(err)
 	}
 	values := map[string]string{
-		"share": "$share", "ARCHIVE_URL": "http://" + listener.Addr().String() + "/" + archive,
-		"ARCHIVE_SHA256": strings.Fields(run(t, "sha256sum", filepath.Join(c.dir, archive)))[0],
-		"NODE_ID":        m.id(), "ADDRESS": m.address(), "ZONE": "a", "PUBLIC_URL": "ws://" + m.address() + ":8080", "ORIGINS": "https://app.example.org",
-		"JOIN": c.urls("https://", ":8090"), "ROUTES": c.urls("nats://", ":6222"), "BOOTSTRAP_EXPECT": "0", "JOIN_TOKEN": token.Secret,
-		"ADMIN_TOKENS": regexp.MustCompile(`(?m)^HAWSER_ADMIN_TOKENS=(.*)$`).FindStringSubmatch(string(env))[1],
-		"HMAC_SECRET":  c.secret(t, "hmac"), "RESUME_SECRET": c.secret(t, "resume"), "NATS_SECRET": c.secret(t, "nats"),
-		"CA_CRT": encoded("ca.crt"), "NODE_CRT": encoded(m.id() + ".crt"), "NODE_KEY": encoded(m.id() + ".key"),
+		"share":            "$share",
+		"ARCHIVE_URL":      "http://" + listener.Addr().String() + "/" + archive,
+		"ARCHIVE_SHA256":   strings.Fields(run(t, "sha256sum", filepath.Join(c.dir, archive)))[0],
+		"NODE_ID":          m.id(),
+		"ADDRESS":          m.address(),
+		"ZONE":             "a",
+		"PUBLIC_URL":       "ws://" + m.address() + ":8080",
+		"ORIGINS":          "https://app.example.org",
+		"JOIN":             c.urls("https://", ":8090"),
+		"ROUTES":           c.urls("nats://", ":6222"),
+		"BOOTSTRAP_EXPECT": "0",
+		"JOIN_TOKEN":       token.Secret,
+		"ADMIN_TOKENS":     regexp.MustCompile(`(?m)^HAWSER_ADMIN_TOKENS=(.*)$`).FindStringSubmatch(string(env))[1],
+		"HMAC_SECRET":      c.secret(t, "hmac"),
+		"RESUME_SECRET":    c.secret(t, "resume"),
+		"NATS_SECRET":      c.secret(t, "nats"),
+		"CA_CRT":           encoded("ca.crt"),
+		"NODE_CRT":         encoded(m.id() + ".crt"),
+		"NODE_KEY":         encoded(m.id() + ".key"),
 	}
 	template, err := os.ReadFile(c.deploy("cloud-init/user-data.yml"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []byte(os.Expand(string(template), func(name string) string { return values[name] })) // same effect as envsubst
+	// Same effect as envsubst.
+	return []byte(os.Expand(string(template), func(name string) string { return values[name] }))
 }
 
 // applyUserData simulates the first boot with cloud-init. Like cloud-init, it writes files,
@@ -148,7 +166,8 @@ func (m *machine) applyUserData(t *testing.T, text []byte) {
 		if f.Encoding == "b64" {
 			decode = "base64 --decode"
 		}
-		command := m.command(fmt.Sprintf("mkdir -p %s && %s >%s && chmod %s %[3]s", path.Dir(f.Path), decode, f.Path, f.Permissions))
+		command := m.command(fmt.Sprintf("mkdir -p %s && %s >%s && chmod %s %[3]s",
+			path.Dir(f.Path), decode, f.Path, f.Permissions))
 		command.Stdin = strings.NewReader(f.Content)
 		finish(t, command)
 	}
@@ -158,7 +177,8 @@ func (m *machine) applyUserData(t *testing.T, text []byte) {
 			if err := u.Decode(&user); err != nil {
 				t.Fatal(err)
 			}
-			m.on(t, fmt.Sprintf("useradd --system --no-create-home --home-dir %s --shell %s %s", user.Homedir, user.Shell, user.Name))
+			m.on(t, fmt.Sprintf("useradd --system --no-create-home --home-dir %s --shell %s %s",
+				user.Homedir, user.Shell, user.Name))
 		}
 	}
 	for _, words := range data.Runcmd {

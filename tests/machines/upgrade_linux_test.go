@@ -29,7 +29,8 @@ channels:
 const lonePassword = "only-for-the-tests-of-the-machines"
 
 // reinstall is the command that replaces the binary with a new file, as a package manager would.
-const reinstall = "cp /usr/local/bin/hawser /usr/local/bin/hawser.new && mv /usr/local/bin/hawser.new /usr/local/bin/hawser"
+const reinstall = "cp /usr/local/bin/hawser /usr/local/bin/hawser.new && mv /usr/local/bin/hawser.new " +
+	"/usr/local/bin/hawser"
 
 // showProcess is the command that prints what changes if systemd starts the node again.
 const showProcess = "systemctl show --property=MainPID,NRestarts,ActiveState,InvocationID hawser"
@@ -51,7 +52,8 @@ func (c *cluster) loneUpgrade(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "hawser.yml"), []byte(loneConfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	m.on(t, "useradd --system --home-dir /var/lib/hawser --shell /usr/sbin/nologin hawser && install -d -m 750 -g hawser /etc/hawser")
+	m.on(t, "useradd --system --home-dir /var/lib/hawser --shell /usr/sbin/nologin hawser && install -d -m 750 -g "+
+		"hawser /etc/hawser")
 	m.put(t, c.hawser, "/usr/local/bin/hawser", "755")
 	m.put(t, c.deploy("systemd/hawser.service"), "/etc/systemd/system/hawser.service", "644")
 	for _, name := range []string{"hawser.yml", "lone.crt", "lone.key"} {
@@ -61,25 +63,33 @@ func (c *cluster) loneUpgrade(t *testing.T) {
 	eventually(t, "the node is ready", func() bool { return len(m.logged(t, "ready")) > 0 })
 	before, done := m.on(t, showProcess), 0
 
-	harness.UpgradeUnderTraffic(t, harness.UpgradeTarget{Edge: m.address() + ":8080", NATS: "nats://hawser:" + lonePassword + "@" + m.address() + ":4222",
-		TLS: &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}},
+	harness.UpgradeUnderTraffic(t, harness.UpgradeTarget{
+		Edge: m.address() + ":8080",
+		NATS: "nats://hawser:" + lonePassword + "@" + m.address() + ":4222",
+		TLS:  &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}},
 		Upgrade: func(clients int) int64 {
 			m.on(t, reinstall)
 			m.on(t, []string{"systemctl kill --kill-whom=main --signal=SIGUSR2 hawser", "hawser node upgrade"}[done%2])
 			var all []upgradeLog
-			eventually(t, "the node has been upgraded", func() bool { all = m.logged(t, "upgraded in place"); return len(all) > done })
+			eventually(t, "the node has been upgraded", func() bool {
+				all = m.logged(t, "upgraded in place")
+				return len(all) > done
+			})
 			u := all[done]
-			if done++; u.Carried != clients || u.Closed != 0 {
+			done++
+			if u.Carried != clients || u.Closed != 0 {
 				t.Fatalf("upgrade %d: got %+v, want %d connections carried", done, u, clients)
 			}
 			t.Logf("pause %s: %s", u.Pause, u.Steps)
 			pause, _ := time.ParseDuration(u.Pause) // the node logs a time.Duration
 			return pause.Milliseconds()
-		}})
+		},
+	})
 	if after := m.on(t, showProcess); after != before {
 		t.Errorf("systemd reports\n%s\nwant no change from\n%s", after, before)
 	}
-	if exe := m.on(t, "readlink /proc/$(systemctl show --property=MainPID --value hawser)/exe"); strings.TrimSpace(exe) != "/usr/local/bin/hawser" {
+	exe := m.on(t, "readlink /proc/$(systemctl show --property=MainPID --value hawser)/exe")
+	if strings.TrimSpace(exe) != "/usr/local/bin/hawser" {
 		t.Errorf("the node runs %s, want the file that was installed last", exe)
 	}
 }
@@ -108,10 +118,12 @@ func upgradeInPlace(t *testing.T, c *cluster, w *crowd) {
 		before := m.on(t, showProcess)
 		m.on(t, reinstall)
 		var u api.Upgrade
-		if err := json.Unmarshal([]byte(c.admin(t, "node", "upgrade", m.id(), "-o", "json")), &u); err != nil || u.State != api.UpgradeDone {
+		err := json.Unmarshal([]byte(c.admin(t, "node", "upgrade", m.id(), "-o", "json")), &u)
+		if err != nil || u.State != api.UpgradeDone {
 			t.Fatalf("%s: got %+v, %v", m.id(), u, err)
 		}
-		t.Logf("%s paused for %d ms; %d connections carried, %d moved, %d closed", m.id(), u.PauseMs, u.Carried, u.Moved, u.Closed)
+		t.Logf("%s paused for %d ms; %d connections carried, %d moved, %d closed",
+			m.id(), u.PauseMs, u.Carried, u.Moved, u.Closed)
 		c.awaitGreen(t)
 		w.awaitNews(t)
 		if after := m.on(t, showProcess); after != before {
@@ -129,6 +141,7 @@ func rollingUpgrade(t *testing.T, c *cluster, w *crowd) {
 	out := c.admin(t, "cluster", "restart", "--upgrade")
 	t.Log(out)
 	if upgraded, cut := strings.Count(out, " upgraded in "), w.cut(); upgraded != len(c.members) || cut > 0 {
-		t.Errorf("%d nodes were upgraded in place and %d clients lost their connection, want %d and none", upgraded, cut, len(c.members))
+		t.Errorf("%d nodes were upgraded in place and %d clients lost their connection, want %d and none",
+			upgraded, cut, len(c.members))
 	}
 }

@@ -139,7 +139,9 @@ func testExists(t *testing.T, test string) bool {
 		pattern, declaration = "test_*.py", "def "+name+"("
 	}
 	files, _ := filepath.Glob(filepath.Join(harness.FromRoot(dir), pattern)) // an invalid pattern finds no test
-	return slices.ContainsFunc(files, func(file string) bool { return strings.Contains(harness.MustRead(t, file), declaration) })
+	return slices.ContainsFunc(files, func(file string) bool {
+		return strings.Contains(harness.MustRead(t, file), declaration)
+	})
 }
 
 func TestAuditFindsMismatches(t *testing.T) {

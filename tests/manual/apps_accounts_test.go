@@ -14,25 +14,39 @@ func init() {
 			runBy(python+"test_nothing_is_missed", "done.json", "app.publish"),
 			runBy(python+"test_the_token_is_good", "hmac.digest"),
 		},
-		"apps/centrifugo-proxies.md":      {runBy("tests/protocols.TestCentrifugoProxyExample", "```yaml", "```js")},
-		"apps/event-streams.md":           {runBy("tests/browser.TestEventSource", "function follow")},
-		"apps/grpc-services.md":           {runBy("tests/routes.TestTutorial", "shop.v1.Shop", "```json client", "```json server")},
-		"apps/laravel.md":                 {notExecutable("needs a Laravel application and packages from Packagist", "composer require", "Broadcast::channel", "toOthers")},
-		"apps/migrate/from-centrifugo.md": {runBy("tests/protocols.TestCentrifugoMigrationExample", "```yaml"), runBy("tests/outbox.TestCentrifugoTrigger", "```sql")},
-		"apps/mobile.md":                  {notExecutable("needs the Dart toolchain and a package from pub.dev", "```dart")},
-		"apps/nats.md":                    {runBy("tests.TestProtocolPermissions", "```conf"), notExecutable("needs nats-py from PyPI, which the tests do not use", "```python")},
+		"apps/centrifugo-proxies.md": {runBy("tests/protocols.TestCentrifugoProxyExample", "```yaml", "```js")},
+		"apps/event-streams.md":      {runBy("tests/browser.TestEventSource", "function follow")},
+		"apps/grpc-services.md": {
+			runBy("tests/routes.TestTutorial", "shop.v1.Shop", "```json client", "```json server"),
+		},
+		"apps/laravel.md": {
+			notExecutable("needs a Laravel application and packages from Packagist", "composer require",
+				"Broadcast::channel", "toOthers"),
+		},
+		"apps/migrate/from-centrifugo.md": {runBy("tests/protocols.TestCentrifugoMigrationExample", "```yaml"),
+			runBy("tests/outbox.TestCentrifugoTrigger", "```sql")},
+		"apps/mobile.md": {
+			notExecutable("needs the Dart toolchain and a package from pub.dev", "```dart"),
+		},
+		"apps/nats.md": {runBy("tests.TestProtocolPermissions", "```conf"),
+			notExecutable("needs nats-py from PyPI, which the tests do not use", "```python")},
 		"apps/outbox.md": {
 			runBy("TestAppOutboxSchema", "```sh"),
 			runBy("tests/outbox.TestManual", "```yaml", "GRANT USAGE", "BEGIN;", "outbox_failed"),
 		},
-		"apps/sdks.md":     {runBy("tests/install.TestGoModule", "go mod edit", "go get -tool"), validatedBy("tests/install.TestNPM", "```dockerfile")},
+		"apps/sdks.md": {runBy("tests/install.TestGoModule", "go mod edit", "go get -tool"),
+			validatedBy("tests/install.TestNPM", "```dockerfile")},
 		"apps/state.md":    {runBy(python+"test_the_examples_of_the_manual_run", "```python").every()},
 		"apps/testing.md":  {runBy("tests.TestTestingPage", "```js\n")},
 		"apps/webhooks.md": {runBy("tests.TestWebhookReceiver", "```python")},
 
-		"apps/recipes/database-page.md":   {runBy("tests/browser.TestDatabaseRecipe", "# hawser.yml", "-- orders.sql", "// page.js", "-- demo.sql")},
-		"apps/recipes/live-board.md":      {runBy("tests/browser.TestBoardRecipe", "// Board.jsx")},
-		"apps/recipes/shared-editor.md":   {runBy("tests/browser.TestEditorRecipe", "# hawser.yml", "// editor.js", "// backend.mjs")},
+		"apps/recipes/database-page.md": {
+			runBy("tests/browser.TestDatabaseRecipe", "# hawser.yml", "-- orders.sql", "// page.js", "-- demo.sql"),
+		},
+		"apps/recipes/live-board.md": {runBy("tests/browser.TestBoardRecipe", "// Board.jsx")},
+		"apps/recipes/shared-editor.md": {
+			runBy("tests/browser.TestEditorRecipe", "# hawser.yml", "// editor.js", "// backend.mjs"),
+		},
 		"apps/recipes/streamed-answer.md": {runBy("tests.TestRecipes", "# demo.sh")},
 	} {
 		account(page, entries...)

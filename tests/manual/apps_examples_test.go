@@ -30,7 +30,9 @@ const appGoProgram = "testdata/apps.go.txt"
 
 var (
 	// appCall matches the start of a scenario, or a call that takes a block by its marker.
-	appCall = regexp.MustCompile(`\npage\("(.+?)"|\bp\.(?:code|json|js|sh|start|serve)\(("(?:[^"\\]|\\.)*")(?:, "([\w/-]+\.md)"\))?`)
+	appCall = regexp.MustCompile(
+		`\npage\("(.+?)"|\bp\.(?:code|json|js|sh|start|serve)\(("(?:[^"\\]|\\.)*")(?:, "([\w/-]+\.md)"\))?`,
+	)
 	// appAddress matches an address in a string of a Go example.
 	appAddress = regexp.MustCompile(`\d+\.\d+\.\d+\.\d+:(\d+)`)
 )
@@ -81,7 +83,10 @@ func TestAppExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	environ := []string{"MANUAL_PORT=21000", "npm_config_offline=true", "npm_config_legacy_peer_deps=true"}
-	for name, main := range map[string]string{"MANUAL_GO": file, "MANUAL_CHAT": harness.Module + "/deploy/manual/examples/chat"} {
+	for name, main := range map[string]string{
+		"MANUAL_GO":   file,
+		"MANUAL_CHAT": harness.Module + "/deploy/manual/examples/chat",
+	} {
 		if err := (testkit.Program{Main: main}).Build(filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +111,8 @@ func TestAppOutboxSchema(t *testing.T) {
 	db := harness.StartPostgres(t)
 	db.Run(t, "DROP SCHEMA IF EXISTS hawser CASCADE")
 	command := exec.CommandContext(t.Context(), "sh", "-c", block(t, "apps/outbox.md", "```sh"))
-	command.Env = append(testbed.Environ(), "DATABASE_URL="+db.URL(), "PATH="+filepath.Dir(harness.HawserBinary(t))+":"+os.Getenv("PATH"))
+	command.Env = append(testbed.Environ(), "DATABASE_URL="+db.URL(),
+		"PATH="+filepath.Dir(harness.HawserBinary(t))+":"+os.Getenv("PATH"))
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

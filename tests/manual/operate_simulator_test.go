@@ -22,14 +22,51 @@ const runOnce = `unset -f hawser; unset "${!HAWSER_@}"; . example`
 var simulatorSteps = []operatorStep{
 	{run: `echo 'node: {drain_rate: 100}' | tee hawser.yml old.yml >new.yml
 		hawser sim ls rolling-deploy | sed 's/^tier.*/tier S0/; s/^clients [0-9]*/clients 6/; s/^app rate=[0-9]*/app rate=1/; s/^length.*/length 2m/' >light.sim`},
-	{page: "simulator", marker: "sim ls", swap: []string{"run rolling-deploy", "run light.sim", "--seeds 100", "--seeds 2"}, run: runOnce, want: "scenario rolling-deploy.*ok: .*ok: .*2 seeds"},
-	{page: "simulator", marker: "sim diff", swap: []string{"rolling-deploy", "light.sim", "--seeds 50", "--seeds 2"}, run: runOnce, want: "2 runs before, 2 after"},
-	{page: "simulator", marker: "scenario leader-dies", run: "cp example leader-dies.sim; echo tier S0 >>leader-dies.sim"},
-	{page: "simulator", marker: "run leader-dies", swap: []string{"--seeds 20", "--seeds 1"}, run: runOnce, want: "ok: leader-dies.*crash ×1"},
+	{
+		page:   "simulator",
+		marker: "sim ls",
+		swap:   []string{"run rolling-deploy", "run light.sim", "--seeds 100", "--seeds 2"},
+		run:    runOnce,
+		want:   "scenario rolling-deploy.*ok: .*ok: .*2 seeds",
+	},
+	{
+		page:   "simulator",
+		marker: "sim diff",
+		swap:   []string{"rolling-deploy", "light.sim", "--seeds 50", "--seeds 2"},
+		run:    runOnce,
+		want:   "2 runs before, 2 after",
+	},
+	{
+		page:   "simulator",
+		marker: "scenario leader-dies",
+		run:    "cp example leader-dies.sim; echo tier S0 >>leader-dies.sim",
+	},
+	{
+		page:   "simulator",
+		marker: "run leader-dies",
+		swap:   []string{"--seeds 20", "--seeds 1"},
+		run:    runOnce,
+		want:   "ok: leader-dies.*crash ×1",
+	},
 	// This scenario fails, because no client can respond to a ping in time.
-	{run: `printf '%s\n' 'scenario my' 'tier S0' 'clients 2' 'set edge.pong_timeout 50ms' 'link client* latency=100ms' 'at 20s drain n1' 'length 90s' >my.sim`},
-	{page: "simulator", marker: "shrink", swap: []string{"sim shrink", "sim shrink --trials 3"}, run: "set +e; " + runOnce, check: "test -s trace.txt -a -s fixed.sim; ! command hawser sim run small.sim --seed 7", want: "(BROKEN I14.*){3}"},
-	{page: "simulator", marker: "fleet", swap: []string{"--days 7", "--days 0.1 --seeds 2"}, run: runOnce, want: "1,270,000 peak connections.*disconnect rate"},
+	{
+		run: `printf '%s\n' 'scenario my' 'tier S0' 'clients 2' 'set edge.pong_timeout 50ms' 'link client* latency=100ms' 'at 20s drain n1' 'length 90s' >my.sim`,
+	},
+	{
+		page:   "simulator",
+		marker: "shrink",
+		swap:   []string{"sim shrink", "sim shrink --trials 3"},
+		run:    "set +e; " + runOnce,
+		check:  "test -s trace.txt -a -s fixed.sim; ! command hawser sim run small.sim --seed 7",
+		want:   "(BROKEN I14.*){3}",
+	},
+	{
+		page:   "simulator",
+		marker: "fleet",
+		swap:   []string{"--days 7", "--days 0.1 --seeds 2"},
+		run:    runOnce,
+		want:   "1,270,000 peak connections.*disconnect rate",
+	},
 	suiteServerStep("centrifuge-go.yml"),
 	suiteServerStep("centrifuge-js.yml"),
 }
@@ -37,10 +74,15 @@ var simulatorSteps = []operatorStep{
 // suiteServerStep starts the server for the test suite of a Centrifugo client. The example's second
 // line does not run, because it needs a checkout of that client.
 func suiteServerStep(file string) operatorStep {
-	return operatorStep{page: "../develop/testing", marker: file, swap: []string{"--config ", `--temporary --config "$REPOSITORY"/`},
+	return operatorStep{
+		page:   "../develop/testing",
+		marker: file,
+		swap:   []string{"--config ", `--temporary --config "$REPOSITORY"/`},
 		run: `unset "${!HAWSER_@}"; eval "exec $(head -n 1 example)" >addresses &
 			await 'grep -q ws: addresses'; url=$(grep -oE 'ws://[0-9.:]+' addresses | head -n 1); rm addresses
-			hawser pub demo test 1 --url $url; hawser sub demo test --history 1 --count 1 --url $url; kill $!; wait`, want: "\n1\n"}
+			hawser pub demo test 1 --url $url; hawser sub demo test --history 1 --count 1 --url $url; kill $!; wait`,
+		want: "\n1\n",
+	}
 }
 
 // TestOperateSoak runs the simulations with real processes, whose results depend on an idle machine.
@@ -54,8 +96,25 @@ func TestOperateSoak(t *testing.T) {
 var _ = accountSteps("TestOperateSoak", soakSteps)
 
 var soakSteps = []operatorStep{
-	{page: "simulator", marker: "disconnects", swap: []string{"30m", "5s --clients 80"}, run: runOnce, want: "Disconnect rate: "},
+	{
+		page:   "simulator",
+		marker: "disconnects",
+		swap:   []string{"30m", "5s --clients 80"},
+		run:    runOnce,
+		want:   "Disconnect rate: ",
+	},
 	// PostgreSQL may run as another user, who cannot enter the site's directory.
-	{page: "simulator", marker: "combinations", swap: []string{"2h", "1s", "combinations", "combinations --steps 1"}, run: "unset TMPDIR; " + runOnce, want: "seed 1 passed.*seed 7 passed"},
-	{page: "simulator", marker: "chaos", run: "ln -s hawser-new hawser; ln -s hawser-new next; " + runOnce, want: "ok: deploy-under-load"},
+	{
+		page:   "simulator",
+		marker: "combinations",
+		swap:   []string{"2h", "1s", "combinations", "combinations --steps 1"},
+		run:    "unset TMPDIR; " + runOnce,
+		want:   "seed 1 passed.*seed 7 passed",
+	},
+	{
+		page:   "simulator",
+		marker: "chaos",
+		run:    "ln -s hawser-new hawser; ln -s hawser-new next; " + runOnce,
+		want:   "ok: deploy-under-load",
+	},
 }

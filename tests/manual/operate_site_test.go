@@ -26,7 +26,8 @@ import (
 
 // An operatorStep runs one example and checks its outcome. Its scripts can use testdata/operate.sh.
 type operatorStep struct {
-	page, marker string   // select the example, which the step saves in the file "example"; page is relative to operate/
+	// Select the example, which the step saves in the file "example"; page is relative to operate/.
+	page, marker string
 	file         string   // a file of the repository to use instead of an example
 	swap         []string // pairs of a text in the example and its replacement
 	node         int      // the machine; the default is 1
@@ -107,7 +108,9 @@ func newOperatorSite(t *testing.T, nodes int) *operatorSite {
 				t.Logf("%s:\n%s", filepath.Base(log), text[max(0, len(text)-4000):])
 			}
 		}
-		testkit.Within(t, stepTimeout, "the killed processes write no more files", func() bool { return os.RemoveAll(s.dir) == nil })
+		testkit.Within(t, stepTimeout, "the killed processes write no more files", func() bool {
+			return os.RemoveAll(s.dir) == nil
+		})
 	})
 	s.runStep(t, operatorStep{run: `ln -s "$BINARY" hawser-new; install -D hawser-new /usr/local/bin/hawser`})
 	return s
@@ -151,7 +154,8 @@ func (s *operatorSite) relocate(node int, text string) string {
 			s.hosts[host] = harness.Loopback()
 		}
 		if number, err := strconv.Atoi(port); err == nil {
-			return fmt.Sprint(s.hosts[host], ":", number+1111) // neither a default port nor one that package freeport picks
+			// Neither a default port nor one that package freeport picks.
+			return fmt.Sprint(s.hosts[host], ":", number+1111)
 		}
 		return s.hosts[host]
 	})
@@ -190,7 +194,8 @@ func (s *operatorSite) runStep(t *testing.T, step operatorStep) {
 		})
 	}
 	if err != nil || !want.MatchString(output+checked) {
-		t.Fatalf("example %q: got the error %v and this output, want a match for %q:\n%s%s", step.marker, err, want, output, checked)
+		t.Fatalf("example %q: got the error %v and this output, want a match for %q:\n%s%s",
+			step.marker, err, want, output, checked)
 	}
 }
 
@@ -219,7 +224,8 @@ func (s *operatorSite) runScript(t *testing.T, node int, script string) (string,
 	defer output.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "+O", "sourcepath", "-c", s.relocate(node, harness.MustRead(t, "testdata/operate.sh")+script))
+	cmd := exec.CommandContext(ctx, "bash", "+O", "sourcepath",
+		"-c", s.relocate(node, harness.MustRead(t, "testdata/operate.sh")+script))
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.dir, append(s.environ, fmt.Sprint("n=", node)), output, output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: s.group}
 	err = cmd.Run()

@@ -10,7 +10,8 @@ func init() {
 		"balancers":      {runBy("edge/balancer/xds.TestGRPC", "xds_servers")},
 		"benchmarks": {
 			validatedBy(cli+"TestReferenceCommands", "\nhawser ").every(),
-			notExecutable("the commands start tests or long measurements", "\ngo ", "go test -tags slow -v -timeout 20m").every(),
+			notExecutable("the commands start tests or long measurements", "\ngo ",
+				"go test -tags slow -v -timeout 20m").every(),
 		},
 		"channels": {runBy("TestReferenceStreams", "answer:*")},
 		"cluster":  {runBy("TestReferenceAdministration", "node weight")},
@@ -26,8 +27,9 @@ func init() {
 		"simulator":      {validatedBy("TestReferenceScenarios", "\nscenario ").every()},
 		"state-channels": {runBy("TestReferenceMessages", "was cancelled")},
 		"storage":        {runBy("TestReferenceStarter", "--save-settings")},
-		"tenants":        {runBy("TestReferencePusherApps", "acme-key"), validatedBy("TestReferenceTenantAdvice", "tenant match")},
-		"upgrades":       {validatedBy(cli+"TestRunbookCommands", "--batch")},
+		"tenants": {runBy("TestReferencePusherApps", "acme-key"),
+			validatedBy("TestReferenceTenantAdvice", "tenant match")},
+		"upgrades": {validatedBy(cli+"TestRunbookCommands", "--batch")},
 	} {
 		account("reference/"+page+".md", entries...)
 	}

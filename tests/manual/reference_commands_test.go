@@ -30,7 +30,11 @@ func (s referenceShell) await(t *testing.T, script, want string) string {
 		t.Skip(err)
 	}
 	const functions = `hawser() { "$BINARY" "$@"; }; curl() { command curl -q -sS "$@"; }` + "\n"
-	environ := []string{"PATH=" + os.Getenv("PATH"), "BINARY=" + harness.HawserBinary(t), "HAWSER_ADMIN=http://" + s.admin}
+	environ := []string{
+		"PATH=" + os.Getenv("PATH"),
+		"BINARY=" + harness.HawserBinary(t),
+		"HAWSER_ADMIN=http://" + s.admin,
+	}
 	var out []byte
 	var err error
 	if !testkit.PollFor(referencePatience, func() bool {
@@ -82,7 +86,9 @@ func TestReferenceStarter(t *testing.T) {
 	prepare, serve, _ := strings.Cut(block(t, "reference/configuration.md", "config starter"), "hawser serve")
 	sh.await(t, prepare, "hawser.yml: ok")
 	serve, _, _ = strings.Cut(strings.Replace(serve, "hawser.yml", filepath.Join(sh.dir, "hawser.yml"), 1), "#")
-	sh.admin = harness.Start(t, harness.Setup{Args: append(strings.Fields(serve), "--applications.listen="+harness.Loopback()+":0")}).Admin
+	sh.admin = harness.Start(t, harness.Setup{
+		Args: append(strings.Fields(serve), "--applications.listen="+harness.Loopback()+":0"),
+	}).Admin
 
 	sh.await(t, "hawser backup monday.backup", "")
 	sh.await(t, block(t, "reference/storage.md", "--save-settings"), "")
@@ -99,7 +105,11 @@ func TestReferenceScenarios(t *testing.T) {
 
 // TestReferenceTenantAdvice compares a transcript with the real warning. The tests of regions follow that warning.
 func TestReferenceTenantAdvice(t *testing.T) {
-	east := tenants.Remote{Region: "east", Knowledge: tenants.Reported, Registration: tenants.Registration{Created: 1, Identity: tenants.FirstIdentity}}
+	east := tenants.Remote{
+		Region:       "east",
+		Knowledge:    tenants.Reported,
+		Registration: tenants.Registration{Created: 1, Identity: tenants.FirstIdentity},
+	}
 	warning := east.Explain("west", "acme", tenants.Registration{Created: 10, Identity: 10})
 	_, command, found := strings.Cut(block(t, "reference/tenants.md", "tenant match"), "! "+warning+"\nwest$ ")
 	if !found || !strings.HasSuffix(warning, "run "+strings.TrimSpace(command)+" in west") {

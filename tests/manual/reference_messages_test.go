@@ -60,20 +60,25 @@ func TestReferenceMessages(t *testing.T) {
 	api := harness.FreeAddresses(t, 1)[0]
 	h := harness.Start(t, harness.Setup{
 		Command: "dev",
-		Config:  block(t, "reference/across-regions.md", "shared: true") + "  - {pattern: answer, subscribe: allow, class: state}\n",
+		Config: block(t, "reference/across-regions.md", "shared: true") +
+			"  - {pattern: answer, subscribe: allow, class: state}\n",
 		Args: []string{"--nodes=1", "--node.id=node-1", "--node.log_format=json", "--applications.listen=" + api,
 			"--edge.ping_interval=10m", "--auth.public_claims=name", "--auth.hmac_secret=" + harness.Secret},
 	})
 	sh, nc := referenceShell{t.TempDir(), h.Admin}, harness.ConnectApp(t, h.NATS)
 	call := func(method, body, want string) string {
 		t.Helper()
-		return sh.await(t, fmt.Sprintf("curl -H 'Authorization: Bearer dev' 'http://%s/v1/%s' -d '%s'", api, method, body), want)
+		return sh.await(t,
+			fmt.Sprintf("curl -H 'Authorization: Bearer dev' 'http://%s/v1/%s' -d '%s'", api, method, body), want)
 	}
 
 	text := strings.Repeat("x", 1312)
-	call("update", `{"tenant":"demo","channel":"answer","ops":[{"op":"delete","key":"text"},{"op":"append","key":"text","text":"`+text+`"},
+	call("update",
+		`{"tenant":"demo","channel":"answer","ops":[{"op":"delete","key":"text"},{"op":"append","key":"text","text":"`+
+			text+`"},
 		{"op":"end","key":"text","status":"cancelled"}]}`, "position")
-	wantReferenceSample(t, block(t, "reference/state-channels.md", "was cancelled"), call("append?tenant=demo&channel=answer&key=text", text+"more", "cancelled"))
+	wantReferenceSample(t, block(t, "reference/state-channels.md", "was cancelled"),
+		call("append?tenant=demo&channel=answer&key=text", text+"more", "cancelled"))
 
 	closed := harness.SubscribeApp(t, nc, "hw.event.demo.session.closed")
 	ann, reply := harness.ConnectRaw(t, h, `"token":"`+harness.MintToken(t, "--user=ann")+`"`)

@@ -15,8 +15,13 @@ func TestReferenceStreams(t *testing.T) {
 	t.Parallel()
 	for page, marker := range map[string]string{"channels": "answer:*", "pusher": "cache-*"} {
 		t.Run(page, func(t *testing.T) {
-			h := harness.Start(t, harness.Setup{Config: block(t, "reference/"+page+".md", marker), Args: []string{"--auth.hmac_secret=" + harness.Secret}})
-			testkit.Within(t, referencePatience, "the node has two streams", func() bool { return h.Metric("hawser_fabric_history_classes_usable") == 2 })
+			h := harness.Start(t, harness.Setup{
+				Config: block(t, "reference/"+page+".md", marker),
+				Args:   []string{"--auth.hmac_secret=" + harness.Secret},
+			})
+			testkit.Within(t, referencePatience, "the node has two streams", func() bool {
+				return h.Metric("hawser_fabric_history_classes_usable") == 2
+			})
 		})
 	}
 }
@@ -26,9 +31,12 @@ func TestReferencePusherApps(t *testing.T) {
 	t.Parallel()
 	sh := referenceShell{t.TempDir(), testkit.RefusingAddress(t)}
 	sh.await(t, "echo "+harness.Secret+" >shop.secret", "")
-	h := harness.Start(t, harness.Setup{Config: strings.ReplaceAll(block(t, "reference/pusher.md", "shop-key"), "/etc/hawser", sh.dir)})
+	h := harness.Start(t, harness.Setup{
+		Config: strings.ReplaceAll(block(t, "reference/pusher.md", "shop-key"), "/etc/hawser", sh.dir),
+	})
 	sh.admin = h.Admin
-	sh.await(t, "curl -f $HAWSER_ADMIN/v1/tenants -H 'Content-Type: application/json' -H 'Idempotency-Key: 1' -d '"+block(t, "reference/tenants.md", "acme-key")+"'", "acme")
+	sh.await(t, "curl -f $HAWSER_ADMIN/v1/tenants -H 'Content-Type: application/json' -H 'Idempotency-Key: 1' -d '"+
+		block(t, "reference/tenants.md", "acme-key")+"'", "acme")
 	for _, key := range []string{"shop-key", "acme-key"} {
 		testkit.Within(t, referencePatience, "a client connects with "+key, func() bool {
 			conn := dialReference(t, "ws://"+h.Edge+"/app/"+key)

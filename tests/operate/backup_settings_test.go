@@ -31,7 +31,8 @@ func newBackupKey(t *testing.T) (encrypt, decrypt string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return "--recipients-file=" + writeTemporary(t, identity.Recipient().String()), "--identity-file=" + writeTemporary(t, identity.String())
+	return "--recipients-file=" + writeTemporary(t, identity.Recipient().String()),
+		"--identity-file=" + writeTemporary(t, identity.String())
 }
 
 func wantPhrases(t *testing.T, text string, phrases ...string) {
@@ -63,7 +64,8 @@ func (s *backupStory) restoreWithSettings(t *testing.T) {
 	wantRefusal(t, n, "--settings keep", "restore", s.encrypted, s.decrypt, "--yes")
 	wantRefusal(t, n, "webhooks[app].secrets", "restore", s.file, "--settings=restore")
 	whole := harness.MustRead(t, s.encrypted)
-	truncated := exec.Command(harness.HawserBinary(t), "restore", "-", s.decrypt, "--settings=restore", "--admin", "http://"+n.Admin)
+	truncated := exec.Command(harness.HawserBinary(t), "restore", "-", s.decrypt, "--settings=restore",
+		"--admin", "http://"+n.Admin)
 	truncated.Stdin = strings.NewReader(whole[:len(whole)-1])
 	if out, err := truncated.CombinedOutput(); err == nil || !bytes.Contains(out, []byte("nothing was changed")) {
 		t.Errorf("a truncated backup in a pipe: got %v and %s", err, out)
@@ -74,7 +76,8 @@ func (s *backupStory) restoreWithSettings(t *testing.T) {
 	wantNoSecrets(t, "a dry run", dry, s.secrets...)
 	wantPhrases(t, runAdmin(t, n, "config", "show"), "Version 0.")
 
-	if out := dry + runAdmin(t, n, "restore", s.encrypted, s.decrypt, "--settings=restore"); strings.Contains(out, "no channel rule uses") {
+	out := dry + runAdmin(t, n, "restore", s.encrypted, s.decrypt, "--settings=restore")
+	if strings.Contains(out, "no channel rule uses") {
 		t.Errorf("the streams were checked against the old rules:\n%s", out)
 	}
 	s.checkHistory(t, n)
@@ -89,7 +92,8 @@ func (s *backupStory) restoreWithSettings(t *testing.T) {
 
 	// None of these restores brings back a secret that has been replaced.
 	replacement := strings.Repeat("new-", 10)
-	runAdmin(t, n, "config", "apply", writeTemporary(t, strings.NewReplacer(harness.Secret, replacement, "lease: 2s", "lease: 3s").Replace(s.config)))
+	runAdmin(t, n, "config", "apply",
+		writeTemporary(t, strings.NewReplacer(harness.Secret, replacement, "lease: 2s", "lease: 3s").Replace(s.config)))
 	runAdmin(t, n, "raft", "restore", snapshot, "--yes")
 	runAdmin(t, n, "restore", s.encrypted, s.decrypt, "--settings=keep", "--yes")
 	wantPhrases(t, runAdmin(t, n, "config", "show", "--secrets"), replacement, "lease: 3s")

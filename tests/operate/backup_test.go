@@ -69,7 +69,8 @@ func TestBackup(t *testing.T) {
 	t.Cleanup(receiver.Close)
 	s.secrets, s.encrypted = []string{harness.Secret, webhook.NewSecret()}, s.file+".age"
 	s.encrypt, s.decrypt = newBackupKey(t)
-	s.config = backupRules + fmt.Sprintf("webhooks: [{name: app, url: '%s', secrets: [%s]}]\n", receiver.URL, s.secrets[1])
+	s.config = backupRules +
+		fmt.Sprintf("webhooks: [{name: app, url: '%s', secrets: [%s]}]\n", receiver.URL, s.secrets[1])
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -88,9 +89,18 @@ func TestBackup(t *testing.T) {
 
 func (s *backupStory) startThree(t *testing.T) *harness.Cluster {
 	at := harness.FreeAddresses(t, 3)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: s.config, Errors: []string{"nats server", "nats error"}, Own: func(n *harness.Node) []string {
-		return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + at[n.ID[1]-'1'], "--nats.routes=nats://" + strings.Join(at, ",nats://")}
-	}})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Config: s.config,
+		Errors: []string{"nats server", "nats error"},
+		Own: func(n *harness.Node) []string {
+			return []string{
+				"--nats.cluster_name=tests",
+				"--nats.cluster_listen=" + at[n.ID[1]-'1'],
+				"--nats.routes=nats://" + strings.Join(at, ",nats://"),
+			}
+		},
+	})
 	awaitRestoredReplicas(t, c.Nodes[0].Process, 3)
 	return c
 }
@@ -119,7 +129,8 @@ func (s *backupStory) backUpAndRollBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := doc.Update(ctx, client.Set("title", []byte(`"first"`)), client.Set("cursor", []byte("1")).Ephemeral()); err != nil {
+	if _, err := doc.Update(ctx, client.Set("title", []byte(`"first"`)),
+		client.Set("cursor", []byte("1")).Ephemeral()); err != nil {
 		t.Fatal(err)
 	}
 	harness.Request(t, app, "hw.app.demo.block", `{"user":"mallory","for_ms":3600000}`)
@@ -142,27 +153,33 @@ func (s *backupStory) backUpAndRollBack(t *testing.T) {
 	if info, err := os.Stat(s.file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the backup file: got %v and error %v, want mode 0600", info, err)
 	}
-	if listed, _, code := harness.Run(t, nil, "backup", "verify", s.file); code != 0 || !strings.Contains(listed, "HW_hw_JOURNAL") || !strings.Contains(listed, "1 blocks") {
+	listed, _, code := harness.Run(t, nil, "backup", "verify", s.file)
+	if code != 0 || !strings.Contains(listed, "HW_hw_JOURNAL") || !strings.Contains(listed, "1 blocks") {
 		t.Errorf("hawser backup verify: exit code %d, output:\n%s", code, listed)
 	}
 	if c.Leader().Metric("hawser_node_backup_last_success_timestamp_seconds") == 0 {
 		t.Error("the leader does not report the time of the backup")
 	}
 
-	if s.later, err = writer.PublishWith(ctx, "news.a", []byte(`"after the backup"`), client.PublishOptions{}); err != nil {
+	s.later, err = writer.PublishWith(ctx, "news.a", []byte(`"after the backup"`), client.PublishOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := doc.Update(ctx, client.Set("title", []byte(`"second"`)), client.Set("added", []byte("2"))); err != nil {
+	if _, err := doc.Update(ctx, client.Set("title", []byte(`"second"`)),
+		client.Set("added", []byte("2"))); err != nil {
 		t.Fatal(err)
 	}
 	wantRefusal(t, n, "--yes", "restore", s.file)
 	var gaps atomic.Int64
 	var sinks []*harness.Sink
 	for _, node := range c.Nodes {
-		listener := harness.DialSDK(t, node.Process, client.Config{OnGap: func(context.Context, client.Gap) error { gaps.Add(1); return nil }})
+		listener := harness.DialSDK(t, node.Process, client.Config{
+			OnGap: func(context.Context, client.Gap) error { gaps.Add(1); return nil },
+		})
 		sinks = append(sinks, harness.SubscribeSDK(t, listener, "news.a"))
 	}
-	if out := runAdmin(t, n, "restore", s.file, "--yes"); !strings.Contains(out, "the journal does not need to be restored") {
+	out := runAdmin(t, n, "restore", s.file, "--yes")
+	if !strings.Contains(out, "the journal does not need to be restored") {
 		t.Errorf("the restore replaced the journal of the same cluster:\n%s", out)
 	}
 	s.checkHistory(t, n)
@@ -220,7 +237,9 @@ func (s *backupStory) restoreIntoThree(t *testing.T) {
 		if err := one.Close(testkit.Context(t)); err != nil {
 			t.Fatal(err)
 		}
-		testkit.Eventually(t, "the webhook reports the end of a session that outlasted the restore", func() bool { return s.events.count(id, "session.closed") == 1 })
+		testkit.Eventually(t, "the webhook reports the end of a session that outlasted the restore", func() bool {
+			return s.events.count(id, "session.closed") == 1
+		})
 	}
 	s.checkJournal(t, n, 0)
 	s.checkRest(t, n)
@@ -238,7 +257,10 @@ func (s *backupStory) restoreIntoThree(t *testing.T) {
 
 func (s *backupStory) restoreIntoExternal(t *testing.T) {
 	external := "--nats.url=" + harness.StartNATS(t).URL()
-	for refusal, arg := range map[string]string{"nats.prefix": "--nats.prefix=other", "cluster.name": "--cluster.name=other"} {
+	for refusal, arg := range map[string]string{
+		"nats.prefix":  "--nats.prefix=other",
+		"cluster.name": "--cluster.name=other",
+	} {
 		n := harness.Start(t, harness.Setup{Config: backupRules, Args: []string{external, arg}})
 		testkit.Eventually(t, "the node is ready", n.Ready)
 		wantRefusal(t, n, refusal, "restore", s.file, "--yes")
@@ -257,14 +279,20 @@ func (s *backupStory) checkDamagedBackups(t *testing.T, n *harness.Process) {
 	whole := []byte(harness.MustRead(t, s.file))
 	flipped := bytes.Clone(whole)
 	flipped[len(flipped)/2] ^= 1
-	for want, data := range map[string][]byte{"truncated": whole[:len(whole)-1], "corrupted": flipped, "not a hawser backup": bytes.Repeat([]byte("text\n"), 1<<20)} {
+	for want, data := range map[string][]byte{
+		"truncated":           whole[:len(whole)-1],
+		"corrupted":           flipped,
+		"not a hawser backup": bytes.Repeat([]byte("text\n"), 1<<20),
+	} {
 		file := filepath.Join(t.TempDir(), "damaged")
 		if err := os.WriteFile(file, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		wantRefusal(t, n, want, "restore", file, "--yes")
 		_, err := adminOf(t, n).RestoreBackup(testkit.Context(t), bytes.NewReader(data), true)
-		if refused := new(api.Error); !errors.As(err, &refused) || refused.Reason != api.ReasonInvalid || !strings.Contains(refused.Message, want) {
+		refused := new(api.Error)
+		if !errors.As(err, &refused) || refused.Reason != api.ReasonInvalid ||
+			!strings.Contains(refused.Message, want) {
 			t.Errorf("the server: got %v, want an error that contains %q", err, want)
 		}
 	}
@@ -314,7 +342,9 @@ func (s *backupStory) checkJournal(t *testing.T, n *harness.Process, open int) {
 	if _, err := adminOf(t, n).Autopsy(testkit.Context(t), "demo", s.closed); err != nil {
 		t.Errorf("the journal lacks a session from before the backup: %v", err)
 	}
-	testkit.Eventually(t, "the webhook reports the end of the session that was lost", func() bool { return s.events.count(s.open, "session.closed") > 0 })
+	testkit.Eventually(t, "the webhook reports the end of the session that was lost", func() bool {
+		return s.events.count(s.open, "session.closed") > 0
+	})
 	if got := s.events.count(s.closed, "session.opened"); got != 1 {
 		t.Errorf("the webhook has received an event from before the backup %d times", got)
 	}
@@ -376,14 +406,16 @@ func wantRefusal(t *testing.T, n *harness.Process, want string, args ...string) 
 	t.Helper()
 	_, stderr, code := harness.Run(t, nil, append(args, "--admin", "http://"+n.Admin)...)
 	if code == 0 || !strings.Contains(stderr, want) || !strings.Contains(stderr, "nothing was changed") {
-		t.Errorf("hawser %s: got exit code %d and %q, want a refusal that contains %q", strings.Join(args, " "), code, stderr, want)
+		t.Errorf("hawser %s: got exit code %d and %q, want a refusal that contains %q",
+			strings.Join(args, " "), code, stderr, want)
 	}
 }
 
 // publishStored publishes as a backend, and repeats the request until a stream has stored it.
 func publishStored(t *testing.T, app *nats.Conn, tenant, channel, text string) {
 	t.Helper()
-	request := fmt.Sprintf(`{"channel":%q,"data":%q,"idempotency_key":%q}`, channel, text, strings.ReplaceAll(text, " ", "-"))
+	request := fmt.Sprintf(`{"channel":%q,"data":%q,"idempotency_key":%q}`,
+		channel, text, strings.ReplaceAll(text, " ", "-"))
 	var response string
 	if !testkit.Poll(func() bool {
 		response = harness.Request(t, app, "hw.app."+tenant+".publish", request)
@@ -424,7 +456,8 @@ func awaitRestoredReplicas(t *testing.T, n *harness.Process, want int) {
 		all := listStreams(t.Context(), js)
 		for _, info := range all {
 			if c := info.Cluster; info.Config.Replicas != want || want > 1 &&
-				(c.Leader == "" || len(c.Replicas) != want-1 || slices.ContainsFunc(c.Replicas, func(r *jetstream.PeerInfo) bool { return !r.Current })) {
+				(c.Leader == "" || len(c.Replicas) != want-1 ||
+					slices.ContainsFunc(c.Replicas, func(r *jetstream.PeerInfo) bool { return !r.Current })) {
 				return false
 			}
 		}
@@ -437,9 +470,13 @@ func readStored(t *testing.T, n *harness.Process) map[string][]jetstream.RawStre
 	t.Helper()
 	js, ctx, all := openJetStream(t, n), testkit.Context(t), make(map[string][]jetstream.RawStreamMsg)
 	var streams map[string]*jetstream.StreamInfo
-	testkit.Eventually(t, "JetStream lists the streams", func() bool { streams = listStreams(ctx, js); return len(streams) >= 5 })
+	testkit.Eventually(t, "JetStream lists the streams", func() bool {
+		streams = listStreams(ctx, js)
+		return len(streams) >= 5
+	})
 	for name, info := range streams {
-		if strings.Contains(name, "JOURNAL") || strings.Contains(name, "STATE") || strings.Contains(name, "@INDEX") || info.State.Msgs == 0 {
+		if strings.Contains(name, "JOURNAL") || strings.Contains(name, "STATE") || strings.Contains(name, "@INDEX") ||
+			info.State.Msgs == 0 {
 			continue
 		}
 		stream, err := js.Stream(ctx, name)

@@ -77,7 +77,8 @@ func (g *growthTraffic) step(name string, do func()) {
 	g.crowd.AwaitNews(g.publisher)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.t.Logf("%s: took %v; the longest pause between acknowledgments was %v", name, harness.Since(began), g.longest.Round(time.Millisecond))
+	g.t.Logf("%s: took %v; the longest pause between acknowledgments was %v",
+		name, harness.Since(began), g.longest.Round(time.Millisecond))
 	g.longest = 0
 }
 
@@ -150,13 +151,18 @@ func mustRunOn(t *testing.T, n *harness.Node, args ...string) {
 // once it counts toward the JetStream quorum.
 func connectAndVanish(t *testing.T, seed *harness.Node, id string) {
 	t.Helper()
-	s, err := embedded.Start(t.Context(), embedded.Options{NodeID: id, Config: embedded.Config{Listen: "127.0.0.1:0", JetStream: true, StoreDir: t.TempDir(),
-		Held: true, Cluster: embedded.Cluster{Name: "hawser", Listen: "127.0.0.1:0"}}}, conditions.NewLog(slog.New(slog.DiscardHandler)))
+	s, err := embedded.Start(t.Context(), embedded.Options{
+		NodeID: id,
+		Config: embedded.Config{Listen: "127.0.0.1:0", JetStream: true, StoreDir: t.TempDir(),
+			Held: true, Cluster: embedded.Cluster{Name: "hawser", Listen: "127.0.0.1:0"}},
+	}, conditions.NewLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if err := errors.Join(s.Follow(seed.ID), s.Admit(t.Context(), []string{"nats://" + seed.Host + ":6222"})); err != nil {
+	if err := errors.Join(s.Follow(seed.ID), s.Admit(t.Context(), []string{
+		"nats://" + seed.Host + ":6222",
+	})); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, id+" is a member of JetStream", func() bool { return s.Group(nil).Count() == 2 })
@@ -169,7 +175,12 @@ var growthErrors = []string{"nats server"}
 // node, which is also the leader, is removed first.
 func TestGrowAndShrink(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1, Config: growthConfig, Own: growable, Errors: growthErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  1,
+		Config: growthConfig,
+		Own:    growable,
+		Errors: growthErrors,
+	})
 	testkit.Eventually(t, "the first node is ready", c.Nodes[0].Ready)
 	writer := harness.DialSDK(t, c.Nodes[0].Process, client.Config{})
 	written, err := writer.Update(testkit.Context(t), "board", client.Set("title", []byte(`"first"`)))
@@ -192,7 +203,8 @@ func TestGrowAndShrink(t *testing.T) {
 	}
 	g.check()
 	writer = harness.DialSDK(t, c.Live()[0].Process, client.Config{})
-	if _, err := writer.UpdateIf(testkit.Context(t), "board", written, client.Set("title", []byte(`"last"`))); err != nil {
+	if _, err := writer.UpdateIf(testkit.Context(t), "board", written,
+		client.Set("title", []byte(`"last"`))); err != nil {
 		t.Errorf("the state channel is no longer at the position that the first node reported: %v", err)
 	}
 }
@@ -201,7 +213,12 @@ func TestGrowAndShrink(t *testing.T) {
 // dead second node makes history available again, and that the node can then be replaced.
 func TestSecondNodeFails(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1, Config: growthConfig, Own: growable, Errors: append(growthErrors, harness.EvictionErrors...)})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  1,
+		Config: growthConfig,
+		Own:    growable,
+		Errors: append(growthErrors, harness.EvictionErrors...),
+	})
 	first := c.Nodes[0]
 	testkit.Eventually(t, "the first node is ready", first.Ready)
 	g := startGrowthTraffic(t, c)
@@ -244,9 +261,17 @@ func TestBootstrapWithoutRoutes(t *testing.T) {
 	hosts := []string{harness.Loopback(), harness.Loopback(), harness.Loopback()}
 	var nodes []*harness.Process
 	for i, host := range hosts {
-		n := harness.Launch(t, harness.Setup{Config: harness.ClusterConfig, Args: []string{fmt.Sprint("--node.id=n", i+1), "--admin.listen=" + host + ":8090",
-			"--cluster.listen=" + host + ":8070", "--nats.cluster_listen=" + host + ":6222", "--cluster.bootstrap_expect=3",
-			"--cluster.join=http://" + strings.Join(hosts, ":8090,http://") + ":8090"}})
+		n := harness.Launch(t, harness.Setup{
+			Config: harness.ClusterConfig,
+			Args: []string{
+				fmt.Sprint("--node.id=n", i+1),
+				"--admin.listen=" + host + ":8090",
+				"--cluster.listen=" + host + ":8070",
+				"--nats.cluster_listen=" + host + ":6222",
+				"--cluster.bootstrap_expect=3",
+				"--cluster.join=http://" + strings.Join(hosts, ":8090,http://") + ":8090",
+			},
+		})
 		t.Cleanup(n.Kill)
 		nodes = append(nodes, n)
 	}

@@ -21,12 +21,17 @@ func TestTenantNATSCredentials(t *testing.T) {
 	other := newNodePKI(t) // issues the certificate for backends
 	other.issue(t, "nats", "--host", host)
 	user, password, _ := strings.Cut(natsLogin, ":")
-	node := harness.Start(t, harness.Setup{Config: harness.ClusterConfig, Args: append(pki.issue(t, "n1"), "--node.id=n1", "--nats.tls=required",
-		"--nats.listen="+host+":4222", "--nats.cluster_listen="+host+":6222", "--nats.user="+user,
-		"--nats.tls_cert_file="+other.file("nats.crt"), "--nats.tls_key_file="+other.file("nats.key")), Environ: []string{"HAWSER_NATS_PASSWORD=" + password}})
+	node := harness.Start(t, harness.Setup{
+		Config: harness.ClusterConfig,
+		Args: append(pki.issue(t, "n1"), "--node.id=n1", "--nats.tls=required",
+			"--nats.listen="+host+":4222", "--nats.cluster_listen="+host+":6222", "--nats.user="+user,
+			"--nats.tls_cert_file="+other.file("nats.crt"), "--nats.tls_key_file="+other.file("nats.key")),
+		Environ: []string{"HAWSER_NATS_PASSWORD=" + password},
+	})
 	tenant := func(args ...string) string {
 		t.Helper()
-		stdout, stderr, code := harness.Run(t, nil, append(append([]string{"tenant"}, args...), "--admin=http://"+node.Admin, "-o", "json")...)
+		stdout, stderr, code := harness.Run(t, nil,
+			append(append([]string{"tenant"}, args...), "--admin=http://"+node.Admin, "-o", "json")...)
 		if code != 0 {
 			t.Fatalf("hawser tenant %v: exit code %d: %s", args, code, stderr)
 		}
@@ -41,8 +46,10 @@ func TestTenantNATSCredentials(t *testing.T) {
 		if err := json.Unmarshal([]byte(tenant("nats", "add", "acme", name)), &printed); err != nil {
 			t.Fatal(err)
 		}
-		nc, err := nats.Connect("tls://"+host+":4222", nats.RootCAs(other.file("ca.crt")), nats.UserInfo(printed.User, printed.Password),
-			nats.NoReconnect(), nats.Timeout(testkit.Patience), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+		nc, err := nats.Connect("tls://"+host+":4222", nats.RootCAs(other.file("ca.crt")),
+			nats.UserInfo(printed.User, printed.Password),
+			nats.NoReconnect(), nats.Timeout(testkit.Patience),
+			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,11 +67,14 @@ func TestTenantNATSCredentials(t *testing.T) {
 	tenant("add", "acme")
 	first, secret := connect("first")
 	second, _ := connect("second")
-	if shown := tenant("show", "acme") + tenant("nats", "ls", "acme"); strings.Contains(shown, secret) || !strings.Contains(shown, `"second"`) {
+	shown := tenant("show", "acme") + tenant("nats", "ls", "acme")
+	if strings.Contains(shown, secret) || !strings.Contains(shown, `"second"`) {
 		t.Errorf("the commands must show the names but not the passwords:\n%s", shown)
 	}
 
-	testkit.Eventually(t, "a publication is stored", func() bool { return strings.Contains(request(first, "hw.pub.acme.chat", `"hello"`), `"seq":1`) })
+	testkit.Eventually(t, "a publication is stored", func() bool {
+		return strings.Contains(request(first, "hw.pub.acme.chat", `"hello"`), `"seq":1`)
+	})
 	for _, c := range []struct{ subject, body, want string }{
 		{"hw.fire.acme.chat", `"wrong subject"`, `"seq":2`},
 		{"hw.user.acme.ann", `1`, `"gone"`},
@@ -75,14 +85,17 @@ func TestTenantNATSCredentials(t *testing.T) {
 		}
 	}
 	tenant("add", "other")
-	if got := request(first, "hw.app.acme.history", `{"tenant":"other","channel":"chat"}`); !strings.Contains(got, "error") {
+	got := request(first, "hw.app.acme.history", `{"tenant":"other","channel":"chat"}`)
+	if !strings.Contains(got, "error") {
 		t.Errorf("a request that names another tenant in its body: got %s", got)
 	}
 
 	tenant("nats", "remove", "acme", "first")
 	testkit.Eventually(t, "the revoked credential is disconnected", first.IsClosed)
 	tenant("set", "acme", "--set", "limits.messages_per_second=1")
-	testkit.Eventually(t, "the tenant's message rate applies", func() bool { return strings.Contains(request(second, "hw.pub.acme.chat", `1`), `"code":429`) })
+	testkit.Eventually(t, "the tenant's message rate applies", func() bool {
+		return strings.Contains(request(second, "hw.pub.acme.chat", `1`), `"code":429`)
+	})
 	tenant("suspend", "acme")
 	testkit.Eventually(t, "the suspended tenant is disconnected", second.IsClosed)
 }

@@ -33,7 +33,11 @@ func (p nodePKI) file(name string) string { return filepath.Join(string(p), name
 // issue creates a node certificate and returns the arguments that make a node use it.
 func (p nodePKI) issue(t *testing.T, node string, flags ...string) []string {
 	harness.MustRun(t, append([]string{"cert", "node", string(p), node}, flags...)...)
-	return []string{"--cluster.tls_ca_file=" + p.file("ca.crt"), "--cluster.tls_cert_file=" + p.file(node+".crt"), "--cluster.tls_key_file=" + p.file(node+".key")}
+	return []string{
+		"--cluster.tls_ca_file=" + p.file("ca.crt"),
+		"--cluster.tls_cert_file=" + p.file(node+".crt"),
+		"--cluster.tls_key_file=" + p.file(node+".key"),
+	}
 }
 
 // awaitDoctorText waits until "hawser doctor" prints text the given number of times.
@@ -62,7 +66,9 @@ func TestSwitchToNATSTLS(t *testing.T) {
 	}
 	user, password, _ := strings.Cut(natsLogin, ":")
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3,
-		Config: harness.ClusterConfig + fmt.Sprintf("nats: {user: %s, password: %s, cluster_name: hawser, routes: [%q, %q, %q]}\n", user, password, routes[0], routes[1], routes[2]),
+		Config: harness.ClusterConfig +
+			fmt.Sprintf("nats: {user: %s, password: %s, cluster_name: hawser, routes: [%q, %q, %q]}\n",
+				user, password, routes[0], routes[1], routes[2]),
 		Own: func(n *harness.Node) []string {
 			if modes[n.ID] == "" {
 				return arguments[n.ID]
@@ -100,19 +106,30 @@ func TestForwardedAdminCalls(t *testing.T) {
 	for _, hasCertificates := range []bool{true, false} {
 		t.Run(fmt.Sprint("certificates=", hasCertificates), func(t *testing.T) {
 			t.Parallel()
-			pki, nats, adminTap, peerTap := newNodePKI(t), harness.StartNATS(t), natstest.StartTap(t), natstest.StartTap(t)
+			pki := newNodePKI(t)
+			nats := harness.StartNATS(t)
+			adminTap := natstest.StartTap(t)
+			peerTap := natstest.StartTap(t)
 			start := func(id string, args ...string) (*harness.Process, *adminclient.Client) {
 				if hasCertificates {
 					args = append(args, pki.issue(t, id)...)
 				}
-				p := harness.Start(t, harness.Setup{Config: harness.ClusterConfig,
-					Args: append(args, "--node.id="+id, "--nats.url="+nats.URL(), fmt.Sprintf("--admin.tokens=ops:admin:%x", sha256.Sum256([]byte(token))))})
+				p := harness.Start(t, harness.Setup{
+					Config: harness.ClusterConfig,
+					Args: append(args, "--node.id="+id, "--nats.url="+nats.URL(),
+						fmt.Sprintf("--admin.tokens=ops:admin:%x", sha256.Sum256([]byte(token)))),
+				})
 				t.Cleanup(p.Kill)
-				return p, harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + p.Admin}, HTTP: harness.Web, Token: token})
+				return p, harness.NewAdmin(t, adminclient.Config{
+					URLs:  []string{"http://" + p.Admin},
+					HTTP:  harness.Web,
+					Token: token,
+				})
 			}
 			peerAddr := harness.Loopback() + ":8070"
 			peerTap.Forward(peerAddr)
-			leader, direct := start("n1", "--cluster.listen="+peerAddr, "--cluster.advertise="+peerTap.Addr(), "--cluster.admin_url=http://"+adminTap.Addr())
+			leader, direct := start("n1", "--cluster.listen="+peerAddr, "--cluster.advertise="+peerTap.Addr(),
+				"--cluster.admin_url=http://"+adminTap.Addr())
 			adminTap.Forward(leader.Admin)
 			join, err := direct.CreateToken(testkit.Context(t), api.CreateToken{Voter: true, TTLSeconds: 3600})
 			if err != nil {

@@ -197,7 +197,8 @@ func (c *watchedCluster) wantSamples(want []api.LoadSample, when string) {
 	c.T.Helper()
 	for _, n := range c.Nodes {
 		got := c.readSamples(n)
-		if !slices.EqualFunc(got[:min(len(got), len(want))], want, func(a, b api.LoadSample) bool { return a.Time.Equal(b.Time) && a.Connections == b.Connections }) {
+		if !slices.EqualFunc(got[:min(len(got), len(want))], want,
+			func(a, b api.LoadSample) bool { return a.Time.Equal(b.Time) && a.Connections == b.Connections }) {
 			c.T.Errorf("%s %s: got the samples %+v, want them to begin with %+v", n.ID, when, got, want)
 		}
 	}
@@ -220,7 +221,9 @@ func (c *watchedCluster) drainNode() {
 	_, err := c.Admin().StartDrain(testkit.Context(c.T), n.ID, api.StartDrain{})
 	c.must(err)
 	c.Front.Route(n.ID, "")
-	testkit.Within(c.T, harness.DrainTime, n.ID+" has no clients", func() bool { return c.crowd.SessionsByNode()[n.ID] == 0 })
+	testkit.Within(c.T, harness.DrainTime, n.ID+" has no clients", func() bool {
+		return c.crowd.SessionsByNode()[n.ID] == 0
+	})
 	_, err = c.Admin().CancelDrain(testkit.Context(c.T), n.ID)
 	c.must(err)
 	c.Front.Route(n.ID, n.Edge)
@@ -249,8 +252,10 @@ func (c *watchedCluster) upgradeNodes() {
 func (c *watchedCluster) tripleCloses() {
 	t := c.T
 	// The harness's own HTTP client has a timeout, which would end the stream of events.
-	follower := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + harness.Without(c.Nodes, c.Leader())[0].Process.Admin},
-		HTTP: &http.Client{Transport: harness.Web.Transport}})
+	follower := harness.NewAdmin(t, adminclient.Config{
+		URLs: []string{"http://" + harness.Without(c.Nodes, c.Leader())[0].Process.Admin},
+		HTTP: &http.Client{Transport: harness.Web.Transport},
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var reading sync.WaitGroup
 	defer reading.Wait()
@@ -277,7 +282,9 @@ func (c *watchedCluster) tripleCloses() {
 			return nil
 		})
 	})
-	stop := repeatRandomly(t, 2*closesPerMinute, func(context.Context) { c.crowd.Listeners[rand.IntN(len(c.crowd.Listeners))].Cut() })
+	stop := repeatRandomly(t, 2*closesPerMinute, func(context.Context) {
+		c.crowd.Listeners[rand.IntN(len(c.crowd.Listeners))].Cut()
+	})
 	places := []string{"event", "event with the group", "metric", "finding with the group"}
 	isMissing := func(what string) bool { _, ok := seen.Load(what); return !ok }
 	testkit.PollFor(2*time.Minute, func() bool {
@@ -311,7 +318,8 @@ func (c *watchedCluster) tripleCloses() {
 	}) {
 		t.Fatal("the anomaly did not end")
 	}
-	if !slices.ContainsFunc(c.processes, func(p *harness.Process) bool { return strings.Contains(p.Log.String(), anomalyLogged) }) {
+	if !slices.ContainsFunc(c.processes,
+		func(p *harness.Process) bool { return strings.Contains(p.Log.String(), anomalyLogged) }) {
 		t.Errorf("no node's log contains %s", anomalyLogged)
 	}
 }
@@ -321,6 +329,7 @@ func (c *watchedCluster) logTraffic() {
 	traffic, err := c.Admin().Traffic(testkit.Context(c.T), false, time.Time{})
 	c.must(err)
 	for _, s := range traffic.Steps {
-		c.T.Logf("%s: %d connections, closes %v, partial %v", s.Time.Format(time.TimeOnly), s.Connections, s.Closed, s.Partial)
+		c.T.Logf("%s: %d connections, closes %v, partial %v",
+			s.Time.Format(time.TimeOnly), s.Connections, s.Closed, s.Partial)
 	}
 }

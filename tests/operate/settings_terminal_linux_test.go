@@ -73,13 +73,17 @@ func TestSettingsAskOnTerminal(t *testing.T) {
 		}
 		succeeded := runOnTerminal(t, c.typed, piped, slices.Concat([]string{"config"}, c.args, []string{admin})...)
 		if changed := runAdmin(t, n, "config", "show") != before; succeeded != c.applies || changed != c.applies {
-			t.Fatalf("config %v with %q: succeeded %v and changed %v, want %v", c.args, c.typed, succeeded, changed, c.applies)
+			t.Fatalf("config %v with %q: succeeded %v and changed %v, want %v",
+				c.args, c.typed, succeeded, changed, c.applies)
 		}
 	}
 
 	// A forgotten --revoke can be added afterward, here with the settings in a pipe.
 	text := strings.Replace(settingsText(2, ""), "edge: {", "edge: {rate_messages: 5, ", 1)
-	for _, c := range []struct{ flag, want string }{{"--yes", "edge.rate_messages until they reconnect"}, {"--revoke", "are revoked"}} {
+	for _, c := range []struct{ flag, want string }{
+		{"--yes", "edge.rate_messages until they reconnect"},
+		{"--revoke", "are revoked"},
+	} {
 		apply := exec.CommandContext(t.Context(), harness.HawserBinary(t), "config", "apply", "-", c.flag, admin)
 		apply.Stdin = strings.NewReader(text)
 		out, _ := apply.CombinedOutput()

@@ -44,7 +44,12 @@ const (
 
 func settingsText(g keyGeneration, rules string) string {
 	entry := func(name, bearer string) string {
-		return appapi.Key{Name: name, Tenant: appapi.AnyTenant, Scopes: appapi.Scopes, Hash: sha256.Sum256([]byte(bearer))}.String()
+		return appapi.Key{
+			Name:   name,
+			Tenant: appapi.AnyTenant,
+			Scopes: appapi.Scopes,
+			Hash:   sha256.Sum256([]byte(bearer)),
+		}.String()
 	}
 	return fmt.Sprintf(`
 auth: {allow_anonymous: true, hmac_secret: %s, resume_secret: %s}
@@ -76,7 +81,8 @@ func (s settingsSite) run(args ...string) (output string, code int) {
 	for _, n := range s.Nodes {
 		urls = append(urls, "http://"+n.Process.Admin)
 	}
-	stdout, stderr, code := harness.Run(s.T, []string{"HAWSER_ADMIN=" + strings.Join(urls, ",")}, append([]string{"config"}, args...)...)
+	stdout, stderr, code := harness.Run(s.T, []string{"HAWSER_ADMIN=" + strings.Join(urls, ",")},
+		append([]string{"config"}, args...)...)
 	return stdout + stderr, code
 }
 
@@ -103,7 +109,8 @@ func (s settingsSite) write(text string) string {
 // publishWith returns the status of a publication through a node's API, or 0 if the node does not respond.
 func publishWith(ctx context.Context, host, key, tenant, channel string, n int) int {
 	body := fmt.Sprintf(`{"tenant":%q,"channel":%q,"data":%d}`, tenant, channel, n)
-	request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+host+":8060/v1/publish", strings.NewReader(body))
+	request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+host+":8060/v1/publish",
+		strings.NewReader(body))
 	request.Header.Set("Authorization", "Bearer "+key)
 	request.Close = true
 	response, err := http.DefaultClient.Do(request)
@@ -225,7 +232,8 @@ func (f *orderFeed) check(nodes []*harness.Node) {
 	for _, n := range nodes {
 		testkit.Within(f.t, harness.DrainTime, "orders arrive on "+n.ID, func() (arrived bool) {
 			f.locked(func() {
-				arrived = len(f.confirmed) > known+1 && slices.ContainsFunc(f.received[n.ID], func(x int) bool { return x >= f.confirmed[known+1] })
+				arrived = len(f.confirmed) > known+1 &&
+					slices.ContainsFunc(f.received[n.ID], func(x int) bool { return x >= f.confirmed[known+1] })
 			})
 			return arrived
 		})
@@ -275,7 +283,8 @@ func TestSettingsUnderTraffic(t *testing.T) {
 		for _, f := range feeds {
 			f.check(s.Live())
 		}
-		if n := crowd.Count(func(l *harness.Listener) bool { return l.Disturbed() && !slices.Contains(affected, l) }); n > 0 {
+		n := crowd.Count(func(l *harness.Listener) bool { return l.Disturbed() && !slices.Contains(affected, l) })
+		if n > 0 {
 			t.Errorf("%d clients of running nodes were disconnected", n)
 		}
 	}
@@ -322,7 +331,8 @@ func TestSettingsUnderTraffic(t *testing.T) {
 	reloads := leader.Log.Count("configuration reloaded")
 	var command sync.WaitGroup
 	command.Go(func() {
-		if output, code := s.run("apply", file, "--if-version=8"); code != 0 || !strings.Contains(output, "Version 9 is in effect") {
+		output, code := s.run("apply", file, "--if-version=8")
+		if code != 0 || !strings.Contains(output, "Version 9 is in effect") {
 			t.Errorf("apply while the leader is killed: exit code %d: %s", code, output)
 		}
 	})
@@ -346,7 +356,8 @@ func TestStoredSettings(t *testing.T) {
 	t.Parallel()
 	s := startSettingsSite(t, 3)
 	withFilter := func(module string) string {
-		return s.write(settingsText(1, "") + fmt.Sprintf("filters: [{name: f, file: %q, publish: ['>']}]\n", s.write(module)))
+		return s.write(settingsText(1, "") +
+			fmt.Sprintf("filters: [{name: f, file: %q, publish: ['>']}]\n", s.write(module)))
 	}
 	for want, file := range map[string]string{
 		`:1: unknown section "chanels"`: s.write("chanels: []"),
@@ -354,8 +365,9 @@ func TestStoredSettings(t *testing.T) {
 		"n1, n2, n3: auth.hmac_secret":  s.write("channels: []"),
 		"has no channel rules":          s.write("auth: {allow_anonymous: true}"),
 		"n1, n2, n3: filters[0].file":   withFilter("not a module"),
-		"changed; n2: channels":         s.write(settingsText(0, `{pattern: big, subscribe: allow, class: history, history_bytes: 7GiB},`)),
-		"does not stand for a current":  s.write("auth: {hmac_secret: 'redacted:0123456789ab'}"),
+		"changed; n2: channels": s.write(settingsText(0,
+			`{pattern: big, subscribe: allow, class: history, history_bytes: 7GiB},`)),
+		"does not stand for a current": s.write("auth: {hmac_secret: 'redacted:0123456789ab'}"),
 	} {
 		s.want(2, want, "apply", file)
 	}
@@ -363,7 +375,8 @@ func TestStoredSettings(t *testing.T) {
 	// A custom section makes the module larger than a Raft entry may be.
 	padding := make([]byte, 5<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(padding[1:])
-	file := withFilter(string(wasmtest.Module{Handler: wasmtest.Allow}.Bytes()) + "\x00\x80\x80\xc0\x02" + string(padding))
+	file := withFilter(string(wasmtest.Module{Handler: wasmtest.Allow}.Bytes()) +
+		"\x00\x80\x80\xc0\x02" + string(padding))
 	s.want(0, "valid on n1, n2, n3. The current version is still 0", "apply", file, "--dry-run")
 	s.want(1, "version 0, not 3", "apply", file, "--if-version=3")
 	s.wantKeys(0, 1)
@@ -375,7 +388,8 @@ func TestStoredSettings(t *testing.T) {
 
 	// A repeated request adds no version, even though a rollback is relative.
 	for range 2 {
-		o, err := s.Admin().ChangeSettings(t.Context(), api.ChangeSettings{Rollback: true}, adminclient.IdempotencyKey("once"))
+		o, err := s.Admin().ChangeSettings(t.Context(), api.ChangeSettings{Rollback: true},
+			adminclient.IdempotencyKey("once"))
 		if err != nil || o.Version != 3 {
 			t.Fatalf("rollback: got %+v, %v", o, err)
 		}
@@ -386,13 +400,16 @@ func TestStoredSettings(t *testing.T) {
 
 	n3 := s.Nodes[2]
 	n3.Signal(syscall.SIGHUP)
-	testkit.Eventually(t, "the node reports its ignored keys", func() bool { return strings.Contains(n3.Log.String(), "ignores its own values") })
+	testkit.Eventually(t, "the node reports its ignored keys", func() bool {
+		return strings.Contains(n3.Log.String(), "ignores its own values")
+	})
 	s.wantKeys(1, 0)
 	for _, n := range s.Nodes {
 		audit, _ := os.ReadFile(filepath.Join(n.Dir, "audit.jsonl"))
 		printed += n.Log.String() + string(audit)
 	}
-	if printed += shown; strings.Contains(printed, "signing-secret") || strings.Contains(printed, harness.Secret) {
+	printed += shown
+	if strings.Contains(printed, "signing-secret") || strings.Contains(printed, harness.Secret) {
 		t.Errorf("a secret was printed or logged:\n%s", printed)
 	}
 
@@ -419,7 +436,8 @@ func TestStoredSettings(t *testing.T) {
 	s.Crash(n3)
 	s.Launch(n3, n3.Edge, n3.Process.Admin, n3.Peer)
 	n3.AwaitServing()
-	if key, token := keyGeneration(1).accepts(t, n3.Host, n3.Edge); key || token || n3.Metric("hawser_cluster_settings_outdated") != 1 {
+	key, token := keyGeneration(1).accepts(t, n3.Host, n3.Edge)
+	if key || token || n3.Metric("hawser_cluster_settings_outdated") != 1 {
 		t.Errorf("a node that started alone serves (API key: %v, token: %v)", key, token)
 	}
 	s.restart(s.Nodes[0], 1, 0)

@@ -70,7 +70,9 @@ func TestInitAndJoin(t *testing.T) {
 	if got := n3.describeCluster(); got != "n1 n2 n3" {
 		t.Fatalf("the cluster has %q", got)
 	}
-	for _, name := range []string{"hawser.yml", "secrets/hmac.secret", "secrets/resume.secret", "secrets/nats.secret", "secrets/api.key"} {
+	for _, name := range []string{
+		"hawser.yml", "secrets/hmac.secret", "secrets/resume.secret", "secrets/nats.secret", "secrets/api.key",
+	} {
 		if n3.read(name) != n1.read(name) {
 			t.Errorf("%s differs between the nodes", name)
 		}
@@ -79,7 +81,8 @@ func TestInitAndJoin(t *testing.T) {
 		t.Errorf("a setting of the first node was not passed on:\n%s", env)
 	}
 	wantJoinRefusal(t, newSetupMachine(t, "n4"), "has already been used", in.URL, in.Token.String())
-	if audit := n1.read("data/audit.jsonl"); !strings.Contains(audit, `"enroll"`) || strings.Contains(audit+n1.log(), in.Token.Secret) {
+	audit := n1.read("data/audit.jsonl")
+	if !strings.Contains(audit, `"enroll"`) || strings.Contains(audit+n1.log(), in.Token.Secret) {
 		t.Error("the audit log must record enrollments, and no log may contain the token")
 	}
 
@@ -114,7 +117,8 @@ func TestInitAndJoin(t *testing.T) {
 	}
 
 	// The settings are stored now, so the new machine needs none in its files.
-	if files := n4.read("hawser.yml") + n4.read("node.env"); strings.Contains(files, "hmac_secret") || strings.Contains(files, "ORIGINS") {
+	files := n4.read("hawser.yml") + n4.read("node.env")
+	if strings.Contains(files, "hmac_secret") || strings.Contains(files, "ORIGINS") {
 		t.Errorf("the new machine has shared settings:\n%s", files)
 	}
 	n4.serve()
@@ -143,7 +147,8 @@ func ageCertificate(t *testing.T, m *setupMachine, left time.Duration) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cert, err := ca.RenewNode(peer.Identity{Cluster: "hawser", Node: m.name}, nil, []byte(m.read("data/tls/node.key")), time.Now().Add(-48*time.Hour), 48*time.Hour+left)
+	cert, err := ca.RenewNode(peer.Identity{Cluster: "hawser", Node: m.name}, nil, []byte(m.read("data/tls/node.key")),
+		time.Now().Add(-48*time.Hour), 48*time.Hour+left)
 	if err == nil {
 		err = os.WriteFile(m.tlsDir().NodeCert(), cert, 0o600)
 	}
@@ -174,7 +179,8 @@ func testJoinRefusals(t *testing.T, first *setupMachine, in setup.Invitation) {
 	wantJoinRefusal(t, m, "node n1 already has the address", in.URL, token, "--address", first.address)
 	wantJoinRefusal(t, m, "the connection was refused", testkit.RefusingAddress(t), token)
 	wantJoinRefusal(t, m, "does not use TLS", first.address+":8060", token)
-	wantJoinRefusal(t, m, "node n1 cannot reach this machine at "+m.address+":8071 (cluster.listen)", in.URL, token, "--set", "cluster.advertise="+m.address+":8071")
+	wantJoinRefusal(t, m, "node n1 cannot reach this machine at "+m.address+":8071 (cluster.listen)", in.URL, token,
+		"--set", "cluster.advertise="+m.address+":8071")
 	wantJoinRefusal(t, m, "no such file", in.URL, token, "--set", "auth.hmac_previous_file=absent")
 
 	busy, err := net.Listen("tcp", m.address+":6222")
@@ -186,14 +192,16 @@ func testJoinRefusals(t *testing.T, first *setupMachine, in setup.Invitation) {
 
 	options := m.options()
 	options.Version = "v9.9.9"
-	if _, err := setup.Join(t.Context(), options, in); err == nil || !strings.Contains(err.Error(), "this machine has hawser version v9.9.9, but the cluster runs") {
+	if _, err := setup.Join(t.Context(), options, in); err == nil ||
+		!strings.Contains(err.Error(), "this machine has hawser version v9.9.9, but the cluster runs") {
 		t.Errorf("another version: got %v", err)
 	}
 	m.wantNoFiles(t)
 
 	before := first.read("node.env")
 	for _, args := range [][]string{{"init"}, {"join", in.URL, token}} {
-		if _, stderr, code := first.setUp(t, args[0], args[1:]...); code == 0 || !strings.Contains(stderr, "already set up as node n1") || first.read("node.env") != before {
+		_, stderr, code := first.setUp(t, args[0], args[1:]...)
+		if code == 0 || !strings.Contains(stderr, "already set up as node n1") || first.read("node.env") != before {
 			t.Errorf("%s on a node: exit code %d: %s", args[0], code, stderr)
 		}
 	}
@@ -208,7 +216,13 @@ func TestInitKeepsSingleNode(t *testing.T) {
 	}
 	old.run("config", "starter", "--out", old.path("hawser.yml"))
 	env := "HAWSER_NODE_ID=old\n"
-	for key, port := range map[string]string{"EDGE": "8080", "ADMIN": "8090", "CLUSTER": "8071", "NATS": "4222", "APPLICATIONS": "8060"} {
+	for key, port := range map[string]string{
+		"EDGE":         "8080",
+		"ADMIN":        "8090",
+		"CLUSTER":      "8071",
+		"NATS":         "4222",
+		"APPLICATIONS": "8060",
+	} {
 		env += "HAWSER_" + key + "_LISTEN=" + old.address + ":" + port + "\n"
 	}
 	if err := os.WriteFile(old.path("node.env"), []byte(env), 0o600); err != nil {
@@ -218,11 +232,13 @@ func TestInitKeepsSingleNode(t *testing.T) {
 	key, before := old.read("api-key"), old.read("hawser.yml")
 	old.callAPI(key, "publish", setupPublication)
 
-	if _, stderr, code := old.setUp(t, "init"); code == 0 || !strings.Contains(stderr, "stop it first") || old.read("node.env") != strings.TrimSpace(env) {
+	_, stderr, code := old.setUp(t, "init")
+	if code == 0 || !strings.Contains(stderr, "stop it first") || old.read("node.env") != strings.TrimSpace(env) {
 		t.Fatalf("init without a service beside the running node: exit code %d: %s", code, stderr)
 	}
 	options := old.options()
-	options.Name, options.Settings = "", map[string]string{"cluster.listen": old.address + ":8070"} // the peer address changes, as it does on a real machine
+	// The peer address changes, as it does on a real machine.
+	options.Name, options.Settings = "", map[string]string{"cluster.listen": old.address + ":8070"}
 	r, err := setup.Init(t.Context(), options, api.CreateToken{Voter: true})
 	if err != nil {
 		t.Fatal(err)
@@ -230,7 +246,8 @@ func TestInitKeepsSingleNode(t *testing.T) {
 	if r.Name != "old" || !strings.HasPrefix(old.read("hawser.yml"), before+"\nadmin:\n  tokens:") {
 		t.Errorf("the name has changed, or the configuration has more than a new admin token: %+v", r)
 	}
-	if _, err := setup.Join(t.Context(), second.options(), parseJoinLine(t, "\n  hawser cluster join "+r.AdminURL+" "+r.JoinToken)); err != nil {
+	if _, err := setup.Join(t.Context(), second.options(),
+		parseJoinLine(t, "\n  hawser cluster join "+r.AdminURL+" "+r.JoinToken)); err != nil {
 		t.Fatal(err)
 	}
 	if history := second.callAPI(key, "history", setupHistory); !strings.Contains(history, "before the cluster") {
@@ -262,7 +279,8 @@ func TestSetUpAgain(t *testing.T) {
 	lostPin, secret := parseJoinLine(t, stdout).Token.Pin, lost.read("secrets/hmac.secret")
 
 	if err := errors.Join(os.CopyFS(first.dir, os.DirFS(lost.dir)), os.RemoveAll(first.path("data")),
-		os.CopyFS(string(first.tlsDir()), os.DirFS(string(lost.tlsDir()))), os.Rename(lost.dir, lost.dir+".away")); err != nil {
+		os.CopyFS(string(first.tlsDir()), os.DirFS(string(lost.tlsDir()))),
+		os.Rename(lost.dir, lost.dir+".away")); err != nil {
 		t.Fatal(err)
 	}
 	r, err := setup.Init(t.Context(), first.options(), api.CreateToken{Voter: true})
@@ -276,7 +294,8 @@ func TestSetUpAgain(t *testing.T) {
 	if err := os.Rename(lost.dir+".away", lost.dir); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := setup.Join(t.Context(), lost.options(), in); err == nil || !strings.Contains(err.Error(), "does not belong to the cluster") {
+	if _, err := setup.Join(t.Context(), lost.options(), in); err == nil ||
+		!strings.Contains(err.Error(), "does not belong to the cluster") {
 		t.Errorf("join with the data of the lost cluster: got %v", err)
 	}
 
@@ -293,7 +312,8 @@ func TestSetUpAgain(t *testing.T) {
 	token := strings.Fields(second.run("token", "join"))[1]
 	options = first.options()
 	options.Name, options.Address = "", ""
-	if _, err := setup.Join(t.Context(), options, parseJoinLine(t, "\n  hawser cluster join "+second.url()+" "+token)); err != nil {
+	if _, err := setup.Join(t.Context(), options,
+		parseJoinLine(t, "\n  hawser cluster join "+second.url()+" "+token)); err != nil {
 		t.Fatal(err)
 	}
 	if got := first.describeCluster(); got != "first second" {

@@ -38,7 +38,13 @@ type setupMachine struct {
 
 func newSetupMachine(t *testing.T, name string) *setupMachine {
 	base := t.TempDir()
-	m := &setupMachine{t: t, name: name, dir: filepath.Join(base, "node"), address: harness.Loopback(), logFile: filepath.Join(base, "log")}
+	m := &setupMachine{
+		t:       t,
+		name:    name,
+		dir:     filepath.Join(base, "node"),
+		address: harness.Loopback(),
+		logFile: filepath.Join(base, "log"),
+	}
 	t.Cleanup(func() {
 		m.kill()
 		if t.Failed() && m.process != nil {
@@ -166,7 +172,8 @@ func (m *setupMachine) callAPI(key, method, body string) (reply string) {
 // setUp runs "hawser cluster init" or "hawser cluster join". Later flags override the machine's own.
 func (m *setupMachine) setUp(t *testing.T, command string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	return harness.Run(t, nil, append([]string{"cluster", command, "--dir", m.dir, "--name", m.name, "--address", m.address}, args...)...)
+	return harness.Run(t, nil,
+		append([]string{"cluster", command, "--dir", m.dir, "--name", m.name, "--address", m.address}, args...)...)
 }
 
 // run runs a command as root would on this machine, without flags for the address or credentials.
@@ -181,7 +188,15 @@ func (m *setupMachine) run(args ...string) string {
 
 // options describes the machine for calls to package setup, with the test as its service manager.
 func (m *setupMachine) options() *setup.Machine {
-	return &setup.Machine{ConfigDir: m.dir, DataDir: m.path("data"), Name: m.name, Address: m.address, Service: m, Timeout: setup.DefaultTimeout, Progress: io.Discard}
+	return &setup.Machine{
+		ConfigDir: m.dir,
+		DataDir:   m.path("data"),
+		Name:      m.name,
+		Address:   m.address,
+		Service:   m,
+		Timeout:   setup.DefaultTimeout,
+		Progress:  io.Discard,
+	}
 }
 
 // describeCluster returns the names of the nodes and the uses that are left of each join token.
@@ -189,7 +204,9 @@ func (m *setupMachine) describeCluster() string {
 	m.t.Helper()
 	var nodes api.Nodes
 	var tokens api.Tokens
-	if err := errors.Join(json.Unmarshal([]byte(m.run("node", "ls", "-o", "json")), &nodes), json.Unmarshal([]byte(m.run("token", "ls", "-o", "json")), &tokens)); err != nil {
+	err := errors.Join(json.Unmarshal([]byte(m.run("node", "ls", "-o", "json")), &nodes),
+		json.Unmarshal([]byte(m.run("token", "ls", "-o", "json")), &tokens))
+	if err != nil {
 		m.t.Fatal(err)
 	}
 	var words []string

@@ -65,7 +65,8 @@ func TestFirstCluster(t *testing.T) {
 	if output := mustRun(n3, send); !strings.Contains(output, `{"text":"hello"}`) {
 		t.Errorf("the subscriber did not print the message:\n%s", output)
 	}
-	change := "sed s/app.example/new.example/ /etc/hawser/hawser.yml > /etc/hawser/next.yml; mv /etc/hawser/next.yml /etc/hawser/hawser.yml; export HAWSER_CONFIG=/etc/hawser/hawser.yml; " +
+	change := "sed s/app.example/new.example/ /etc/hawser/hawser.yml > /etc/hawser/next.yml; " +
+		"mv /etc/hawser/next.yml /etc/hawser/hawser.yml; export HAWSER_CONFIG=/etc/hawser/hawser.yml; " +
 		"hawser config apply /etc/hawser/hawser.yml > /dev/null; hawser config show"
 	if output := mustRun(n2, change); !strings.Contains(output, "https://new.example.org") {
 		t.Errorf("editing the origin in hawser.yml had no effect:\n%s", output)
@@ -91,7 +92,11 @@ func (m *setupMachine) runManualStep(workDir, script string) (string, error) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-ec", "hawser() { \"$BINARY\" \"$@\"; }\n"+script)
 	cmd.Dir = workDir
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "BINARY=" + binary, "SSL_CERT_FILE=" + filepath.Join(workDir, "ca.crt")}
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"),
+		"BINARY=" + binary,
+		"SSL_CERT_FILE=" + filepath.Join(workDir, "ca.crt"),
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	output, err := cmd.CombinedOutput()

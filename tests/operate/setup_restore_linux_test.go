@@ -39,7 +39,8 @@ channels: [{pattern: "old.>", subscribe: allow, publish: allow, publish_to: chan
 		t.Fatal(err)
 	}
 
-	wantPhrases(t, m.run("restore", file, decrypt, "--settings=restore", "--yes"), "nats.password on", `"old" in the backup`)
+	wantPhrases(t, m.run("restore", file, decrypt, "--settings=restore", "--yes"), "nats.password on",
+		`"old" in the backup`)
 	wantPhrases(t, m.callAPI(apiKey, "history", `{"tenant":"demo","channel":"old.news"}`), "saved")
 	user.URL = "ws://" + m.address + ":8080/ws/demo"
 	if err := harness.DialSDK(t, lost, user).Publish(testkit.Context(t), "old.filtered", []byte("1")); err != nil {
@@ -49,5 +50,6 @@ channels: [{pattern: "old.>", subscribe: allow, publish: allow, publish_to: chan
 
 	m.run("backup", "verify", file, decrypt, "--save-settings", m.path("saved"))
 	wantPhrases(t, m.read("saved/nats.password")+m.read("saved/local.env"), password, "HAWSER_NATS_USER=old")
-	wantPhrases(t, m.run("config", "apply", filepath.Join(m.path("saved"), "settings.yml"), "--dry-run"), "No setting differs")
+	wantPhrases(t,
+		m.run("config", "apply", filepath.Join(m.path("saved"), "settings.yml"), "--dry-run"), "No setting differs")
 }

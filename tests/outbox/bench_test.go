@@ -22,16 +22,20 @@ import (
 // startBench starts one node with embedded NATS, and a database that flushes its commits to disk.
 func startBench(b *testing.B) (harness.Postgres, *testbed.Node) {
 	db := harness.StartPostgres(b, "fsync=on")
-	c, err := testbed.NewCluster(testbed.Config{Name: "node", Launch: testbed.Program(harness.HawserBinary(b)), Settings: testbed.Settings{
-		"auth.allow_anonymous": true,
-		"outbox.url":           db.URL(),
-		"outbox.tenants":       []string{"demo"},
-		"channels": []testbed.Settings{
-			{"pattern": "history.*", "subscribe": "allow", "class": "history"},
-			{"pattern": "state.*", "subscribe": "allow", "class": "state"},
-			{"pattern": "fire.*", "subscribe": "allow"},
+	c, err := testbed.NewCluster(testbed.Config{
+		Name:   "node",
+		Launch: testbed.Program(harness.HawserBinary(b)),
+		Settings: testbed.Settings{
+			"auth.allow_anonymous": true,
+			"outbox.url":           db.URL(),
+			"outbox.tenants":       []string{"demo"},
+			"channels": []testbed.Settings{
+				{"pattern": "history.*", "subscribe": "allow", "class": "history"},
+				{"pattern": "state.*", "subscribe": "allow", "class": "state"},
+				{"pattern": "fire.*", "subscribe": "allow"},
+			},
 		},
-	}})
+	})
 	must(b, err)
 	b.Cleanup(c.Close)
 	must(b, c.Bootstrap(1))
@@ -54,10 +58,14 @@ func BenchmarkThroughput(b *testing.B) {
 	for _, c := range []struct {
 		class, call string
 		channels    int
-	}{{"history", publish, 1}, {"history", publish, 100}, {"history", publish, 10_000}, {"state", update, 100}, {"fire", publish, 100}} {
+	}{
+		{"history", publish, 1}, {"history", publish, 100}, {"history", publish, 10_000}, {"state", update, 100},
+		{"fire", publish, 100},
+	} {
 		b.Run(fmt.Sprintf("%s/channels=%d", c.class, c.channels), func(b *testing.B) {
 			db, _ := startBench(b)
-			sql := fmt.Sprintf("SELECT %s FROM (SELECT '%s.' || n %% %d AS channel, to_jsonb(lpad(n::text, 98)) AS data FROM generate_series($1::int, $2) n) r", c.call, c.class, c.channels)
+			sql := fmt.Sprintf("SELECT %s FROM (SELECT '%s.' || n %% %d AS channel, to_jsonb(lpad(n::text, "+
+				"98)) AS data FROM generate_series($1::int, $2) n) r", c.call, c.class, c.channels)
 			for b.Loop() {
 				var next atomic.Int64
 				var writers sync.WaitGroup
@@ -91,7 +99,10 @@ func BenchmarkLatency(b *testing.B) {
 	defer sdk.Close(b.Context())
 	must(b, sdk.Connect(b.Context()))
 	arrived := make(chan time.Time, 1)
-	_, err = sdk.SubscribeWith(b.Context(), client.SubscriptionConfig{Channel: "history.1", Handler: func(context.Context, client.Publication) { arrived <- time.Now() }})
+	_, err = sdk.SubscribeWith(b.Context(), client.SubscriptionConfig{
+		Channel: "history.1",
+		Handler: func(context.Context, client.Publication) { arrived <- time.Now() },
+	})
 	must(b, err)
 	conn := db.Connect(b)
 	var took []time.Duration

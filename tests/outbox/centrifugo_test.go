@@ -21,11 +21,13 @@ func TestCentrifugoTrigger(t *testing.T) {
 	t.Parallel()
 	page := harness.MustRead(t, harness.FromRoot("deploy/manual/apps/migrate/from-centrifugo.md"))
 	db := harness.StartPostgres(t)
-	db.Run(t, "CREATE TABLE centrifugo_outbox (id bigserial PRIMARY KEY, method text NOT NULL, payload jsonb NOT NULL, partition int NOT NULL DEFAULT 0)")
+	db.Run(t, "CREATE TABLE centrifugo_outbox (id bigserial PRIMARY KEY, method text NOT NULL, "+
+		"payload jsonb NOT NULL, partition int NOT NULL DEFAULT 0)")
 	for range 2 { // the page runs it again after Centrifugo has stopped
 		db.Run(t, regexp.MustCompile("(?s)```sql\n(.*?)```").FindStringSubmatch(page)[1])
 	}
-	db.Run(t, "CREATE ROLE app; GRANT INSERT, SELECT (id) ON centrifugo_outbox TO app; GRANT USAGE ON centrifugo_outbox_id_seq TO app")
+	db.Run(t, "CREATE ROLE app; GRANT INSERT, SELECT (id) ON centrifugo_outbox TO app; "+
+		"GRANT USAGE ON centrifugo_outbox_id_seq TO app")
 	n := harness.Start(t, harness.Setup{Config: fmt.Sprintf(`
 centrifugo: {tenant: app, token_secret: secret}
 outbox: {url: %q, tenants: [app]}
@@ -52,7 +54,8 @@ channels: [{pattern: "chat:*", subscribe: allow, class: history}]
 		app := db.Connect(t)
 		_, err := app.Exec(t.Context(), "SET ROLE app")
 		must(t, err)
-		must(t, app.QueryRow(t.Context(), "INSERT INTO centrifugo_outbox (method, payload) VALUES ($1, $2) RETURNING id", method, payload).Scan(&id))
+		must(t, app.QueryRow(t.Context(),
+			"INSERT INTO centrifugo_outbox (method, payload) VALUES ($1, $2) RETURNING id", method, payload).Scan(&id))
 		db.AwaitEmpty(t)
 	}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann"}).SignedString([]byte("secret"))
@@ -69,7 +72,8 @@ channels: [{pattern: "chat:*", subscribe: allow, class: history}]
 		insert("broadcast", `{"channels": ["chat:2", "chat:1"], "data": {"n": 1}, "idempotency_key": "once"}`)
 	}
 	want(`"data":{"n":1}`)
-	insert("", `{"method": "publish", "payload": {"channel": "chat:1", "b64data": "`+base64.StdEncoding.EncodeToString([]byte("[2]"))+`"}}`)
+	insert("", `{"method": "publish", "payload": {"channel": "chat:1", "b64data": "`+
+		base64.StdEncoding.EncodeToString([]byte("[2]"))+`"}}`)
 	want(`"data":\[2\]`)
 	insert("publish", `{"channel": "chat:1", "data": 3, "skip_history": true}`)
 	insert("publish", `"{\"channel\": \"chat:1\"}"`)
@@ -79,7 +83,8 @@ channels: [{pattern: "chat:*", subscribe: allow, class: history}]
 	insert("disconnect", `{"user": "ann", "disconnect": {"code": 4000, "reason": "bye"}}`)
 	want("close 3503")
 
-	if got := db.Text(t, "SELECT string_agg(params->>'data', ',') || ' of ' || count(*) FROM hawser.outbox_failed"); got != "3 of 2" {
+	got := db.Text(t, "SELECT string_agg(params->>'data', ',') || ' of ' || count(*) FROM hawser.outbox_failed")
+	if got != "3 of 2" {
 		t.Errorf("got the failed rows %q, want the row with skip_history and the one that is encoded twice", got)
 	}
 	if got := db.Text(t, "SELECT count(*) FROM centrifugo_outbox"); got != "0" {

@@ -36,14 +36,18 @@ func startWriters(t *testing.T, db harness.Postgres, url string) (stop func() in
 				conn, err := pgx.Connect(t.Context(), url)
 				for i := 1; err == nil && ticks.Sleep(ctx, 30*time.Millisecond); i++ {
 					var backlog int
-					if err = conn.QueryRow(t.Context(), "SELECT count(*) FROM hawser.outbox", pgx.QueryExecModeSimpleProtocol).Scan(&backlog); err != nil || backlog > maxBacklog {
+					err = conn.QueryRow(t.Context(), "SELECT count(*) FROM hawser.outbox",
+						pgx.QueryExecModeSimpleProtocol).Scan(&backlog)
+					if err != nil || backlog > maxBacklog {
 						continue
 					}
 					end := "COMMIT"
 					if i%5 == 0 {
 						end = "SELECT count_to(-1, -1); ROLLBACK"
 					}
-					_, err = conn.Exec(t.Context(), "BEGIN; UPDATE counter SET n = n + 1; SELECT count_to(n, n), hawser.publish('demo', 'live.1', to_jsonb(n)) FROM counter; "+end)
+					_, err = conn.Exec(t.Context(),
+						"BEGIN; UPDATE counter SET n = n + 1; SELECT count_to(n, n), hawser.publish('demo', "+
+							"'live.1', to_jsonb(n)) FROM counter; "+end)
 				}
 				if conn != nil {
 					conn.Close(t.Context())
@@ -64,7 +68,9 @@ func startWriters(t *testing.T, db harness.Postgres, url string) (stop func() in
 func awaitProgress(t *testing.T, log *harness.Sink) {
 	t.Helper()
 	goal := len(log.All()) + 100
-	testkit.Within(t, 3*testkit.Patience, "the subscriber receives more publications", func() bool { return len(log.All()) >= goal })
+	testkit.Within(t, 3*testkit.Patience, "the subscriber receives more publications", func() bool {
+		return len(log.All()) >= goal
+	})
 }
 
 func TestCrashes(t *testing.T) {

@@ -39,13 +39,18 @@ func must(t testing.TB, err error) {
 }
 
 func clusterSetup(nodes int, url string) harness.ClusterSetup {
-	return harness.ClusterSetup{Nodes: nodes, Config: configFor(url), Errors: harness.EvictionErrors, Own: func(n *harness.Node) []string {
-		args := []string{harness.NoRelays, "--nats.listen=" + n.Host + ":4222"}
-		if nodes > 1 {
-			args = append(args, "--nats.cluster_listen="+n.Host+":6222")
-		}
-		return args
-	}}
+	return harness.ClusterSetup{
+		Nodes:  nodes,
+		Config: configFor(url),
+		Errors: harness.EvictionErrors,
+		Own: func(n *harness.Node) []string {
+			args := []string{harness.NoRelays, "--nats.listen=" + n.Host + ":4222"}
+			if nodes > 1 {
+				args = append(args, "--nats.cluster_listen="+n.Host+":6222")
+			}
+			return args
+		},
+	}
 }
 
 func startCluster(t *testing.T, nodes int, url string) *harness.Cluster {
@@ -131,7 +136,11 @@ func wantCounted(c *harness.Cluster, db harness.Postgres, log *harness.Sink, n i
 func readState(c *harness.Cluster, channel string) string {
 	c.T.Helper()
 	address := c.Live()[0].Log.Find("application API listening")["app"].(string)
-	api, err := app.New(app.Config{URLs: []string{"http://" + address}, Key: config.DevAppKey, Transport: harness.Web.Transport})
+	api, err := app.New(app.Config{
+		URLs:      []string{"http://" + address},
+		Key:       config.DevAppKey,
+		Transport: harness.Web.Transport,
+	})
 	must(c.T, err)
 	var state appv1.StateResponse
 	testkit.Eventually(c.T, "the state is readable", func() bool {

@@ -24,16 +24,20 @@ func TestRestoredCopy(t *testing.T) {
 
 	restored := startCluster(t, 1, db.URL())
 	admin := "--admin=http://" + restored.Nodes[0].Process.Admin
-	if out, text, code := harness.Run(t, nil, "restore", backup, "--yes", "--settings=restore", admin); code != 0 || !strings.Contains(out+text, "outbox take-over") {
+	out, text, code := harness.Run(t, nil, "restore", backup, "--yes", "--settings=restore", admin)
+	if code != 0 || !strings.Contains(out+text, "outbox take-over") {
 		t.Fatalf("restoring the settings: got exit code %d and %q, want advice on the outbox", code, out+text)
 	}
 	awaitDoctor(t, restored.Nodes[0], "hawser outbox take-over")
-	if _, text, code := harness.Run(t, nil, "outbox", "take-over", admin); code == 0 || !strings.Contains(text, "--yes") {
+	if _, text, code := harness.Run(t, nil, "outbox", "take-over",
+		admin); code == 0 || !strings.Contains(text, "--yes") {
 		t.Errorf("taking the outbox of a running cluster: got exit code %d and %q", code, text)
 	}
 	production.Crash(production.Nodes...)
 	db.Run(t, "UPDATE hawser.outbox_lease SET expires_at = now(); SELECT count_to(3, 3)")
-	testkit.Stays(t, 2*time.Second, "the rows wait", func() bool { return db.Text(t, "SELECT count(*) FROM hawser.outbox") == "2" })
+	testkit.Stays(t, 2*time.Second, "the rows wait", func() bool {
+		return db.Text(t, "SELECT count(*) FROM hawser.outbox") == "2"
+	})
 
 	harness.MustRun(t, "outbox", "take-over", admin)
 	db.AwaitEmpty(t)
@@ -70,7 +74,9 @@ func TestUpgradeFromPreviousRelease(t *testing.T) {
 			db.Run(t, "SELECT count_to($1, $1)", count)
 			db.AwaitEmpty(t)
 		}
-		if owner, id := db.Text(t, "SELECT value FROM hawser.outbox_origins WHERE name = 'owner'"), c.Nodes[0].MustView().State.GetClusterId(); !strings.HasPrefix(owner, id) {
+		owner := db.Text(t, "SELECT value FROM hawser.outbox_origins WHERE name = 'owner'")
+		id := c.Nodes[0].MustView().State.GetClusterId()
+		if !strings.HasPrefix(owner, id) {
 			t.Errorf("got the owner %q, want %s", owner, id)
 		}
 	}

@@ -22,15 +22,18 @@ func TestPurgeWithoutRule(t *testing.T) {
 
 	settings, _, _ := harness.Run(t, nil, "config", "show", admin)
 	file := filepath.Join(t.TempDir(), "settings.yml")
-	must(t, os.WriteFile(file, []byte(strings.NewReplacer("board.*", "sheet.*", "log:*", "diary:*").Replace(settings)), 0o600))
+	must(t, os.WriteFile(file,
+		[]byte(strings.NewReplacer("board.*", "sheet.*", "log:*", "diary:*").Replace(settings)), 0o600))
 	harness.MustRun(t, "config", "apply", file, admin)
-	if out, text, code := harness.Run(t, nil, "backup", file+".backup", admin); code != 0 || !strings.Contains(out+text, "omits the retired streams") {
+	out, text, code := harness.Run(t, nil, "backup", file+".backup", admin)
+	if code != 0 || !strings.Contains(out+text, "omits the retired streams") {
 		t.Errorf("backup: got exit code %d and %q, want a warning", code, out+text)
 	}
 
 	db.Run(t, `SELECT hawser.enqueue('purge', jsonb_build_object('tenant', 'demo', 'channel', c)) FROM unnest('{board.1,log:1,nowhere}'::text[]) c`)
 	db.AwaitEmpty(t)
-	failed := db.Text(t, "SELECT string_agg(concat(params ->> 'channel', ' ', code), ', ' ORDER BY id) FROM hawser.outbox_failed")
+	failed := db.Text(t,
+		"SELECT string_agg(concat(params ->> 'channel', ' ', code), ', ' ORDER BY id) FROM hawser.outbox_failed")
 	if want := "log:1 409, nowhere 404"; failed != want {
 		t.Errorf("got the failed rows %q, want %q", failed, want)
 	}

@@ -33,7 +33,8 @@ func TestTransactions(t *testing.T) {
 
 	run(t, late, "BEGIN; SELECT count_to(3, 3)") // the lowest IDs commit last, and hold nothing up
 	run(t, other, "BEGIN; SELECT count_to(100, 100); ROLLBACK")
-	run(t, other, "BEGIN; SELECT count_to(1, 1); SAVEPOINT s; SELECT count_to(101, 101); ROLLBACK TO s; SELECT count_to(2, 2); COMMIT")
+	run(t, other, "BEGIN; SELECT count_to(1, 1); SAVEPOINT s; SELECT count_to(101, 101); ROLLBACK TO s; "+
+		"SELECT count_to(2, 2); COMMIT")
 	wantCounted(c, db, log, 2)
 	run(t, late, "COMMIT")
 	run(t, other, "SELECT count_to(4, 4)")
@@ -63,7 +64,8 @@ func TestCommands(t *testing.T) {
 		{"publish", `{"tenant":"demo","channel":"log:1","data":"` + strings.Repeat("x", 3<<19) + `"}`, `413 `},
 		{"publish", `{"tenant":"demo","channel":"log:1","data":"` + strings.Repeat("x", 3<<20) + `"}`, `413 `},
 		{"publish", `{"tenant":"demo","channel":"board.1"}`, `400 .*state channel`},
-		{"update", `{"tenant":"demo","channel":"board.1","if_position":{"seq":9},"ops":[{"op":"delete","key":"a"}]}`, `409 `},
+		{"update",
+			`{"tenant":"demo","channel":"board.1","if_position":{"seq":9},"ops":[{"op":"delete","key":"a"}]}`, `409 `},
 		{"pubish", `{"tenant":"demo","channel":"log:1"}`, `404 .*publish`},
 		{"history", `{"tenant":"demo","channel":"log:1"}`, `400 .*only reads`},
 		{"batch", `{"tenant":"demo","commands":[{"publish":{"tenant":"third","channel":"log:1"}}]}`, `400 .*batch`},
@@ -93,7 +95,8 @@ func TestCommands(t *testing.T) {
 		t.Errorf("got the state %s, want %s", got, want)
 	}
 	for i, row := range invalid {
-		got := db.Text(t, "SELECT code || ' ' || reason FROM hawser.outbox_failed WHERE id = $1 AND params = $2", i+1, row.params)
+		got := db.Text(t,
+			"SELECT code || ' ' || reason FROM hawser.outbox_failed WHERE id = $1 AND params = $2", i+1, row.params)
 		if !regexp.MustCompile("^" + row.reason).MatchString(got) {
 			t.Errorf("%s %.80s: got the reason %q, want %q", row.method, row.params, got, row.reason)
 		}
@@ -149,7 +152,9 @@ func TestStalledTenant(t *testing.T) {
 	_, err = c.Admin().PatchTenant(t.Context(), "other", json.RawMessage(`{"suspended":false}`))
 	must(t, err)
 	wantCounted(c, db, log, 200)
-	testkit.Eventually(t, "the lag is 0", func() bool { return c.Nodes[0].Metric("hawser_app_outbox_lag_seconds") == 0 })
+	testkit.Eventually(t, "the lag is 0", func() bool {
+		return c.Nodes[0].Metric("hawser_app_outbox_lag_seconds") == 0
+	})
 }
 
 // TestMistakes corrects one mistake after another, without a restart.
@@ -183,7 +188,8 @@ func TestMistakes(t *testing.T) {
 	expect("permission denied for table outbox")
 	db.Run(t, "GRANT DELETE ON hawser.outbox TO worker; ALTER TABLE hawser.outbox ENABLE ROW LEVEL SECURITY")
 	expect("row-level security")
-	db.Run(t, "ALTER TABLE hawser.outbox DISABLE ROW LEVEL SECURITY; UPDATE hawser.outbox_lease SET cluster = 'staging', token = ''")
+	db.Run(t, "ALTER TABLE hawser.outbox DISABLE ROW LEVEL SECURITY; "+
+		"UPDATE hawser.outbox_lease SET cluster = 'staging', token = ''")
 	expect(`belongs to cluster "staging"`)
 	wantNumbers(t, log, 0)
 	db.Run(t, "DELETE FROM hawser.outbox_lease")
@@ -198,7 +204,8 @@ func TestManual(t *testing.T) {
 	settings, grants, commands, retry := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1]
 	db := harness.StartPostgres(t)
 	db.Run(t, "CREATE ROLE my_app; CREATE ROLE my_hawser LOGIN PASSWORD 'PASSWORD';"+grants)
-	settings = "auth: {allow_anonymous: true}\n" + strings.Replace(settings, "127.0.0.1:5432/shop", db.Address+"/postgres", 1)
+	settings = "auth: {allow_anonymous: true}\n" +
+		strings.Replace(settings, "127.0.0.1:5432/shop", db.Address+"/postgres", 1)
 	n := harness.Start(t, harness.Setup{Config: strings.Replace(settings, "[demo]", "[other]", 1)})
 	orders := harness.SubscribeSDK(t, harness.DialSDK(t, n, client.Config{}), "orders:1")
 	db.Run(t, "SET ROLE my_app;"+commands)
@@ -208,7 +215,9 @@ func TestManual(t *testing.T) {
 	testkit.Eventually(t, "the node has reloaded", func() bool { return n.Log.Count("configuration reloaded") > 0 })
 	db.Run(t, retry)
 	orders.Want(t, []byte(`{"id":17,"status":"paid"}`))
-	testkit.Eventually(t, "both rows have run", func() bool { return n.Metric(`hawser_app_outbox_rows_total{outcome="applied"}`) == 2 })
+	testkit.Eventually(t, "both rows have run", func() bool {
+		return n.Metric(`hawser_app_outbox_rows_total{outcome="applied"}`) == 2
+	})
 }
 
 // TestUnusualDatabases uses conditions that have made other outboxes skip or reorder rows.

@@ -33,7 +33,8 @@ func (a serverAPI) post(path, body string, headers ...string) (status int, respo
 	if headers == nil {
 		headers = []string{"X-API-Key", serverAPIKey}
 	}
-	request, err := http.NewRequestWithContext(a.t.Context(), http.MethodPost, "http://"+a.address+path, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(a.t.Context(), http.MethodPost, "http://"+a.address+path,
+		strings.NewReader(body))
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -148,7 +149,8 @@ func TestCentrifugoAPIScriptOnCentrifugo(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config.json")
 	settings := fmt.Sprintf(`{"http_server": {"address": %q, "port": %s}, "http_api": {"key": %q},
 		"usage_stats": {"disabled": true}, "health": {"enabled": true},
-		"channel": {"namespaces": [{"name": "kept", "history_size": 2000, "history_ttl": "1h", "presence": true}, {"name": "live"}]}}`, host, port, serverAPIKey)
+		"channel": {"namespaces": [{"name": "kept", "history_size": 2000, "history_ttl": "1h", "presence": true}, {"name": "live"}]}}`,
+		host, port, serverAPIKey)
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}

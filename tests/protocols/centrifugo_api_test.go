@@ -53,8 +53,11 @@ func TestCentrifugoAPI(t *testing.T) {
 	run("limits", serverAPI.checkLimits)
 	run("keys", func(a serverAPI) { a.checkKeys(bearers) })
 	run("connections", func(a serverAPI) { a.checkConnections(h) })
-	for _, name := range []string{`hawser_app_calls_total{kind="centrifugo_publish"}`, `hawser_app_calls_total{kind="centrifugo_unknown"}`,
-		`hawser_app_call_errors_total{code="409"}`} { // error 112, whose HTTP status is 200
+	for _, name := range []string{
+		`hawser_app_calls_total{kind="centrifugo_publish"}`,
+		`hawser_app_calls_total{kind="centrifugo_unknown"}`,
+		`hawser_app_call_errors_total{code="409"}`,
+	} { // error 112, whose HTTP status is 200
 		if h.Metric(name) == 0 {
 			t.Errorf("%s is 0", name)
 		}
@@ -113,10 +116,13 @@ func batchOf(n int, command func(i int) string) string {
 // publishes in order.
 func (a serverAPI) checkPaging() {
 	const n = 1100
-	a.post("/api/batch", batchOf(n, func(i int) string { return fmt.Sprintf(`{"publish":{"channel":"kept:long","data":%d}}`, i) }))
+	a.post("/api/batch", batchOf(n, func(i int) string {
+		return fmt.Sprintf(`{"publish":{"channel":"kept:long","data":%d}}`, i)
+	}))
 	all := a.call("history", `{"channel":"kept:long","limit":-1}`)
 	if len(all.Publications) != n || all.Offset != all.Publications[n-1].Offset {
-		a.t.Fatalf("got %d publications and the offset %d, want %d and the offset of the last one", len(all.Publications), all.Offset, n)
+		a.t.Fatalf("got %d publications and the offset %d, want %d and the offset of the last one",
+			len(all.Publications), all.Offset, n)
 	}
 	since := func(i int) string {
 		return fmt.Sprintf(`"since":{"offset":%d,"epoch":%q}`, all.Publications[i].Offset, all.Epoch)
@@ -134,7 +140,8 @@ func (a serverAPI) checkPaging() {
 	} {
 		page := a.call("history", `{"channel":"kept:long",%s}`, c.options)
 		if len(page.Publications) != c.count || page.Offset != all.Offset {
-			a.t.Errorf("%s: got %d publications and the offset %d, want %d and %d", c.options, len(page.Publications), page.Offset, c.count, all.Offset)
+			a.t.Errorf("%s: got %d publications and the offset %d, want %d and %d",
+				c.options, len(page.Publications), page.Offset, c.count, all.Offset)
 		}
 		for i, p := range page.Publications {
 			if want := fmt.Sprint(c.first + i*c.step); string(p.Data) != want {
@@ -148,9 +155,11 @@ func (a serverAPI) checkPaging() {
 func (a serverAPI) checkRetention() {
 	first := a.call("publish", `{"channel":"short:a","data":0}`)
 	a.call("broadcast", `{"channels":["short:a","short:a","short:a","text:a"],"data":"two\nlines"}`)
-	a.want(`200 {"error":{"code":112}}`, "history", fmt.Sprintf(`{"channel":"short:a","limit":9,"since":{"offset":%d,"epoch":%q}}`, first.Offset, first.Epoch))
+	a.want(`200 {"error":{"code":112}}`, "history",
+		fmt.Sprintf(`{"channel":"short:a","limit":9,"since":{"offset":%d,"epoch":%q}}`, first.Offset, first.Epoch))
 	a.call("publish", `{"channel":"text:a","b64data":"InEi"}`) // "q" with its quotes
-	if got := a.call("history", `{"channel":"text:a","limit":9}`).Publications; len(got) != 2 || string(got[0].Data) != `"two\nlines"` || string(got[1].Data) != `"\"q\""` {
+	got := a.call("history", `{"channel":"text:a","limit":9}`).Publications
+	if len(got) != 2 || string(got[0].Data) != `"two\nlines"` || string(got[1].Data) != `"\"q\""` {
 		a.t.Errorf("the history of a text channel is %+v", got)
 	}
 }
@@ -165,13 +174,17 @@ func (a serverAPI) checkLimits() {
 		return // encoding 8 MiB of JSON would exceed the timeouts
 	}
 	a.call("publish", `{"channel":"kept:large","data":"%s"}`, strings.Repeat("x", 900<<10))
-	_, response := a.post("/api/batch", batchOf(11, func(int) string { return `{"history":{"channel":"kept:large","limit":1}}` }))
-	if read, refused := strings.Count(response, `"history":`), strings.Count(response, `"code":106`); read != 9 || refused != 2 {
+	_, response := a.post("/api/batch", batchOf(11, func(int) string {
+		return `{"history":{"channel":"kept:large","limit":1}}`
+	}))
+	read, refused := strings.Count(response, `"history":`), strings.Count(response, `"code":106`)
+	if read != 9 || refused != 2 {
 		a.t.Errorf("%d reads of 900 KiB succeeded and %d were refused, want 9 and 2", read, refused)
 	}
 	// An empty result would fit, so its refusal shows that the channel was not read.
 	_, response = a.post("/api/batch", batchOf(11, func(i int) string {
-		return fmt.Sprintf(`{"history":{"channel":"kept:%s","limit":1}}`, map[bool]string{true: "large", false: "empty"}[i < 10])
+		return fmt.Sprintf(`{"history":{"channel":"kept:%s","limit":1}}`,
+			map[bool]string{true: "large", false: "empty"}[i < 10])
 	}))
 	if refused := strings.Count(response, `"code":106`); refused != 2 {
 		a.t.Errorf("%d reads were refused, want the one that exceeds the limit and the one after it", refused)
@@ -181,7 +194,10 @@ func (a serverAPI) checkLimits() {
 func (a serverAPI) checkKeys(bearers map[string]string) {
 	const publication = `{"channel":"kept:a","data":1,"user":"nobody","client":"none"}`
 	a.want(`200 {"result":{"epoch":"E","offset":"N"}}`, "publish", publication, "X-API-Key", bearers["publisher"])
-	for _, method := range []string{"subscribe", "unsubscribe", "disconnect", "refresh", "presence", "presence_stats", "history", "history_remove", "channels", "info"} {
+	for _, method := range []string{
+		"subscribe", "unsubscribe", "disconnect", "refresh", "presence", "presence_stats", "history",
+		"history_remove", "channels", "info",
+	} {
 		a.want(`200 {"error":{"code":103}}`, method, publication, "X-API-Key", bearers["publisher"])
 	}
 	a.want("403", "publish", publication, "X-API-Key", bearers["stranger"])
@@ -222,7 +238,8 @@ func (a serverAPI) checkConnections(h *harness.Process) {
 	wantChannels("kept:*", map[string]int{"kept:room.1": 5})
 	wantChannels("live:x", map[string]int{"live:x": 1})
 	wantChannels("*:{x,y}", map[string]int{"live:x": 1})
-	if nodes := a.call("info", "{}").Nodes; len(nodes) != 1 || nodes[0].Name == "" || nodes[0].NumClients < len(clients) {
+	nodes := a.call("info", "{}").Nodes
+	if len(nodes) != 1 || nodes[0].Name == "" || nodes[0].NumClients < len(clients) {
 		t.Errorf("info: got %+v, want one node with %d clients", nodes, len(clients))
 	}
 

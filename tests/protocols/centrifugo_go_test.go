@@ -27,10 +27,20 @@ type cfGo struct {
 }
 
 func testCentrifugeGo(t *testing.T, n *cfNode) {
-	for encoding, create := range map[string]func(string, centrifuge.Config) *centrifuge.Client{"json": centrifuge.NewJsonClient, "protobuf": centrifuge.NewProtobufClient} {
+	for encoding, create := range map[string]func(string, centrifuge.Config) *centrifuge.Client{
+		"json":     centrifuge.NewJsonClient,
+		"protobuf": centrifuge.NewProtobufClient,
+	} {
 		for name, run := range map[string]func(cfGo){
-			"publish": cfGo.publish, "recovery": cfGo.recovery, "history": cfGo.history, "presence": cfGo.presence, "rpc": cfGo.rpc,
-			"serverSide": cfGo.serverSide, "refresh": cfGo.refresh, "filter": cfGo.filter, "closes": cfGo.closes,
+			"publish":    cfGo.publish,
+			"recovery":   cfGo.recovery,
+			"history":    cfGo.history,
+			"presence":   cfGo.presence,
+			"rpc":        cfGo.rpc,
+			"serverSide": cfGo.serverSide,
+			"refresh":    cfGo.refresh,
+			"filter":     cfGo.filter,
+			"closes":     cfGo.closes,
 		} {
 			t.Run(encoding+"/"+name, func(t *testing.T) {
 				t.Parallel()
@@ -78,7 +88,9 @@ func (g cfGo) wantCode(err error, code uint32) {
 // subscriptions.
 func (g cfGo) connect(config centrifuge.Config) (*centrifuge.Client, cfEvents) {
 	g.Helper()
-	config.ReadTimeout, config.HandshakeTimeout, config.WriteTimeout = testkit.Patience, testkit.Patience, testkit.Patience
+	config.ReadTimeout = testkit.Patience
+	config.HandshakeTimeout = testkit.Patience
+	config.WriteTimeout = testkit.Patience
 	config.MinReconnectDelay, config.MaxReconnectDelay = 10*time.Millisecond, 50*time.Millisecond
 	c, e := g.new(g.node.url, config), make(cfEvents, 100)
 	g.Cleanup(c.Close)
@@ -94,7 +106,11 @@ func (g cfGo) connect(config centrifuge.Config) (*centrifuge.Client, cfEvents) {
 	return c, e
 }
 
-func (g cfGo) subscribe(c *centrifuge.Client, channel string, config centrifuge.SubscriptionConfig) (*centrifuge.Subscription, cfEvents) {
+func (g cfGo) subscribe(
+	c *centrifuge.Client,
+	channel string,
+	config centrifuge.SubscriptionConfig,
+) (*centrifuge.Subscription, cfEvents) {
 	g.Helper()
 	config.MinResubscribeDelay, config.MaxResubscribeDelay = 10*time.Millisecond, 50*time.Millisecond
 	s, err := c.NewSubscription(channel, config)
@@ -114,7 +130,8 @@ func (g cfGo) subscribe(c *centrifuge.Client, channel string, config centrifuge.
 		if p.Info == nil {
 			e.add("publication %s", p.Data)
 		} else {
-			e.add("publication %s from %s %s, client known=%t", p.Data, p.Info.User, p.Info.ConnInfo, p.Info.Client != "")
+			e.add("publication %s from %s %s, client known=%t",
+				p.Data, p.Info.User, p.Info.ConnInfo, p.Info.Client != "")
 		}
 	})
 	g.must(s.Subscribe())
@@ -128,7 +145,9 @@ const (
 )
 
 func (g cfGo) publish() {
-	c, _ := g.connect(centrifuge.Config{Token: cfToken(jwt.MapClaims{"sub": "ann", "info": map[string]any{"name": "Ann"}})})
+	c, _ := g.connect(centrifuge.Config{
+		Token: cfToken(jwt.MapClaims{"sub": "ann", "info": map[string]any{"name": "Ann"}}),
+	})
 	s, events := g.subscribe(c, "room:"+g.name, centrifuge.SubscriptionConfig{Delta: centrifuge.DeltaTypeFossil})
 	events.want(g.T, cfFresh)
 	_, err := s.Publish(g.Context(), []byte(`{"n":1}`))
@@ -137,7 +156,12 @@ func (g cfGo) publish() {
 
 	_, err = c.Publish(g.Context(), "private:"+g.name, []byte(`1`))
 	g.wantCode(err, 103)
-	for channel, code := range map[string]int{"nowhere": 102, "private:" + g.name: 103, "state:" + g.name: 108, "room:*": 107} {
+	for channel, code := range map[string]int{
+		"nowhere":           102,
+		"private:" + g.name: 103,
+		"state:" + g.name:   108,
+		"room:*":            107,
+	} {
 		_, events := g.subscribe(c, channel, centrifuge.SubscriptionConfig{})
 		events.want(g.T, fmt.Sprint("unsubscribed ", code))
 	}
@@ -178,10 +202,12 @@ func (g cfGo) history() {
 	g.node.publish(g.T, channel, 1, 2, 3, 4, 5)
 	c, _ := g.connect(centrifuge.Config{})
 	read := func(limit int32, since *centrifuge.StreamPosition, reverse bool) (centrifuge.HistoryResult, error) {
-		return c.History(g.Context(), channel, centrifuge.WithHistoryLimit(limit), centrifuge.WithHistorySince(since), centrifuge.WithHistoryReverse(reverse))
+		return c.History(g.Context(), channel, centrifuge.WithHistoryLimit(limit), centrifuge.WithHistorySince(since),
+			centrifuge.WithHistoryReverse(reverse))
 	}
 	all, err := read(-1, nil, false)
-	if g.must(err); len(all.Publications) != 5 {
+	g.must(err)
+	if len(all.Publications) != 5 {
 		g.Fatalf("got %d publications, want 5", len(all.Publications))
 	}
 	third := &centrifuge.StreamPosition{Epoch: all.Epoch, Offset: all.Publications[2].Offset}
@@ -191,8 +217,14 @@ func (g cfGo) history() {
 		reverse bool
 		want    string
 	}{
-		{0, nil, false, ""}, {2, nil, false, "12"}, {2, nil, true, "54"}, {-1, nil, true, "54321"}, {1, third, false, "4"}, {-1, third, true, "21"},
-		{9, &centrifuge.StreamPosition{Offset: third.Offset}, false, "45"}, {1, &centrifuge.StreamPosition{Epoch: all.Epoch}, false, "1"},
+		{0, nil, false, ""},
+		{2, nil, false, "12"},
+		{2, nil, true, "54"},
+		{-1, nil, true, "54321"},
+		{1, third, false, "4"},
+		{-1, third, true, "21"},
+		{9, &centrifuge.StreamPosition{Offset: third.Offset}, false, "45"},
+		{1, &centrifuge.StreamPosition{Epoch: all.Epoch}, false, "1"},
 	} {
 		h, err := read(q.limit, q.since, q.reverse)
 		g.must(err)
@@ -215,8 +247,13 @@ func (g cfGo) history() {
 func (g cfGo) presence() {
 	channel := "private:" + g.name
 	join := func(user string, watch bool) (*centrifuge.Subscription, cfEvents) {
-		c, _ := g.connect(centrifuge.Config{Token: cfToken(jwt.MapClaims{"sub": user, "info": map[string]any{"name": user}})})
-		return g.subscribe(c, channel, centrifuge.SubscriptionConfig{JoinLeave: watch, Token: cfToken(jwt.MapClaims{"sub": user, "channel": channel, "info": "guest"})})
+		c, _ := g.connect(centrifuge.Config{
+			Token: cfToken(jwt.MapClaims{"sub": user, "info": map[string]any{"name": user}}),
+		})
+		return g.subscribe(c, channel, centrifuge.SubscriptionConfig{
+			JoinLeave: watch,
+			Token:     cfToken(jwt.MapClaims{"sub": user, "channel": channel, "info": "guest"}),
+		})
 	}
 	ann, events := join("ann", true)
 	events.want(g.T, cfFresh)
@@ -228,18 +265,21 @@ func (g cfGo) presence() {
 	events.want(g.T, `join bob {"name":"bob"} "guest"`)
 
 	stats, err := ann.PresenceStats(g.Context())
-	if g.must(err); stats.NumClients != 3 || stats.NumUsers != 2 {
+	g.must(err)
+	if stats.NumClients != 3 || stats.NumUsers != 2 {
 		g.Errorf("got %+v, want 3 clients and 2 users", stats)
 	}
 	list, err := ann.Presence(g.Context())
 	g.must(err)
 	var users []string
 	for id, info := range list.Clients {
-		if users = append(users, info.User); id != info.Client {
+		users = append(users, info.User)
+		if id != info.Client {
 			g.Errorf("the client %q is listed as %q", info.Client, id)
 		}
 	}
-	if slices.Sort(users); strings.Join(users, " ") != "ann bob bob" {
+	slices.Sort(users)
+	if strings.Join(users, " ") != "ann bob bob" {
 		g.Errorf("got the users %v, want ann and twice bob", users)
 	}
 	g.must(bob.Unsubscribe())
@@ -256,7 +296,8 @@ func (g cfGo) rpc() {
 	c, events := g.connect(centrifuge.Config{Token: cfToken(jwt.MapClaims{"sub": g.name})})
 	for _, method := range []string{"echo.say", "echo:say"} {
 		result, err := c.RPC(g.Context(), method, []byte(`[1]`))
-		if g.must(err); string(result.Data) != "[1]" {
+		g.must(err)
+		if string(result.Data) != "[1]" {
 			g.Errorf("%s: got %s, want [1]", method, result.Data)
 		}
 	}
@@ -276,14 +317,17 @@ func (g cfGo) rpc() {
 
 func (g cfGo) serverSide() {
 	channel, later := "private:"+g.name, "private:later-"+g.name
-	c, events := g.connect(centrifuge.Config{Token: cfToken(jwt.MapClaims{"sub": g.name, "channels": []string{channel, "nowhere", "state:" + g.name}})})
+	c, events := g.connect(centrifuge.Config{
+		Token: cfToken(jwt.MapClaims{"sub": g.name, "channels": []string{channel, "nowhere", "state:" + g.name}}),
+	})
 	events.want(g.T, "connected", "subscribed "+channel+" recovering=false recovered=false")
 	g.node.publish(g.T, channel, 1)
 	events.want(g.T, "publication 1")
 	g.must(c.Disconnect())
 	g.node.publish(g.T, channel, 2, 3)
 	g.must(c.Connect())
-	events.want(g.T, "disconnected 0", "connected", "subscribed "+channel+" recovering=true recovered=true", "publication 2", "publication 3")
+	events.want(g.T, "disconnected 0", "connected", "subscribed "+channel+" recovering=true recovered=true",
+		"publication 2", "publication 3")
 
 	g.node.call(g.T, "subscribe", map[string]any{"user": g.name, "channels": []string{later}})
 	g.node.publish(g.T, later, 4)
@@ -313,11 +357,15 @@ func (g cfGo) refresh() {
 		return next(&connectionTokens, jwt.MapClaims{"sub": g.name})
 	}})
 	connection.want(g.T, "connected")
-	_, events := g.subscribe(c, channel, centrifuge.SubscriptionConfig{GetToken: func(centrifuge.SubscriptionTokenEvent) (string, error) {
-		return next(&subscriptionTokens, jwt.MapClaims{"sub": g.name, "channel": channel})
-	}})
+	_, events := g.subscribe(c, channel, centrifuge.SubscriptionConfig{
+		GetToken: func(centrifuge.SubscriptionTokenEvent) (string, error) {
+			return next(&subscriptionTokens, jwt.MapClaims{"sub": g.name, "channel": channel})
+		},
+	})
 	events.want(g.T, cfFresh)
-	testkit.Eventually(g.T, "both tokens are refreshed", func() bool { return connectionTokens.Load() == 3 && subscriptionTokens.Load() == 3 })
+	testkit.Eventually(g.T, "both tokens are refreshed", func() bool {
+		return connectionTokens.Load() == 3 && subscriptionTokens.Load() == 3
+	})
 	g.node.publish(g.T, channel, 1)
 	for got := ""; got != "publication 1"; { // on a busy machine, a refresh can be late, and the client then recovers
 		select {
@@ -332,9 +380,15 @@ func (g cfGo) filter() {
 	channel := "room:" + g.name
 	c, _ := g.connect(centrifuge.Config{})
 	_, events := g.subscribe(c, channel, centrifuge.SubscriptionConfig{
-		TagsFilter: centrifuge.FilterAnd(centrifuge.FilterOr(centrifuge.FilterEq("team", "a"), centrifuge.FilterEq("team", "b")), centrifuge.FilterGt("level", "2"))})
+		TagsFilter: centrifuge.FilterAnd(
+			centrifuge.FilterOr(centrifuge.FilterEq("team", "a"), centrifuge.FilterEq("team", "b")),
+			centrifuge.FilterGt("level", "2"),
+		),
+	})
 	events.want(g.T, cfFresh)
-	for i, tags := range []map[string]string{{"team": "c", "level": "3"}, {"team": "a", "level": "3"}, {"team": "b"}, {"team": "b", "level": "10"}} {
+	for i, tags := range []map[string]string{
+		{"team": "c", "level": "3"}, {"team": "a", "level": "3"}, {"team": "b"}, {"team": "b", "level": "10"},
+	} {
 		g.node.call(g.T, "publish", map[string]any{"channel": channel, "data": i, "tags": tags})
 	}
 	events.want(g.T, "publication 1", "publication 3")

@@ -30,12 +30,14 @@ func TestCentrifugoProxyExample(t *testing.T) {
 	address := harness.FreeAddresses(t, 1)[0]
 	host, port, _ := net.SplitHostPort(address)
 	relocate := strings.NewReplacer("127.0.0.1", host, "3000", port).Replace
-	startListener(t, address, exec.CommandContext(t.Context(), "node", "--input-type=module", "-e", relocate(cfExample(t, "centrifugo-proxies.md", "js"))))
+	startListener(t, address, exec.CommandContext(t.Context(), "node", "--input-type=module",
+		"-e", relocate(cfExample(t, "centrifugo-proxies.md", "js"))))
 	url := cfURL(harness.Start(t, harness.Setup{Config: relocate(cfExample(t, "centrifugo-proxies.md", "yaml"))}).Edge)
 	ann, stranger := dialWith(t, url), dialWith(t, url)
 	stranger.send(`{"id":1,"connect":{}}`)
 	stranger.want("close 4501 log in first")
-	ann.send(`{"id":1,"connect":{"data":{"session":"s3cret"}}}` + "\n" + `{"id":2,"subscribe":{"channel":"chat:lobby"}}`)
+	ann.send(`{"id":1,"connect":{"data":{"session":"s3cret"}}}` + "\n" +
+		`{"id":2,"subscribe":{"channel":"chat:lobby"}}`)
 	ann.want(`{"id":1,"connect":…`, `{"id":2,"subscribe":{}}`)
 	ann.send(`{"id":3,"subscribe":{"channel":"chat:staff"}}`)
 	ann.want(`{"id":3,"error":{"code":1001,"message":"members only"}}`)
@@ -44,7 +46,8 @@ func TestCentrifugoProxyExample(t *testing.T) {
 func TestCentrifugoMigrationExample(t *testing.T) {
 	t.Parallel()
 	const page = "migrate/from-centrifugo.md"
-	got, _, _ := harness.Run(t, nil, "config", "starter", "--from-centrifugo", writeCFConfig(t, cfExample(t, page, "json")))
+	got, _, _ := harness.Run(t, nil, "config", "starter",
+		"--from-centrifugo", writeCFConfig(t, cfExample(t, page, "json")))
 	if want := cfExample(t, page, "yaml"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

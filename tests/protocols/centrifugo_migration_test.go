@@ -15,7 +15,10 @@ import (
 // The cases in this file cover behavior that applications written for Centrifugo rely on.
 
 func TestCentrifugoSuiteConfigurations(t *testing.T) {
-	for file, presence := range map[string]bool{"testdata/centrifuge-go.yml": false, "testdata/centrifuge-js.yml": true} {
+	for file, presence := range map[string]bool{
+		"testdata/centrifuge-go.yml": false,
+		"testdata/centrifuge-js.yml": true,
+	} {
 		c, err := config.Load(config.Sources{Base: config.Dev(), File: file})
 		if err == nil {
 			err = config.CheckDev(c)
@@ -23,8 +26,10 @@ func TestCentrifugoSuiteConfigurations(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}
-		if rule, _ := c.RuleOf("test"); rule.Subscribe != config.Allow || rule.Presence != presence || c.Centrifugo.Tenant == "" {
-			t.Errorf("%s: got the rule %+v and the tenant %q, want presence: %v and a tenant", file, rule, c.Centrifugo.Tenant, presence)
+		rule, _ := c.RuleOf("test")
+		if rule.Subscribe != config.Allow || rule.Presence != presence || c.Centrifugo.Tenant == "" {
+			t.Errorf("%s: got the rule %+v and the tenant %q, want presence: %v and a tenant",
+				file, rule, c.Centrifugo.Tenant, presence)
 		}
 	}
 }
@@ -82,12 +87,14 @@ func testCFProtobufByURL(t *testing.T, n *cfNode) {
 // testCFChat checks the counterparts of allow_publish_for_subscriber and force_push_join_leave.
 func testCFChat(t *testing.T, n *cfNode) {
 	join := func(s cfSocket, user string) {
-		s.send(`{"id":2,"subscribe":{"channel":"chat:a","token":%q}}`, cfToken(jwt.MapClaims{"sub": user, "channel": "chat:a"}))
+		s.send(`{"id":2,"subscribe":{"channel":"chat:a","token":%q}}`,
+			cfToken(jwt.MapClaims{"sub": user, "channel": "chat:a"}))
 		s.want(`{"id":2,"subscribe":{}}`)
 	}
 	skipTo := func(s cfSocket, parts ...string) {
 		t.Helper()
-		for got, pings := s.next(), 0; !strings.Contains(got, parts[0]) || !strings.Contains(got, parts[1]); got = s.next() {
+		for got, pings := s.next(), 0; !strings.Contains(got, parts[0]) ||
+			!strings.Contains(got, parts[1]); got = s.next() {
 			if got == "{}" {
 				pings++
 			}

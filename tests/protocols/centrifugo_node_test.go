@@ -48,7 +48,11 @@ type cfNode struct {
 func TestCentrifugo(t *testing.T) {
 	t.Parallel()
 	api := harness.FreeAddresses(t, 1)[0]
-	h := harness.Start(t, harness.Setup{Command: "dev", Config: cfConfig, Args: []string{"--applications.listen=" + api, "--node.log_format=json", "--nodes=1"}})
+	h := harness.Start(t, harness.Setup{
+		Command: "dev",
+		Config:  cfConfig,
+		Args:    []string{"--applications.listen=" + api, "--node.log_format=json", "--nodes=1"},
+	})
 	n := &cfNode{h, "ws://" + h.Edge + "/connection/websocket", "http://" + api, harness.ConnectApp(t, h.NATS)}
 	for _, channel := range []string{"room:ready", "private:ready", "lost:ready", "short:ready"} {
 		testkit.Eventually(t, "the history of "+channel+" is available", func() bool {
@@ -57,9 +61,15 @@ func TestCentrifugo(t *testing.T) {
 	}
 	n.serve(t, "echo.say", func(m *nats.Msg) *nats.Msg { return &nats.Msg{Data: m.Data} })
 	n.serve(t, "centrifugo.fail", func(*nats.Msg) *nats.Msg {
-		return &nats.Msg{Header: nats.Header{"Nats-Service-Error-Code": {"1234"}, "Nats-Service-Error": {"out of stock"}}}
+		return &nats.Msg{
+			Header: nats.Header{"Nats-Service-Error-Code": {"1234"}, "Nats-Service-Error": {"out of stock"}},
+		}
 	})
-	for name, run := range map[string]func(*testing.T, *cfNode){"go": testCentrifugeGo, "js": testCentrifugeJS, "raw": testCentrifugoWire} {
+	for name, run := range map[string]func(*testing.T, *cfNode){
+		"go":  testCentrifugeGo,
+		"js":  testCentrifugeJS,
+		"raw": testCentrifugoWire,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run(t, n)

@@ -13,7 +13,8 @@ import (
 // from one node to another.
 func TestCentrifugoProxiesInCluster(t *testing.T) {
 	t.Parallel()
-	b, c := startCFBackend(t), harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: []string{"nats server", "nats error"}})
+	b := startCFBackend(t)
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: []string{"nats server", "nats error"}})
 	nodes := c.Live()
 	admin := "--admin=http://" + nodes[0].Admin
 	translated, _, _ := harness.Run(t, nil, "config", "starter", "--from-centrifugo", writeCFConfig(t, b.config(t)))

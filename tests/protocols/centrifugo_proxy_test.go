@@ -37,7 +37,10 @@ func TestCentrifugoProxies(t *testing.T) {
 	p := cfProxied{b, node.Edge}
 	p.runCommon(t)
 	t.Run("nonsense", p.testNonsense)
-	for _, metric := range []string{`hawser_hooks_failures_total{reason="invalid"}`, `hawser_hooks_failures_total{reason="timeout"}`} {
+	for _, metric := range []string{
+		`hawser_hooks_failures_total{reason="invalid"}`,
+		`hawser_hooks_failures_total{reason="timeout"}`,
+	} {
 		if node.Metric(metric) == 0 {
 			t.Errorf("%s is 0", metric)
 		}
@@ -77,7 +80,8 @@ func (p cfProxied) logIn(t *testing.T, expireAt int64) cfSocket {
 	t.Helper()
 	s := dialWith(t, cfURL(p.address), "Cookie", "sid=hush")
 	s.send(`{"id":1,"connect":{"headers":{"x-token":"hush"}}}`)
-	p.answer(t, "/connect/…", fmt.Sprintf(`{"result":{"user":"ann","info":{"n":1},"meta":{"m":"hush"},"expire_at":%d}}`, expireAt))
+	p.answer(t, "/connect/…",
+		fmt.Sprintf(`{"result":{"user":"ann","info":{"n":1},"meta":{"m":"hush"},"expire_at":%d}}`, expireAt))
 	if got := s.want(`{"id":1,"connect":…`); strings.Contains(got, "expires") {
 		t.Errorf("the client is asked to refresh: %s", got)
 	}
@@ -94,14 +98,18 @@ func (p cfProxied) withToken(t *testing.T, claims jwt.MapClaims) cfSocket {
 func (p cfProxied) testConnect(t *testing.T) {
 	s := dialWith(t, cfURL(p.address), "Authorization", "Bearer hush", "Cookie", "sid=hush", "X-Unlisted", "1")
 	s.send(`{"id":1,"connect":{"name":"the-client-name","version":"2","data":{"s":"hush"},"headers":{"x-token":"hush","X-Trusted":"forged"}}}`)
-	request := p.answer(t, `/connect/?key=hush [Authorization: Bearer hush] [Cookie: sid=hush] [X-Static: hush] [X-Token: hush] `+
-		`{"client":"…","data":{"s":"hush"},"encoding":"json","name":"the-client-name","protocol":"json","transport":"websocket","version":"2"}`,
+	request := p.answer(t,
+		`/connect/?key=hush [Authorization: Bearer hush] [Cookie: sid=hush] [X-Static: hush] [X-Token: hush] `+
+			`{"client":"…","data":{"s":"hush"},"encoding":"json","name":"the-client-name","protocol":"json","transport":"websocket","version":"2"}`,
 		`{"result":{"user":"ann","data":{"hi":1},"subs":{"chat:a":{"data":[2]}}},"error":null}`)
-	s.want(`{"id":1,"connect":{` + regexp.MustCompile(`"client":"[^"]+"`).FindString(request) + `…"data":{"hi":1},"subs":{"chat:a":{"data":[2]}}…`)
+	s.want(`{"id":1,"connect":{` + regexp.MustCompile(`"client":"[^"]+"`).FindString(request) +
+		`…"data":{"hi":1},"subs":{"chat:a":{"data":[2]}}…`)
 
 	s = p.withToken(t, jwt.MapClaims{"sub": "bob", "meta": map[string]int{"m": 1}}) // the connect proxy is not called
 	s.send(`{"id":2,"rpc":{}}`)
-	p.answer(t, `/rpc {"client":"…","encoding":"json","meta":{"m":1},"protocol":"json","transport":"websocket","user":"bob"}`, `{}`)
+	p.answer(t,
+		`/rpc {"client":"…","encoding":"json","meta":{"m":1},"protocol":"json","transport":"websocket","user":"bob"}`,
+		`{}`)
 	s.want(`{"id":2,"rpc":{}}`)
 }
 
@@ -110,7 +118,8 @@ const cfRequestEnd = `"protocol":"json","transport":"websocket","user":"ann"}`
 func (p cfProxied) testCommands(t *testing.T) {
 	s := p.logIn(t, 0)
 	s.send(`{"id":2,"subscribe":{"channel":"chat:b","data":{"pin":"hush"}}}`)
-	p.answer(t, `/subscribe [Cookie: sid=hush] {"channel":"chat:b","client":"…","data":{"pin":"hush"},"encoding":"json","meta":{"m":"hush"},`+cfRequestEnd,
+	p.answer(t, `/subscribe [Cookie: sid=hush] {"channel":"chat:b","client":"…","data":{"pin":"hush"},"encoding":"json","meta":{"m":"hush"},`+
+		cfRequestEnd,
 		`{"result":{"info":{"seat":4},"b64data":"WzFd"}}`)
 	s.want(`{"id":2,"subscribe":{"data":[1]}}`)
 	s.send(`{"id":3,"subscribe":{"channel":"chat:c"}}`)
@@ -118,7 +127,8 @@ func (p cfProxied) testCommands(t *testing.T) {
 	s.want(`{"id":3,"subscribe":{"expires":true,"ttl":3…}}`)
 	p.wantRPC(t, s)
 	s.send(`{"id":5,"rpc":{"method":"bin:x","data":[1]}}`)
-	p.answer(t, `/binary {"b64data":"WzFd","client":"…","encoding":"binary","method":"bin:x",`+cfRequestEnd, `{"result":{"b64data":"WzJd"}}`)
+	p.answer(t, `/binary {"b64data":"WzFd","client":"…","encoding":"binary","method":"bin:x",`+cfRequestEnd,
+		`{"result":{"b64data":"WzJd"}}`)
 	s.want(`{"id":5,"rpc":{"data":[2]}}`)
 	s.send(`{"id":6,"rpc":{"method":"slow:x"}}`)
 	s.want(`{"id":6,"error":{"code":100,…"temporary":true}}`)
@@ -128,7 +138,8 @@ func (p cfProxied) testCommands(t *testing.T) {
 	p.answer(t, "/subscribe …", `{}`)
 	reader.want(`{"id":2,"subscribe":{}}`)
 	s.send(`{"id":7,"publish":{"channel":"chat:b","data":"rude"}}`)
-	p.answer(t, `/publish {"channel":"chat:b","client":"…","data":"rude","encoding":"json",`+cfRequestEnd, `{"result":{"data":"polite","tags":{"a":"b"}}}`)
+	p.answer(t, `/publish {"channel":"chat:b","client":"…","data":"rude","encoding":"json",`+cfRequestEnd,
+		`{"result":{"data":"polite","tags":{"a":"b"}}}`)
 	reader.want(`{"push":{"channel":"chat:b","pub":{"data":"polite","info":{"user":"ann","client":"…","conn_info":{"n":1},"chan_info":{"seat":4}},"tags":{"a":"b"}}}}`)
 }
 
@@ -148,14 +159,20 @@ func (p cfProxied) testOrder(t *testing.T) {
 
 func (p cfProxied) wantRPC(t *testing.T, s cfSocket) {
 	s.send(`{"id":4,"rpc":{"method":"cart/add","data":7}}`)
-	p.answer(t, `/rpc [Cookie: sid=hush] [X-Token: hush] {"client":"…","data":7,"encoding":"json","meta":{"m":"hush"},"method":"cart/add",`+cfRequestEnd, `{"result":{"data":8}}`)
+	p.answer(t, `/rpc [Cookie: sid=hush] [X-Token: hush] {"client":"…","data":7,"encoding":"json","meta":{"m":"hush"},"method":"cart/add",`+
+		cfRequestEnd, `{"result":{"data":8}}`)
 	s.want(`{"id":4,"rpc":{"data":8}}`)
 }
 
 // wantOutcomes gives each response to each kind of command, and checks what the client receives.
 func (p cfProxied) wantOutcomes(t *testing.T, outcomes map[string]string, commands ...string) {
 	if commands == nil {
-		commands = []string{`"connect":{}`, `"subscribe":{"channel":"chat:a"}`, `"publish":{"channel":"chat:a","data":1}`, `"rpc":{"method":"m"}`}
+		commands = []string{
+			`"connect":{}`,
+			`"subscribe":{"channel":"chat:a"}`,
+			`"publish":{"channel":"chat:a","data":1}`,
+			`"rpc":{"method":"m"}`,
+		}
 	}
 	for response, want := range outcomes {
 		for _, command := range commands {
@@ -182,7 +199,11 @@ func (p cfProxied) testRefusals(t *testing.T) {
 		`{"disconnect":{"code":4501,"reason":"banned"}}`:          "close 4501 banned",
 		`{"disconnect":{"code":4000,"reason":"again"}}`:           "close 4000 again",
 
-		"500": cfInternalError, "403": cfInternalError, "<html>hush": cfInternalError, "": cfInternalError, `{"result":[]}`: cfInternalError,
+		"500":           cfInternalError,
+		"403":           cfInternalError,
+		"<html>hush":    cfInternalError,
+		"":              cfInternalError,
+		`{"result":[]}`: cfInternalError,
 	})
 	p.wantOutcomes(t, map[string]string{
 		"401": "close 4503 who are you",
@@ -196,9 +217,16 @@ func (p cfProxied) testRefusals(t *testing.T) {
 // testNonsense covers responses for which hawser is stricter than Centrifugo.
 func (p cfProxied) testNonsense(t *testing.T) {
 	outcomes := map[string]string{}
-	for _, response := range []string{"null", "302", `{"detail":"hush"}`, `{"error":{"code":103},"error":null,"result":{}}`,
-		`{"result":{"override":{"presence":{"value":false}}}}`, `{"result":{"subs":{"chat:a":{"override":{"join_leave":{}}}}}}`,
-		`{"disconnect":{"code":1005}}`, `{"result":{"server_tags_filter":{"key":"a"}}}`} {
+	for _, response := range []string{
+		"null",
+		"302",
+		`{"detail":"hush"}`,
+		`{"error":{"code":103},"error":null,"result":{}}`,
+		`{"result":{"override":{"presence":{"value":false}}}}`,
+		`{"result":{"subs":{"chat:a":{"override":{"join_leave":{}}}}}}`,
+		`{"disconnect":{"code":1005}}`,
+		`{"result":{"server_tags_filter":{"key":"a"}}}`,
+	} {
 		outcomes[response] = cfInternalError
 	}
 	p.wantOutcomes(t, outcomes)
@@ -223,12 +251,22 @@ func (p cfProxied) testNamespaces(t *testing.T) {
 		command, channel string
 		code             int
 	}{
-		{ann, "subscribe", "chat:x#bob,ann", 0}, {ann, "subscribe", "chat:x#bob", 103}, {ann, "subscribe", "chat:#ann#bob", 103},
-		{ann, "subscribe", "$chat:x", 103}, {ann, "subscribe", "other:x", 102}, {ann, "subscribe", "plain", 103},
-		{ann, "subscribe", "news:A", 107}, {nobody, "subscribe", "news:a", 103}, {ann, "subscribe", "news:a", 0},
-		{ann, "history", "news:a", 103}, {ann, "presence", "news:a", 103}, {ann, "presence_stats", "news:a", 103}, {ann, "publish", "news:b", 103},
+		{ann, "subscribe", "chat:x#bob,ann", 0},
+		{ann, "subscribe", "chat:x#bob", 103},
+		{ann, "subscribe", "chat:#ann#bob", 103},
+		{ann, "subscribe", "$chat:x", 103},
+		{ann, "subscribe", "other:x", 102},
+		{ann, "subscribe", "plain", 103},
+		{ann, "subscribe", "news:A", 107},
+		{nobody, "subscribe", "news:a", 103},
+		{ann, "subscribe", "news:a", 0},
+		{ann, "history", "news:a", 103},
+		{ann, "presence", "news:a", 103},
+		{ann, "presence_stats", "news:a", 103},
+		{ann, "publish", "news:b", 103},
 	} {
-		if c.s.send(`{"id":2,%q:{"channel":%q,"data":1}}`, c.command, c.channel); c.code == 0 {
+		c.s.send(`{"id":2,%q:{"channel":%q,"data":1}}`, c.command, c.channel)
+		if c.code == 0 {
 			c.s.want(`{"id":2,"` + c.command + `":…`)
 		} else {
 			c.s.want(fmt.Sprintf(`{"id":2,"error":{"code":%d,…`, c.code))
@@ -240,7 +278,8 @@ func (p cfProxied) wantDisconnectCodes(t *testing.T, apiAddress string) {
 	for _, code := range []int{4501, 4000} {
 		s := p.withToken(t, jwt.MapClaims{"sub": "eve"})
 		body := fmt.Sprintf(`{"user":"eve","disconnect":{"code":%d,"reason":"signed in elsewhere"}}`, code)
-		response, err := http.Post("http://"+apiAddress+"/api/disconnect?api_key=the+key+of+the+HTTP+API", "application/json", strings.NewReader(body))
+		response, err := http.Post("http://"+apiAddress+"/api/disconnect?api_key=the+key+of+the+HTTP+API",
+			"application/json", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -256,7 +295,8 @@ func (p cfProxied) testUpgrade(t *testing.T, node *harness.Process) {
 	}
 	s := p.logIn(t, cfIn(20*time.Second))
 	harness.MustRun(t, "node", "upgrade", "--admin=http://"+node.Admin)
-	p.answer(t, `/refresh [Cookie: sid=hush] …"meta":{"m":"hush"}…`, fmt.Sprintf(`{"result":{"expire_at":%d}}`, cfIn(time.Hour)))
+	p.answer(t, `/refresh [Cookie: sid=hush] …"meta":{"m":"hush"}…`,
+		fmt.Sprintf(`{"result":{"expire_at":%d}}`, cfIn(time.Hour)))
 	p.wantRPC(t, s)
 }
 
@@ -287,7 +327,11 @@ hooks: {url: "` + b.url + `", connect: true, timeout: 9s, headers: [X-Token, aut
 	s.send(`{"id":1,"connect":{"token":"1|hush"}}`)
 	b.answer(t, "/connect {…"+bearer+"…", `{"user":"ann","expires_ms":3600000}`)
 	s.want(`…"connected":…"user":"ann"…`)
-	for response, want := range map[string]string{`{"user":"bob"}`: `…"code":403…`, `{}`: `…"code":403…`, `{"user":"ann"}`: `…"refreshed"…`} {
+	for response, want := range map[string]string{
+		`{"user":"bob"}`: `…"code":403…`,
+		`{}`:             `…"code":403…`,
+		`{"user":"ann"}`: `…"refreshed"…`,
+	} {
 		s.send(`{"id":2,"refresh":{"token":"2|hush"}}`)
 		b.answer(t, `/connect {…"Bearer 2|hush"…`, response)
 		s.want(want)

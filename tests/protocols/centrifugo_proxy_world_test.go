@@ -70,7 +70,8 @@ func (b *cfBackend) answer(t *testing.T, pattern, response string) string {
 	select {
 	case r := <-b.requests:
 		r.respond <- response
-		if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), "…", ".*") + "$").MatchString(r.text) {
+		if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), "…", ".*") + "$").
+			MatchString(r.text) {
 			t.Fatalf("the backend got %s\nwant            %s", r.text, pattern)
 		}
 		return r.text
@@ -94,7 +95,11 @@ func startTranslated(t *testing.T, config, dataDir string) *harness.Process {
 	if code != 0 {
 		t.Fatal(notes)
 	}
-	return harness.Start(t, harness.Setup{Config: translated, DataDir: dataDir, Args: []string{"--node.log_level=debug", "--edge.rate_messages=0", "--edge.connect_timeout=1m"}})
+	return harness.Start(t, harness.Setup{
+		Config:  translated,
+		DataDir: dataDir,
+		Args:    []string{"--node.log_level=debug", "--edge.rate_messages=0", "--edge.connect_timeout=1m"},
+	})
 }
 
 // startOriginal starts Centrifugo itself, and returns its address.

@@ -41,7 +41,8 @@ channels: [{pattern: ">", subscribe: app, publish: app, publish_to: channel, cla
 			t.Errorf("recovery: got %s", got)
 		}
 		for _, command := range []string{"history", "presence"} {
-			if s.send(`{"id":5,%q:{"channel":%q}}`, command, channel); isOpen {
+			s.send(`{"id":5,%q:{"channel":%q}}`, command, channel)
+			if isOpen {
 				s.want(`{"id":5,"` + command + `":…`)
 			} else {
 				s.want(`…"code":403…namespace…`)
@@ -55,13 +56,15 @@ func TestCentrifugoTokenRestrictions(t *testing.T) {
 	b := startCFBackend(t)
 	url := cfURL(startTranslated(t, b.config(t), t.TempDir()).Edge)
 	s := dialWith(t, url)
-	s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channels": []string{"chat:a", "unknown:a"}}))
+	s.send(`{"id":1,"connect":{"token":%q}}`,
+		cfToken(jwt.MapClaims{"sub": "ann", "channels": []string{"chat:a", "unknown:a"}}))
 	s.want(`{"id":1,"error":{"code":102,…`)
 	s = dialWith(t, url)
 	s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channels": []string{"chat:a"}}))
 	s.want(`…"subs":{"chat:a":{}}…`)
 	hidden := map[string]any{"presence": map[string]bool{"value": false}}
-	s.send(`{"id":2,"subscribe":{"channel":"news:a","token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channel": "news:a", "override": hidden}))
+	s.send(`{"id":2,"subscribe":{"channel":"news:a","token":%q}}`,
+		cfToken(jwt.MapClaims{"sub": "ann", "channel": "news:a", "override": hidden}))
 	s.want(`…"code":103…override…`)
 }
 

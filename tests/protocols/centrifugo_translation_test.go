@@ -25,9 +25,12 @@ func TestCentrifugoTranslationOnCentrifugo(t *testing.T) {
 	for _, user := range []string{"ann", "", "ann,bob"} {
 		for _, channel := range channels {
 			for _, token := range []string{"", cfToken(jwt.MapClaims{"sub": user, "channel": channel})} {
-				theirs, ours := original.withToken(t, jwt.MapClaims{"sub": user}), translated.withToken(t, jwt.MapClaims{"sub": user})
+				theirs := original.withToken(t, jwt.MapClaims{"sub": user})
+				ours := translated.withToken(t, jwt.MapClaims{"sub": user})
 				isSubscriber := false
-				for _, name := range []string{"publish", "history", "presence", "subscribe", "publish", "history", "presence", "presence_stats"} {
+				for _, name := range []string{
+					"publish", "history", "presence", "subscribe", "publish", "history", "presence", "presence_stats",
+				} {
 					command := fmt.Sprintf(`{"id":2,%q:{"channel":%q,"token":%q,"data":1}}`, name, channel, token)
 					want, got := theirs.succeeds(command), ours.succeeds(command)
 					if got != want && (got || isSubscriber || name == "publish" || name == "subscribe") {
@@ -68,7 +71,8 @@ func drawNamespaces(random *rand.Rand) (config string, channels []string) {
 		if random.IntN(4) == 0 {
 			n["channel_regex"] = "^[aé#n]+$"
 		}
-		if all = append(all, n); i > 0 {
+		all = append(all, n)
+		if i > 0 {
 			n["name"], prefixes = fmt.Sprint("n", i), append(prefixes, fmt.Sprintf("n%d:", i))
 		}
 	}
@@ -99,7 +103,11 @@ func TestCentrifugoTokenOptionsOnCentrifugo(t *testing.T) {
 }
 
 func checkTokenOptions(t *testing.T, address string) {
-	for _, c := range [][3]string{{"shop", "login", `…"subs":{"own:#ann":{}}…`}, {"other", "login", "close 3500 …"}, {"shop", "other", "close 3500 …"}} {
+	for _, c := range [][3]string{
+		{"shop", "login", `…"subs":{"own:#ann":{}}…`},
+		{"other", "login", "close 3500 …"},
+		{"shop", "other", "close 3500 …"},
+	} {
 		s := dialWith(t, cfURL(address))
 		s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "aud": c[0], "iss": c[1]}))
 		s.want(c[2])

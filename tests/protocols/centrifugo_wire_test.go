@@ -33,7 +33,8 @@ func (n *cfNode) dial(t *testing.T, subprotocols ...string) cfSocket {
 		for ticks := time.Tick(time.Second); t.Context().Err() == nil; {
 			select {
 			case <-ticks:
-				_ = conn.WriteControl(websocket.PongMessage, nil, time.Now().Add(time.Second)) // fails once the connection is closed
+				// Fails once the connection is closed.
+				_ = conn.WriteControl(websocket.PongMessage, nil, time.Now().Add(time.Second))
 			case <-t.Context().Done():
 			}
 		}
@@ -92,10 +93,18 @@ var presencePush = regexp.MustCompile(`^\{"push":\{"channel":"[^"]*","(join|leav
 
 func testCentrifugoWire(t *testing.T, n *cfNode) {
 	for name, run := range map[string]func(*testing.T, *cfNode){
-		"malformed": testCFMalformed, "connection tokens": testCFConnectionTokens, "subscription tokens": testCFSubscriptionTokens,
-		"expiry": testCFExpiry, "payloads": testCFPayloads, "declined": testCFDeclined, "lost history": testCFLostHistory,
-		"refreshed channels": testCFRefreshedChannels, "offset 0": testCFOffsetZero, "protobuf by URL": testCFProtobufByURL, "chat": testCFChat,
-		"last message": testCFLastMessage,
+		"malformed":           testCFMalformed,
+		"connection tokens":   testCFConnectionTokens,
+		"subscription tokens": testCFSubscriptionTokens,
+		"expiry":              testCFExpiry,
+		"payloads":            testCFPayloads,
+		"declined":            testCFDeclined,
+		"lost history":        testCFLostHistory,
+		"refreshed channels":  testCFRefreshedChannels,
+		"offset 0":            testCFOffsetZero,
+		"protobuf by URL":     testCFProtobufByURL,
+		"chat":                testCFChat,
+		"last message":        testCFLastMessage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -105,12 +114,21 @@ func testCentrifugoWire(t *testing.T, n *cfNode) {
 }
 
 func testCFMalformed(t *testing.T, n *cfNode) {
-	for _, first := range []string{"", "hello", "null", `[{"id":1,"connect":{}}]`, `{}`, `{"connect":{}}`, `{"id":1,"subscribe":{"channel":"fire:a"}}`, `{"id":"1","connect":{}}`} {
+	for _, first := range []string{
+		"", "hello", "null", `[{"id":1,"connect":{}}]`, `{}`, `{"connect":{}}`,
+		`{"id":1,"subscribe":{"channel":"fire:a"}}`, `{"id":"1","connect":{}}`,
+	} {
 		s := n.dial(t)
 		s.send("%s", first)
 		s.want("close 3501 bad request: …")
 	}
-	for _, later := range []string{`{"id":2,"connect":{}}`, `{"id":2}`, `{"subscribe":{"channel":"fire:a"}}`, `{"id":2,"publish":{"channel":"fire:a","data":boom}}`, strings.Repeat("{}\n", 1025)} {
+	for _, later := range []string{
+		`{"id":2,"connect":{}}`,
+		`{"id":2}`,
+		`{"subscribe":{"channel":"fire:a"}}`,
+		`{"id":2,"publish":{"channel":"fire:a","data":boom}}`,
+		strings.Repeat("{}\n", 1025),
+	} {
 		s := n.open(t, "")
 		s.send("%s", later)
 		s.want("close 3501 bad request: …")
@@ -140,10 +158,16 @@ func testCFLastMessage(t *testing.T, n *cfNode) {
 				s := n.open(t, cfSign(cfSecret, jwt.MapClaims{"sub": user}))
 				s.send(`{"id":2,"subscribe":{"channel":%q}}`, channel)
 				s.want(`{"id":2,"subscribe":…`)
-				removal := map[string]map[string]any{"unsubscribe": {"channels": []string{channel}}, "disconnect": {}, "block": {"for_ms": 1000}}[method]
+				removal := map[string]map[string]any{
+					"unsubscribe": {"channels": []string{channel}},
+					"disconnect":  {},
+					"block":       {"for_ms": 1000},
+				}[method]
 				removal["tenant"], removal["user"] = "demo", user
 				publication := map[string]any{"tenant": "demo", "channel": channel, "data": "bye"}
-				n.call(t, "batch", map[string]any{"commands": []map[string]any{{"publish": publication}, {method: removal}}})
+				n.call(t, "batch", map[string]any{
+					"commands": []map[string]any{{"publish": publication}, {method: removal}},
+				})
 				got := s.next()
 				for got == "{}" {
 					got = s.next()
@@ -160,7 +184,8 @@ func testCFLastMessage(t *testing.T, n *cfNode) {
 }
 
 func testCFConnectionTokens(t *testing.T, n *cfNode) {
-	unsigned, err := jwt.NewWithClaims(jwt.SigningMethodNone, jwt.MapClaims{"sub": "ann"}).SignedString(jwt.UnsafeAllowNoneSignatureType)
+	unsigned, err := jwt.NewWithClaims(jwt.SigningMethodNone, jwt.MapClaims{"sub": "ann"}).
+		SignedString(jwt.UnsafeAllowNoneSignatureType)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +198,12 @@ func testCFConnectionTokens(t *testing.T, n *cfNode) {
 		cfToken(jwt.MapClaims{"sub": "ann", "nbf": cfIn(time.Hour)}),
 		cfSign(cfAuthSecret, jwt.MapClaims{"sub": "ann"}),
 		cfSign(cfAuthSecret, jwt.MapClaims{"sub": "ann", "aud": "other", "exp": cfIn(time.Hour)}),
-		cfSign(cfAuthSecret, jwt.MapClaims{"sub": "ann", "aud": "demo", "exp": cfIn(time.Hour), "channel": "private:a"}),
+		cfSign(cfAuthSecret, jwt.MapClaims{
+			"sub":     "ann",
+			"aud":     "demo",
+			"exp":     cfIn(time.Hour),
+			"channel": "private:a",
+		}),
 	} {
 		s := n.dial(t)
 		s.send(`{"id":1,"connect":{"token":%q}}`, token)
@@ -206,13 +236,21 @@ func testCFSubscriptionTokens(t *testing.T, n *cfNode) {
 		s.send(`{"id":2,"subscribe":{"channel":"private:a","token":%q}}`, token)
 		s.want(fmt.Sprintf(`{"id":2,"error":{"code":%d,…}}`, code))
 	}
-	s.send(`{"id":3,"subscribe":{"channel":"private:a","token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channel": "private:a", "exp": cfIn(time.Hour)}))
+	s.send(`{"id":3,"subscribe":{"channel":"private:a","token":%q}}`,
+		cfToken(jwt.MapClaims{"sub": "ann", "channel": "private:a", "exp": cfIn(time.Hour)}))
 	s.want(`{"id":3,"subscribe":{"expires":true,"ttl":35…}}`)
-	s.send(`{"id":4,"sub_refresh":{"channel":"private:a","token":%q}}`+"\n"+`{"id":5,"sub_refresh":{"channel":"private:a","token":%q}}`,
-		cfToken(jwt.MapClaims{"sub": "bob", "channel": "private:a"}), cfToken(jwt.MapClaims{"sub": "ann", "channel": "private:a"}))
+	s.send(`{"id":4,"sub_refresh":{"channel":"private:a","token":%q}}`+"\n"+
+		`{"id":5,"sub_refresh":{"channel":"private:a","token":%q}}`,
+		cfToken(jwt.MapClaims{"sub": "bob", "channel": "private:a"}),
+		cfToken(jwt.MapClaims{"sub": "ann", "channel": "private:a"}))
 	s.want(`{"id":4,"error":{"code":103,…}}`, `{"id":5,"sub_refresh":{}}`)
 	s.send(`{"id":6,"subscribe":{"channel":"private:own","token":%q}}`,
-		cfSign(cfAuthSecret, jwt.MapClaims{"sub": "ann", "aud": "demo", "exp": cfIn(time.Hour), "hw": map[string]any{"channel": "private:own"}}))
+		cfSign(cfAuthSecret, jwt.MapClaims{
+			"sub": "ann",
+			"aud": "demo",
+			"exp": cfIn(time.Hour),
+			"hw":  map[string]any{"channel": "private:own"},
+		}))
 	s.want(`{"id":6,"subscribe":{"recoverable":true,…}}`)
 }
 
@@ -222,8 +260,10 @@ func testCFExpiry(t *testing.T, n *cfNode) {
 	if got := s.next(); got != "{}" {
 		t.Fatalf("got %s, want a ping", got)
 	}
-	s.send(`{}`+"\n"+`{"id":2,"subscribe":{"channel":"private:expiry","token":%q}}`, cfToken(jwt.MapClaims{"sub": "cyd", "channel": "private:expiry", "exp": cfIn(4 * time.Second)}))
-	s.want(`{"id":2,"subscribe":{"expires":true,…}}`, `{"push":{"channel":"private:expiry","unsubscribe":{"code":2501,"reason":"subscription expired"}}}`)
+	s.send(`{}`+"\n"+`{"id":2,"subscribe":{"channel":"private:expiry","token":%q}}`,
+		cfToken(jwt.MapClaims{"sub": "cyd", "channel": "private:expiry", "exp": cfIn(4 * time.Second)}))
+	s.want(`{"id":2,"subscribe":{"expires":true,…}}`,
+		`{"push":{"channel":"private:expiry","unsubscribe":{"code":2501,"reason":"subscription expired"}}}`)
 	s.send(`{"id":3,"presence":{"channel":"private:expiry"}}`)
 	s.want(`{"id":3,"error":{"code":103,…}}`)
 	n.call(t, "refresh", map[string]any{"user": "cyd", "expires_ms": 1000})
@@ -235,7 +275,13 @@ func testCFPayloads(t *testing.T, n *cfNode) {
 	s := n.open(t, "")
 	s.send(`{"id":2,"subscribe":{"channel":"fire:payloads"}}`)
 	s.want(`{"id":2,"subscribe":{}}`)
-	for data, want := range map[string]string{"{\n \"a\": 1\n}": `{ "a": 1}`, "boom\n": `"boom\n"`, `1},"x":{`: `"1},\"x\":{"`, "\xff\x00": `"/wA="`, "\"\xff\"": `"Iv8i"`} {
+	for data, want := range map[string]string{
+		"{\n \"a\": 1\n}": `{ "a": 1}`,
+		"boom\n":          `"boom\n"`,
+		`1},"x":{`:        `"1},\"x\":{"`,
+		"\xff\x00":        `"/wA="`,
+		"\"\xff\"":        `"Iv8i"`,
+	} {
 		n.call(t, "publish", map[string]any{"channel": "fire:payloads", "data_base64": []byte(data)})
 		s.want(`{"push":{"channel":"fire:payloads","pub":{"data":` + want + `}}}`)
 	}
@@ -269,7 +315,8 @@ func testCFLostHistory(t *testing.T, n *cfNode) {
 	own, byServer := n.open(t, ""), n.dial(t)
 	own.send(`{"id":2,"subscribe":{"channel":"lost:a"}}`)
 	own.want(`{"id":2,"subscribe":{"recoverable":true,…}}`)
-	byServer.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"subs": map[string]any{"lost:a": struct{}{}}}))
+	byServer.send(`{"id":1,"connect":{"token":%q}}`,
+		cfToken(jwt.MapClaims{"subs": map[string]any{"lost:a": struct{}{}}}))
 	byServer.want(`{"id":1,"connect":{…"subs":{"lost:a":{"recoverable":true,…`)
 	n.publish(t, "lost:a", 1)
 	own.want(`{"push":{"channel":"lost:a","pub":{"data":1,"offset":1}}}`)
@@ -293,7 +340,8 @@ func testCFLostHistory(t *testing.T, n *cfNode) {
 	byServer.want(ended, `{"push":{"channel":"lost:a","subscribe":{"recoverable":true,"epoch":"…`)
 	own.want(ended)
 	own.send(`{"id":3,"subscribe":{"channel":"lost:a","recover":true}}`)
-	own.want(`{"id":3,"subscribe":{"recoverable":true,"epoch":"…"…,"positioned":true,"was_recovering":true}}`) // the offset may follow lost:other
+	// The offset may follow lost:other.
+	own.want(`{"id":3,"subscribe":{"recoverable":true,"epoch":"…"…,"positioned":true,"was_recovering":true}}`)
 	n.publish(t, "lost:a", 2)
 	own.want(`{"push":{"channel":"lost:a","pub":{"data":2,…`)
 	byServer.want(`{"push":{"channel":"lost:a","pub":{"data":2,…`)

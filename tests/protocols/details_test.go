@@ -41,9 +41,11 @@ channels:
 func callPusherAPI(t *testing.T, h *harness.Process, app, method, path, body string) string {
 	t.Helper()
 	path = "/apps/" + app + path
-	query := fmt.Sprintf("auth_key=%s&auth_timestamp=%d&auth_version=1.0&body_md5=%x", app, time.Now().Unix(), md5.Sum([]byte(body)))
+	query := fmt.Sprintf("auth_key=%s&auth_timestamp=%d&auth_version=1.0&body_md5=%x",
+		app, time.Now().Unix(), md5.Sum([]byte(body)))
 	signature := (&pusher.App{Secret: app + pusherSecretSuffix}).Sign([]byte(method + "\n" + path + "\n" + query))
-	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+h.Edge+path+"?"+query+"&auth_signature="+signature, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(t.Context(), method,
+		"http://"+h.Edge+path+"?"+query+"&auth_signature="+signature, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,27 +103,35 @@ func testEmptyLists(t *testing.T, n trustNode) {
 	s.send(`{"id":3,"presence":{"channel":"kept:empty"}}`)
 	s.want(`{"id":3,"presence":{"presence":{}}}`)
 	wantParts(t, "presence", n.callCentrifugoAPI("presence", `{"channel":"kept:empty"}`), `"presence":{}`)
-	wantParts(t, "users", callPusherAPI(t, n.Process, "demo", "GET", "/channels/presence-empty/users", ""), `200 {"users":[]}`)
+	wantParts(t, "users",
+		callPusherAPI(t, n.Process, "demo", "GET", "/channels/presence-empty/users", ""), `200 {"users":[]}`)
 	wantParts(t, "channels", callPusherAPI(t, n.Process, "demo", "POST", "/batch_events", `{"batch":[]}`), "200 {}")
 }
 
 func testSubscribeOptions(t *testing.T, n trustNode) {
 	s := (&cfNode{url: "ws://" + n.Edge + "/connection/websocket"}).dial(t)
 	s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(map[string]any{"sub": "cay"}))
-	id := regexp.MustCompile(`"client":"(.+?)"`).FindStringSubmatch(s.want(`{"id":1,"connect":{"client":"…","version":"…`))[1]
+	id := regexp.MustCompile(`"client":"(.+?)"`).FindStringSubmatch(
+		s.want(`{"id":1,"connect":{"client":"…","version":"…`),
+	)[1]
 	for _, c := range []struct{ options, want string }{
 		{`"session":"another","channel":"a"`, ""},
 		{`"session":"another","client":"ID","channel":"b"`, ""},
 		{`"session":"ID","channel":"c","data":{"n":1}`, `{"push":{"channel":"c","subscribe":{"data":{"n":1}}}}`},
-		{`"channel":"kept:d","b64data":"Mg=="`, `{"push":{"channel":"kept:d","subscribe":{"recoverable":true,…"data":2}}}`},
+		{`"channel":"kept:d","b64data":"Mg=="`,
+			`{"push":{"channel":"kept:d","subscribe":{"recoverable":true,…"data":2}}}`},
 		{`"client":"ID","channel":"e"`, `{"push":{"channel":"e","subscribe":{}}}`},
 	} {
-		wantParts(t, c.options, n.callCentrifugoAPI("subscribe", `{"user":"cay",`+strings.ReplaceAll(c.options, "ID", id)+"}"), `{"result":{}}`)
+		wantParts(t, c.options,
+			n.callCentrifugoAPI("subscribe", `{"user":"cay",`+strings.ReplaceAll(c.options, "ID", id)+"}"),
+			`{"result":{}}`)
 		if c.want != "" {
 			s.want(c.want)
 		}
 	}
-	wantParts(t, "large data", n.callCentrifugoAPI("subscribe", `{"user":"cay","channel":"f","data":"`+strings.Repeat("x", 16<<10)+`"}`), `"code":106`)
+	wantParts(t, "large data",
+		n.callCentrifugoAPI("subscribe", `{"user":"cay","channel":"f","data":"`+strings.Repeat("x", 16<<10)+`"}`),
+		`"code":106`)
 }
 
 func testSignatureAndHook(t *testing.T, n trustNode) {
@@ -139,7 +149,8 @@ func testPusherConnections(t *testing.T, n trustNode) {
 	ann.join("presence-a", `{"user_id":"ann"}`)
 	bob.join("presence-b", `{"user_id":"bob"}`)
 	wantParts(t, "connections", callPusherAPI(t, n.Process, "shop", "GET", "/connections", ""), `200 {"connections":2}`)
-	wantParts(t, "terminate", callPusherAPI(t, n.Process, "shop", "POST", "/users/ann/terminate_connections", ""), "200 {}")
+	wantParts(t, "terminate",
+		callPusherAPI(t, n.Process, "shop", "POST", "/users/ann/terminate_connections", ""), "200 {}")
 	ann.want(`"code":4009`)
 	ann.want("close 4009")
 	bob.wantQuiet()
@@ -148,7 +159,10 @@ func testPusherConnections(t *testing.T, n trustNode) {
 // testTriggerRate triggers an event on many more channels than the tenant may publish to per second.
 func testTriggerRate(t *testing.T, n trustNode) {
 	admin := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + n.Admin}})
-	if _, err := admin.PutTenant(testkit.Context(t), "slow", tenants.Settings{Limits: tenants.Limits{MessagesPerSecond: 1}}); err != nil {
+	_, err := admin.PutTenant(testkit.Context(t), "slow", tenants.Settings{
+		Limits: tenants.Limits{MessagesPerSecond: 1},
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	s := connectPusher(t, n.Process, "slow")

@@ -92,7 +92,9 @@ func TestBrokenLink(t *testing.T) {
 	var nodes [3]linkClients
 	for i := range nodes {
 		edge := fmt.Sprintf("%s.%d:8080", v.Subnet, i+1)
-		testkit.Eventually(t, "history is available", func() bool { return publishThrough(t, &harness.Process{Edge: edge}, "kept:ready", "") })
+		testkit.Eventually(t, "history is available", func() bool {
+			return publishThrough(t, &harness.Process{Edge: edge}, "kept:ready", "")
+		})
 		nodes[i] = subscribeAll(t, edge)
 	}
 	bystander, stays, yields := nodes[0], nodes[1], nodes[2]
@@ -164,7 +166,8 @@ func TestBrokenLink(t *testing.T) {
 		joiner.Send(`{"id":%d,"subscribe":{"channel":"room:%d"}}`, i+2, i)
 	}
 	for joins := 0; joins < rooms; {
-		if got := nextText(t, watcher); strings.Contains(got, `"join"`) && strings.Contains(got, connected.Connected.Session) {
+		got := nextText(t, watcher)
+		if strings.Contains(got, `"join"`) && strings.Contains(got, connected.Connected.Session) {
 			joins++
 		}
 	}

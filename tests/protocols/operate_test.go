@@ -33,7 +33,8 @@ pusher:
 	bob.want("member_added", "ann")
 
 	found, err := admin.Sessions(t.Context(), api.SessionQuery{Tenant: "shop", User: "ann"})
-	if err != nil || len(found.Sessions) != 1 || found.Sessions[0].Session != session || found.Sessions[0].Protocol != "pusher" {
+	if err != nil || len(found.Sessions) != 1 || found.Sessions[0].Session != session ||
+		found.Sessions[0].Protocol != "pusher" {
 		t.Errorf("sessions of ann: got %+v, %v, want %s with the protocol pusher", found, err, session)
 	}
 	if s, err := admin.Session(t.Context(), "shop", socket); err != nil || s.Session != session {
@@ -59,7 +60,8 @@ pusher:
 	var history string
 	testkit.Eventually(t, "the journal has the close record", func() bool {
 		a, err := admin.Autopsy(t.Context(), "shop", socket)
-		if history = ""; err == nil {
+		history = ""
+		if err == nil {
 			for _, e := range a.Entries {
 				history += fmt.Sprintf("%s %s %s; ", e.Event, e.Protocol, e.Cause)
 			}

@@ -16,7 +16,11 @@ import (
 // from the pusher-js package spend more than a minute waiting for events that must not arrive.
 func TestPusherClients(t *testing.T) {
 	requireNode(t)
-	h := harness.Start(t, harness.Setup{Command: "dev", Config: "node: {log_format: json}", Args: []string{"--nodes=1"}})
+	h := harness.Start(t, harness.Setup{
+		Command: "dev",
+		Config:  "node: {log_format: json}",
+		Args:    []string{"--nodes=1"},
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	var suites sync.WaitGroup

@@ -35,15 +35,26 @@ func TestPusherProtocol(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: pusherProtocolConfig})
 	for name, test := range map[string]func(*testing.T, *harness.Process){
-		"handshake": testPusherHandshake, "malformed": testPusherMalformed, "signatures": testPusherSignatures, "sign-in": testPusherSignIn,
-		"client events": testPusherClientEvents, "other protocols": testPusherOtherProtocols, "cache": testPusherCache, "flood": testPusherFlood,
+		"handshake":       testPusherHandshake,
+		"malformed":       testPusherMalformed,
+		"signatures":      testPusherSignatures,
+		"sign-in":         testPusherSignIn,
+		"client events":   testPusherClientEvents,
+		"other protocols": testPusherOtherProtocols,
+		"cache":           testPusherCache,
+		"flood":           testPusherFlood,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, h) })
 	}
 }
 
 func testPusherHandshake(t *testing.T, h *harness.Process) {
-	for target, code := range map[string]string{"nobody?protocol=7": "4001", "1": "4001", "shop?protocol=seven": "4006", "shop?protocol=8": "4007"} {
+	for target, code := range map[string]string{
+		"nobody?protocol=7":   "4001",
+		"1":                   "4001",
+		"shop?protocol=seven": "4006",
+		"shop?protocol=8":     "4007",
+	} {
 		s := dialPusher(t, h, target)
 		s.want(`"pusher:error"`, `"code":`+code)
 		s.want("close " + code)
@@ -52,7 +63,8 @@ func testPusherHandshake(t *testing.T, h *harness.Process) {
 	foreign.want(`"code":4009`, "edge.origins")
 	foreign.want("close 4009")
 	dialPusher(t, h, "shop/").want("pusher:connection_established")
-	dialPusher(t, h, "shop?protocol=5&client=java-client").want("pusher:connection_established", `\"activity_timeout\":25`)
+	dialPusher(t, h, "shop?protocol=5&client=java-client").want("pusher:connection_established",
+		`\"activity_timeout\":25`)
 }
 
 func testPusherMalformed(t *testing.T, h *harness.Process) {
@@ -77,14 +89,17 @@ func testPusherMalformed(t *testing.T, h *harness.Process) {
 func testPusherSignatures(t *testing.T, h *harness.Process) {
 	s, other := connectPusher(t, h, "shop"), connectPusher(t, h, "shop")
 	_, blogSignature, _ := strings.Cut(pusherAuth("blog", s.id, "private-a"), ":")
-	for _, auth := range []string{"", "shop:", "shop:zz", pusherAuth("shop", other.id, "private-a"), pusherAuth("shop", s.id, "private-b"),
-		pusherAuth("blog", s.id, "private-a"), "shop:" + blogSignature} {
+	for _, auth := range []string{
+		"", "shop:", "shop:zz", pusherAuth("shop", other.id, "private-a"), pusherAuth("shop", s.id, "private-b"),
+		pusherAuth("blog", s.id, "private-a"), "shop:" + blogSignature,
+	} {
 		s.subscribe("private-a", auth, "")
 		s.wantRefusal("4009", 401)
 	}
 	s.subscribe("private-open", "", "") // the rule does not replace the signature
 	s.wantRefusal("4009", 401)
-	s.subscribe("private-closed", pusherAuth("shop", s.id, "private-closed"), "") // nor does the signature override the rule
+	// Nor does the signature override the rule.
+	s.subscribe("private-closed", pusherAuth("shop", s.id, "private-closed"), "")
 	s.wantRefusal("4009", 403)
 
 	const ann = `{"user_id":"ann"}`
@@ -94,12 +109,17 @@ func testPusherSignatures(t *testing.T, h *harness.Process) {
 	s.wantRefusal("4009", 401)
 	s.subscribe("presence-a:"+ann, pusherAuth("shop", s.id, "presence-a", ann), "")
 	s.wantRefusal("null", 400)
-	for _, data := range []string{`{}`, `{"user_id":true}`, `{"user_id":"ann","user_info":"` + strings.Repeat("x", 1024) + `"}`} {
+	for _, data := range []string{
+		`{}`,
+		`{"user_id":true}`,
+		`{"user_id":"ann","user_info":"` + strings.Repeat("x", 1024) + `"}`,
+	} {
 		s.subscribe("presence-a", pusherAuth("shop", s.id, "presence-a", data), data)
 		s.wantRefusal("null", 400)
 	}
 	for range 2 {
-		if got, want := s.join("presence-a", ann), `{\"count\":1,\"ids\":[\"ann\"],\"hash\":{\"ann\":null}}`; !strings.Contains(got, want) {
+		got, want := s.join("presence-a", ann), `{\"count\":1,\"ids\":[\"ann\"],\"hash\":{\"ann\":null}}`
+		if !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -133,7 +153,11 @@ func testPusherClientEvents(t *testing.T, h *harness.Process) {
 		peer.join(channel, "")
 		blog.join(channel, "")
 	}
-	for channel, reason := range map[string]string{"chat": "only private", "private-encrypted-chat": "only private", "private-open": "not subscribed"} {
+	for channel, reason := range map[string]string{
+		"chat":                   "only private",
+		"private-encrypted-chat": "only private",
+		"private-open":           "not subscribed",
+	} {
 		s.send("client-a", channel, 1)
 		s.want(`"code":4301`, reason)
 	}
@@ -215,7 +239,9 @@ func TestPusherLifecycle(t *testing.T) {
 
 	h.Configure(base + app("blog"))
 	h.Signal(syscall.SIGHUP)
-	testkit.Eventually(t, "the configuration is reloaded", func() bool { return h.Log.Find("configuration reloaded") != nil })
+	testkit.Eventually(t, "the configuration is reloaded", func() bool {
+		return h.Log.Find("configuration reloaded") != nil
+	})
 	shop.want(`"code":4001`)
 	shop.want("close 4001")
 

@@ -66,7 +66,9 @@ func TestPusherAddedWebhook(t *testing.T) {
 
 	h.Configure(fmt.Sprintf(pusherReloadConfig, ", webhook_url: "+backend.URL))
 	h.Signal(syscall.SIGHUP)
-	testkit.Eventually(t, "the configuration is reloaded", func() bool { return h.Log.Find("configuration reloaded") != nil })
+	testkit.Eventually(t, "the configuration is reloaded", func() bool {
+		return h.Log.Find("configuration reloaded") != nil
+	})
 	second := connectPusher(t, h, "shop")
 	second.join("presence-stay", user)
 	want := map[string][]string{"news": {"channel_vacated"}, "presence-leave": {"member_removed", "channel_vacated"}}

@@ -50,14 +50,21 @@ func changeTenant(t *testing.T, h *harness.Process, line string) (app issuedApp)
 // TestProtocolsAtRunTime adds apps and protocols to a cluster that has started without any.
 func TestProtocolsAtRunTime(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Config: runTimeConfig})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  2,
+		Voters: 1,
+		Args:   []string{harness.NoRelays},
+		Config: runTimeConfig,
+	})
 	first, second := c.Nodes[0].Process, c.Nodes[1].Process
 	changeTenant(t, first, "add blog --pusher-id blog --pusher-key blog-key --set pusher.secret=the-secret-of-the-blog")
 	t.Run("libraries", func(t *testing.T) {
 		requireNode(t)
 		receiver := harness.FreeAddresses(t, 1)[0]
-		changeTenant(t, first, "add shop --pusher-id shop --pusher-key shop-key --set pusher.secret=the-secret-of-the-shop "+
-			"--set pusher.client_events=true --set pusher.subscription_count=true --set pusher.webhook_url=http://"+receiver+"/pusher")
+		changeTenant(t, first,
+			"add shop --pusher-id shop --pusher-key shop-key --set pusher.secret=the-secret-of-the-shop "+
+				"--set pusher.client_events=true --set pusher.subscription_count=true --set pusher.webhook_url=http://"+
+				receiver+"/pusher")
 		runNode(t, []string{"EDGES=" + first.Edge + "," + second.Edge, "API=" + second.Edge, "RECEIVER=" + receiver},
 			"--test", "--test-force-exit", "pusher_api.test.js")
 	})
@@ -88,7 +95,8 @@ func testAppLifecycle(t *testing.T, h *harness.Process) {
 	if got := fmt.Sprint(app.Warnings); !strings.Contains(got, "for private-cache-*") {
 		t.Errorf("got the warnings %s, want one about cache channels", got)
 	}
-	if shown, _, _ := runTenant(t, h, "show acme"); !strings.Contains(shown, app.ID) || strings.Contains(shown, app.Secret) {
+	shown, _, _ := runTenant(t, h, "show acme")
+	if !strings.Contains(shown, app.ID) || strings.Contains(shown, app.Secret) {
 		t.Errorf("got %s, want the ID without the secret", shown)
 	}
 	for flags, want := range map[string]string{
@@ -96,7 +104,8 @@ func testAppLifecycle(t *testing.T, h *harness.Process) {
 		"--set pusher.secret=" + app.Secret: "tenant acme has the same Pusher secret",
 		"--set pusher.webhook_url=nats://a": "must be an https or http URL",
 	} {
-		if _, stderr, code := runTenant(t, h, "add copy --pusher "+flags); code == 0 || !strings.Contains(stderr, want) {
+		_, stderr, code := runTenant(t, h, "add copy --pusher "+flags)
+		if code == 0 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: got %q, want %q", flags, stderr, want)
 		}
 	}
@@ -145,11 +154,14 @@ func testCentrifugoReload(t *testing.T, h *harness.Process) {
 	for _, tenant := range []string{"blog", "other", ""} {
 		text, reloads, secret := runTimeConfig, h.Log.Count("configuration reloaded"), cfSecret+tenant
 		if tenant != "" {
-			text += fmt.Sprintf("centrifugo: {tenant: %s, token_secret: %q, api_key: the-key-of-the-tests}", tenant, secret)
+			text += fmt.Sprintf("centrifugo: {tenant: %s, token_secret: %q, api_key: the-key-of-the-tests}",
+				tenant, secret)
 		}
 		h.Configure(text)
 		h.Signal(syscall.SIGHUP)
-		testkit.Eventually(t, "the node has reloaded", func() bool { return h.Log.Count("configuration reloaded") > reloads })
+		testkit.Eventually(t, "the node has reloaded", func() bool {
+			return h.Log.Count("configuration reloaded") > reloads
+		})
 		for open != nil {
 			if _, _, err := open.ReadMessage(); wsclient.CloseCode(err) == 3005 {
 				break
@@ -157,7 +169,8 @@ func testCentrifugoReload(t *testing.T, h *harness.Process) {
 				t.Fatalf("got %v, want close code 3005", err)
 			}
 		}
-		response, err := http.Post("http://"+h.Edge+"/api/info?api_key=the-key-of-the-tests", "application/json", strings.NewReader("{}"))
+		response, err := http.Post("http://"+h.Edge+"/api/info?api_key=the-key-of-the-tests", "application/json",
+			strings.NewReader("{}"))
 		if err != nil {
 			t.Fatal(err)
 		}

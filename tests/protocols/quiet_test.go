@@ -31,7 +31,12 @@ type quietClient func(t *testing.T, n *harness.Node, channel string) (resume fun
 // that it had when the clients subscribed, and while a neighbouring channel exceeds its limit.
 func TestQuietChannels(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Config: quietConfig})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  2,
+		Voters: 1,
+		Args:   []string{harness.NoRelays},
+		Config: quietConfig,
+	})
 	nc := harness.ConnectApp(t, c.NATS.URL())
 	js, err := jetstream.New(nc)
 	if err != nil {
@@ -53,12 +58,17 @@ func TestQuietChannels(t *testing.T) {
 		},
 	} {
 		var checks []func()
-		for protocol, subscribe := range map[string]quietClient{"hawser": subscribeNative, "centrifugo": subscribeCentrifugo} {
+		for protocol, subscribe := range map[string]quietClient{
+			"hawser":     subscribeNative,
+			"centrifugo": subscribeCentrifugo,
+		} {
 			name := "inbox." + limit + "-" + protocol
 			publish(name+"-quiet", "seen")
 			publish(name+"-behind", "seen")
 			first, second := c.Nodes[0], c.Nodes[1]
-			empty, quiet, behind := subscribe(t, first, name+"-empty"), subscribe(t, first, name+"-quiet"), subscribe(t, first, name+"-behind")
+			empty := subscribe(t, first, name+"-empty")
+			quiet := subscribe(t, first, name+"-quiet")
+			behind := subscribe(t, first, name+"-behind")
 			publish(name+"-behind", "removed")
 			checks = append(checks, func() {
 				for _, kind := range []string{"-empty", "-quiet", "-behind"} {
@@ -81,7 +91,9 @@ func TestQuietChannels(t *testing.T) {
 		s.send(`{"id":2,"subscribe":{"channel":"inbox.%s-new","recover":true}}`, limit)
 		s.want(`{"id":2,"subscribe":{…"recovered":true…}}`, `{"push":{…"data":"first"…}}`)
 	}
-	if leader := c.Leader(); leader.Metric("hawser_fabric_history_index_updates_total") == 0 || leader.Metric("hawser_fabric_history_index_skips_total") > 0 {
+	leader := c.Leader()
+	if leader.Metric("hawser_fabric_history_index_updates_total") == 0 ||
+		leader.Metric("hawser_fabric_history_index_skips_total") > 0 {
 		t.Error("the leader must report updates of the index, and no skips")
 	}
 }
@@ -120,7 +132,8 @@ func subscribeCentrifugo(t *testing.T, n *harness.Node, channel string) func(*ha
 		Recovered bool
 	}
 	subscribe := func(s cfSocket, from result) result {
-		s.send(`{"id":2,"subscribe":{"channel":%q,"recover":%t,"epoch":%q,"offset":%d}}`, channel, from.Epoch != "", from.Epoch, from.Offset)
+		s.send(`{"id":2,"subscribe":{"channel":%q,"recover":%t,"epoch":%q,"offset":%d}}`,
+			channel, from.Epoch != "", from.Epoch, from.Offset)
 		text := s.next()
 		for text == "{}" { // a ping
 			text = s.next()

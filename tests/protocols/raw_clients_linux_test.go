@@ -38,7 +38,8 @@ func rawExample(t *testing.T, marker string) string {
 func (n *rawNode) direct(script string, environ []string, actions map[string]func()) {
 	ctx, cancel := context.WithTimeout(n.T.Context(), time.Minute+4*testkit.Patience)
 	defer cancel()
-	clients, log := nodeCommand(ctx, n.T, append(environ, "SOCKET_URL=ws://"+n.Edge+"/ws/demo"), script), new(harness.Log)
+	clients := nodeCommand(ctx, n.T, append(environ, "SOCKET_URL=ws://"+n.Edge+"/ws/demo"), script)
+	log := new(harness.Log)
 	clients.Stderr = log
 	in, _ := clients.StdinPipe()
 	out, _ := clients.StdoutPipe()
@@ -55,8 +56,15 @@ func (n *rawNode) direct(script string, environ []string, actions map[string]fun
 func TestRawClients(t *testing.T) {
 	requireNode(t)
 	t.Parallel()
-	addresses := map[string]string{"buildSchema": pickRawAddress(t, "127.0.0.1"), "BootNotification": pickRawAddress(t, "127.0.0.1")}
-	relocate := strings.NewReplacer("127.0.0.1:3000", addresses["buildSchema"], "127.0.0.1:8000", addresses["BootNotification"], "10s", "5m")
+	addresses := map[string]string{
+		"buildSchema":      pickRawAddress(t, "127.0.0.1"),
+		"BootNotification": pickRawAddress(t, "127.0.0.1"),
+	}
+	relocate := strings.NewReplacer(
+		"127.0.0.1:3000", addresses["buildSchema"],
+		"127.0.0.1:8000", addresses["BootNotification"],
+		"10s", "5m",
+	)
 	n := startRawNode(t, harness.Setup{Config: relocate.Replace(rawExample(t, "login_timeout"))})
 	dir := t.TempDir()
 	modules, err := filepath.Abs("js/node_modules")
@@ -67,7 +75,8 @@ func TestRawClients(t *testing.T) {
 	start := func() {
 		for marker, address := range addresses {
 			_, port, _ := net.SplitHostPort(address)
-			code := strings.NewReplacer("127.0.0.1:8060", n.app, "(3000", "("+port, "(8000", "("+port).Replace(rawExample(t, marker))
+			code := strings.NewReplacer("127.0.0.1:8060", n.app, "(3000", "("+port, "(8000", "("+port).
+				Replace(rawExample(t, marker))
 			backend := nodeCommand(t.Context(), t, nil, "--input-type=module", "--eval", code)
 			backend.Dir, backend.Stderr = dir, t.Output()
 			n.must(backend.Start())
@@ -91,14 +100,16 @@ func TestRawClients(t *testing.T) {
 	}
 	start()
 	defer stop()
-	n.direct("raw_clients.js", []string{"GRAPHQL_URL=http://" + addresses["buildSchema"], "TABLES=" + filepath.Join(dir, "tables.json")}, map[string]func(){
-		"start":      start,
-		"stop":       stop,
-		"wait":       func() { n.awaitMetric("hawser_edge_raw_waiting_messages", 3) },
-		"upgrade":    func() { n.upgrade(4, 0) },
-		"reset":      func() { callAPI("Reset") },
-		"disconnect": func() { callAPI("/v1/disconnect") },
-	})
+	n.direct("raw_clients.js",
+		[]string{"GRAPHQL_URL=http://" + addresses["buildSchema"], "TABLES=" + filepath.Join(dir, "tables.json")},
+		map[string]func(){
+			"start":      start,
+			"stop":       stop,
+			"wait":       func() { n.awaitMetric("hawser_edge_raw_waiting_messages", 3) },
+			"upgrade":    func() { n.upgrade(4, 0) },
+			"reset":      func() { callAPI("Reset") },
+			"disconnect": func() { callAPI("/v1/disconnect") },
+		})
 }
 
 // TestRawHeartbeatClients runs the clients of tRPC, Action Cable and STOMP with the manual's
@@ -107,7 +118,9 @@ func TestRawHeartbeatClients(t *testing.T) {
 	requireNode(t)
 	t.Parallel()
 	address := pickRawAddress(t, "127.0.0.1")
-	n := startRawNode(t, harness.Setup{Config: strings.ReplaceAll(rawExample(t, "auto_replies"), "127.0.0.1:3000", address)})
+	n := startRawNode(t, harness.Setup{
+		Config: strings.ReplaceAll(rawExample(t, "auto_replies"), "127.0.0.1:3000", address),
+	})
 	var backend *http.Server
 	start := func() {
 		listener, err := net.Listen("tcp", address)

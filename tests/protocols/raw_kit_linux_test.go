@@ -177,7 +177,8 @@ func (n *rawNode) upgrade(carried, closed int) {
 	n.T.Helper()
 	stdout, stderr, _ := harness.Run(n.T, nil, "node", "upgrade", "--admin=http://"+n.Admin, "--output=json")
 	var u api.Upgrade
-	if json.Unmarshal([]byte(stdout), &u) != nil || u.State != api.UpgradeDone || u.Carried != carried || u.Closed != closed {
+	if json.Unmarshal([]byte(stdout), &u) != nil || u.State != api.UpgradeDone ||
+		u.Carried != carried || u.Closed != closed {
 		n.T.Fatalf("upgrade: %s%s; want %d carried and %d closed", stdout, stderr, carried, closed)
 	}
 	testkit.Eventually(n.T, "the node is ready", n.Ready)

@@ -53,8 +53,10 @@ func TestRawWebhooksAndShutdown(t *testing.T) {
 		events.Store(strings.TrimSpace(e.Type+" "+e.Data.User+" "+e.Data.Cause), true)
 	}))
 	t.Cleanup(receiver.Close)
-	n := startRawNode(t, harness.Setup{Config: fmt.Sprintf(rawConfig+"webhooks: [{name: app, url: %q, secrets: [whsec_%s]}]",
-		startRawBackend(t).URL, receiver.URL, strings.Repeat("YWJj", 11))})
+	n := startRawNode(t, harness.Setup{
+		Config: fmt.Sprintf(rawConfig+"webhooks: [{name: app, url: %q, secrets: [whsec_%s]}]",
+			startRawBackend(t).URL, receiver.URL, strings.Repeat("YWJj", 11)),
+	})
 	testkit.Eventually(t, "the webhook has started", func() bool {
 		n.open("demo/text", `{"user":"probe"}`).Close()
 		_, ok := events.Load("session.opened probe")
@@ -79,12 +81,14 @@ func TestRawOverHTTP3(t *testing.T) {
 	files := peertest.NewCA(t).Files(t, "edge")
 	n, _ := startRaw(t, "--edge.http3=on", "--edge.tls_cert_file="+files.Cert, "--edge.tls_key_file="+files.Key)
 	ctx := testkit.Context(t)
-	conn, err := quic.DialAddr(ctx, n.Edge, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil)
+	conn, err := quic.DialAddr(ctx, n.Edge,
+		&tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil)
 	n.must(err)
 	defer conn.CloseWithError(0, "")
 	client := new(http3.Transport).NewClientConn(conn)
 	open := func(decision string, want int) io.ReadWriter {
-		request, err := http.NewRequest(http.MethodConnect, "https://"+n.Edge+"/ws/demo/text?"+url.QueryEscape(decision), nil)
+		request, err := http.NewRequest(http.MethodConnect,
+			"https://"+n.Edge+"/ws/demo/text?"+url.QueryEscape(decision), nil)
 		n.must(err)
 		request.Proto = "websocket"
 		request.Header.Set("Sec-WebSocket-Version", "13")
@@ -93,7 +97,8 @@ func TestRawOverHTTP3(t *testing.T) {
 		n.must(stream.SetDeadline(time.Now().Add(testkit.Patience)))
 		n.must(stream.SendRequestHeader(request))
 		response, err := stream.ReadResponse()
-		if n.must(err); response.StatusCode != want {
+		n.must(err)
+		if response.StatusCode != want {
 			t.Fatalf("the decision %s gives status %d, want %d", decision, response.StatusCode, want)
 		}
 		return stream

@@ -34,7 +34,12 @@ func startRaw(t *testing.T, args ...string) (*rawNode, *rawBackend) {
 // TestRawEngines covers each way in which a node reads a socket.
 func TestRawEngines(t *testing.T) {
 	t.Parallel()
-	for name, version := range map[string]uint16{"poll": 0, "goroutine": 0, "TLS 1.2": tls.VersionTLS12, "TLS 1.3": tls.VersionTLS13} {
+	for name, version := range map[string]uint16{
+		"poll":      0,
+		"goroutine": 0,
+		"TLS 1.2":   tls.VersionTLS12,
+		"TLS 1.3":   tls.VersionTLS13,
+	} {
 		t.Run(name, func(t *testing.T) {
 			args := []string{"--edge.engine=" + name}
 			if version != 0 {
@@ -83,12 +88,14 @@ func checkRawGreetings(n *rawNode) {
 	s.want("hello", "binary hi", "first")
 	n.call("disconnect", `{"tenant":"demo","user":"greeted","code":4403,"reason":"Forbidden"}`)
 	s.want("close 4403 Forbidden")
-	n.open("demo/text", `{"replies":[{"text":"no"}],"close":{"code":4401,"reason":"Unauthorized"}}`).want("no", "close 4401 Unauthorized")
+	n.open("demo/text", `{"replies":[{"text":"no"}],"close":{"code":4401,"reason":"Unauthorized"}}`).
+		want("no", "close 4401 Unauthorized")
 	n.open("demo/text", `{"close":{}}`).want("close 1000 ")
 }
 
 func checkRawPayloads(n *rawNode) {
-	s, binary := n.open("demo/text", `{"user":"bob","context":"first:","channels":["news.a","plain"]}`), n.open("demo/binary", `{"user":"bob"}`)
+	s := n.open("demo/text", `{"user":"bob","context":"first:","channels":["news.a","plain"]}`)
+	binary := n.open("demo/binary", `{"user":"bob"}`)
 	s.say("a", `{"context":"","subscribe":["bytes"]}`, "").want("first:a", "")
 	binary.say("ready").want("ready")
 	for _, payload := range []string{"", "42", "\xff"} {
@@ -109,7 +116,8 @@ func checkRawPayloads(n *rawNode) {
 	n.call("send", `{"tenant":"demo","user":"bob","data":[2]}`)
 	s.want("[2]")
 	binary.want("binary [2]")
-	s.say(`{"replies":[{"text":"last"}],"close":{"code":4000,"reason":"bye"}}`, "ignored").want("last", "close 4000 bye")
+	s.say(`{"replies":[{"text":"last"}],"close":{"code":4000,"reason":"bye"}}`, "ignored").
+		want("last", "close 4000 bye")
 }
 
 func checkRawOutage(n *rawNode, b *rawBackend) {
@@ -134,10 +142,13 @@ func checkRawOutage(n *rawNode, b *rawBackend) {
 	n.awaitMetric("hawser_edge_raw_waiting_bytes", 0)
 	n.awaitMetric("hawser_edge_raw_paused_connections", 0)
 	if len(b.idsOf("farewell")) != 1 || len(b.idsOf("ignored")) != 0 {
-		n.T.Errorf("got the calls %q after a client's close and %q after the backend's, want one and none", b.idsOf("farewell"), b.idsOf("ignored"))
+		n.T.Errorf("got the calls %q after a client's close and %q after the backend's, want one and none",
+			b.idsOf("farewell"), b.idsOf("ignored"))
 	}
 	n.open("demo/text", "").say("at once").Close()
-	testkit.Eventually(n.T, "a message that directly follows the handshake arrives", func() bool { return len(b.idsOf("at once")) == 1 })
+	testkit.Eventually(n.T, "a message that directly follows the handshake arrives", func() bool {
+		return len(b.idsOf("at once")) == 1
+	})
 }
 
 // TestRawLargeReplies sends a greeting and consecutive responses that exceed the outbox limit.
@@ -178,7 +189,8 @@ func TestRawBadResponses(t *testing.T) {
 		s.want(want)
 	}
 	session, _, _ := strings.Cut(b.idsOf("hello")[0], ":")
-	if stdout, stderr, _ := harness.Run(t, nil, "session", "get", "demo", session, "--admin=http://"+n.Admin); !strings.Contains(stdout, "the database is busy") {
+	stdout, stderr, _ := harness.Run(t, nil, "session", "get", "demo", session, "--admin=http://"+n.Admin)
+	if !strings.Contains(stdout, "the database is busy") {
 		t.Errorf("hawser session get does not show the failed calls:\n%s%s", stdout, stderr)
 	}
 }
@@ -190,7 +202,8 @@ func TestRawLimits(t *testing.T) {
 	admin := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + n.Admin}})
 	_, err := admin.AddTenant(t.Context(), "stalled", nil)
 	n.must(err)
-	_, err = admin.PatchTenant(t.Context(), "stalled", json.RawMessage(fmt.Sprintf(`{"hooks":{"url":%q,"connect":true}}`, own.URL)))
+	_, err = admin.PatchTenant(t.Context(), "stalled",
+		json.RawMessage(fmt.Sprintf(`{"hooks":{"url":%q,"connect":true}}`, own.URL)))
 	n.must(err)
 	var stalled []rawSocket
 	for _, decision := range numberedTexts(`{"user":"u%d"}`, 150) {
@@ -231,7 +244,8 @@ func TestRawLimits(t *testing.T) {
 
 // checkRawRestriction checks that the channel list of the path "binary" still applies.
 func checkRawRestriction(s rawSocket) {
-	s.say(`{"subscribe":["news.a"]}`, "allowed", `{"subscribe":["news.b"]}`, "forbidden").want("allowed", "close 1011 internal")
+	s.say(`{"subscribe":["news.a"]}`, "allowed", `{"subscribe":["news.b"]}`, "forbidden").
+		want("allowed", "close 1011 internal")
 }
 
 func TestRawPauseOutlastsPongTimeout(t *testing.T) {
@@ -319,12 +333,18 @@ func TestRawOverGRPC(t *testing.T) {
 	t.Parallel()
 	const login, message = "/hawser.app.v1.Hooks/Connect", "/hawser.app.v1.Hooks/Message"
 	mux := http.NewServeMux()
-	mux.Handle(login, connect.NewUnaryHandlerSimple(login, func(_ context.Context, m *appv1.ConnectHook) (*appv1.ConnectDecision, error) {
-		return &appv1.ConnectDecision{Context: m.Query}, nil
-	}))
-	mux.Handle(message, connect.NewUnaryHandlerSimple(message, func(_ context.Context, m *appv1.MessageHook) (*appv1.MessageAnswer, error) {
-		return &appv1.MessageAnswer{Replies: []*appv1.MessageAnswer_Reply{{Payload: &appv1.MessageAnswer_Reply_Text{Text: m.Context + m.GetText()}}}}, nil
-	}))
+	mux.Handle(login, connect.NewUnaryHandlerSimple(login,
+		func(_ context.Context, m *appv1.ConnectHook) (*appv1.ConnectDecision, error) {
+			return &appv1.ConnectDecision{Context: m.Query}, nil
+		}))
+	mux.Handle(message, connect.NewUnaryHandlerSimple(message,
+		func(_ context.Context, m *appv1.MessageHook) (*appv1.MessageAnswer, error) {
+			return &appv1.MessageAnswer{
+				Replies: []*appv1.MessageAnswer_Reply{{
+					Payload: &appv1.MessageAnswer_Reply_Text{Text: m.Context + m.GetText()},
+				}},
+			}, nil
+		}))
 	server := httptest.NewUnstartedServer(mux)
 	server.Config.Protocols = new(http.Protocols)
 	server.Config.Protocols.SetUnencryptedHTTP2(true)
@@ -340,7 +360,8 @@ func TestRawIdleMemory(t *testing.T) {
 	const conns = 1500
 	harness.NeedFiles(t, 4*conns+1000) // the connections of both nodes stay open until the end
 	measure := func(path string, open func(*rawNode, string)) float64 {
-		n, _ := startRaw(t, "--edge.ping_interval=10m", "--admin.pprof", "--journal.mode=off") // the journal would add the caches of NATS
+		// The journal would add the caches of NATS.
+		n, _ := startRaw(t, "--edge.ping_interval=10m", "--admin.pprof", "--journal.mode=off")
 		var heap [2]float64
 		for i := range heap { // the first round fills the pools and the caches
 			for range conns {
@@ -352,7 +373,8 @@ func TestRawIdleMemory(t *testing.T) {
 		return (heap[1] - heap[0]) / conns
 	}
 	native := func(n *rawNode, path string) {
-		s := n.open(path, "", "hawser.v1.json").say(`{"id":1,"connect":{}}`, `{"id":2,"subscribe":{"channel":"news.a"}}`)
+		s := n.open(path, "", "hawser.v1.json").say(`{"id":1,"connect":{}}`,
+			`{"id":2,"subscribe":{"channel":"news.a"}}`)
 		for range 2 {
 			_, _, err := s.ReadMessage()
 			n.must(err)

@@ -34,7 +34,8 @@ func (s rawSocket) logIn(user string) rawSocket {
 func (n *rawNode) sendWhenKnown(user, data string) {
 	n.T.Helper()
 	testkit.Eventually(n.T, "a direct message is delivered to "+user, func() bool {
-		return strings.Contains(n.call("send", fmt.Sprintf(`{"tenant":"demo","user":%q,"data":%s}`, user, data)), `"delivered":true`)
+		return strings.Contains(n.call("send", fmt.Sprintf(`{"tenant":"demo","user":%q,"data":%s}`, user, data)),
+			`"delivered":true`)
 	})
 }
 
@@ -49,14 +50,17 @@ func TestRawLoginByMessage(t *testing.T) {
 	ann.say("whoami").want("1", "user ann")
 	other.want("2")
 
-	other.say(`{"user":"ann","replies":[{"text":"welcome"}]}`).want("close 1008 the connection already has a different user")
+	other.say(`{"user":"ann","replies":[{"text":"welcome"}]}`).
+		want("close 1008 the connection already has a different user")
 	second, third := n.openAnonymous("demo/text").logIn("ann"), n.openAnonymous("demo/text").logIn("ann")
 	ann.want("close 1008 session_limit")
-	n.open("demo/text", `{"user":"ann","close":{"code":4000}}`).want("close 4000 ") // opens no session, so it evicts none
+	// Opens no session, so it evicts none.
+	n.open("demo/text", `{"user":"ann","close":{"code":4000}}`).want("close 4000 ")
 	n.call("block", `{"tenant":"demo","user":"ann","for_ms":600000}`)
 	second.want("close 1008 forbidden")
 	third.want("close 1008 forbidden")
-	n.openAnonymous("demo/text").say(`{"user":"ann","subscribe":["news.a"],"replies":[{"text":"welcome"}]}`).want("close 1008 forbidden")
+	n.openAnonymous("demo/text").say(`{"user":"ann","subscribe":["news.a"],"replies":[{"text":"welcome"}]}`).
+		want("close 1008 forbidden")
 
 	const login = `{"user":"eve","replies":[{"text":"welcome"}]}`
 	eve := n.openAnonymous("demo/text")
@@ -74,7 +78,8 @@ func TestRawLoginByMessage(t *testing.T) {
 func TestRawLoginByMessageExpires(t *testing.T) {
 	t.Parallel()
 	n, _ := startRaw(t)
-	extended := n.openAnonymous("demo/text").say(`{"user":"bob","expires_ms":5000}`, `{"user":"bob","expires_ms":600000}`).logIn("bob")
+	extended := n.openAnonymous("demo/text").say(`{"user":"bob","expires_ms":5000}`,
+		`{"user":"bob","expires_ms":600000}`).logIn("bob")
 	n.openAnonymous("demo/text").say(`{"user":"ann","expires_ms":6000}`).logIn("ann").want("close 1013 token_expired")
 	extended.say("whoami").want("user bob")
 }
@@ -106,12 +111,18 @@ paths:
 		t.Errorf("a client of hawser's own protocol without a token got %s, want error 401", got)
 	}
 
-	for origin, want := range map[string]int{"https://code.example.com/someone/Library": 101, "device": 101, "https://code.example.com": 403, "null": 403} {
+	for origin, want := range map[string]int{
+		"https://code.example.com/someone/Library": 101,
+		"device":                   101,
+		"https://code.example.com": 403,
+		"null":                     403,
+	} {
 		n.header = http.Header{"Origin": {origin}}
 		wantStatus("demo/a", want)
 		wantStatus("demo/home", 403)
 	}
-	n.header = http.Header{"Authorization": {"Bearer eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJqIn0.c2ln"}} // a JWT of another issuer
+	// A JWT of another issuer.
+	n.header = http.Header{"Authorization": {"Bearer eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJqIn0.c2ln"}}
 	wantStatus("demo/a", 401)
 	n.header = nil
 
@@ -142,7 +153,8 @@ paths:
 	admin := harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + n.Admin}})
 	_, err := admin.AddTenant(t.Context(), "own", nil)
 	n.must(err)
-	_, err = admin.PatchTenant(t.Context(), "own", json.RawMessage(fmt.Sprintf(`{"hooks":{"url":%q,"connect":true}}`, b.URL)))
+	_, err = admin.PatchTenant(t.Context(), "own",
+		json.RawMessage(fmt.Sprintf(`{"hooks":{"url":%q,"connect":true}}`, b.URL)))
 	n.must(err)
 	n.open("own/a", "").say("private").want("private")
 	if len(a.idsOf("private")) != 0 {
@@ -155,7 +167,9 @@ func TestRawPathHooksRenew(t *testing.T) {
 	t.Parallel()
 	b := startRawBackend(t)
 	b.decision.Store(new(`{"expires_ms":16000,"replies":[{"text":"hello"}]}`))
-	n := startRawNode(t, harness.Setup{Config: fmt.Sprintf(`{edge: {ping_interval: 4m}, paths: [{path: a, raw: text, hooks: %q}]}`, b.URL)})
+	n := startRawNode(t, harness.Setup{
+		Config: fmt.Sprintf(`{edge: {ping_interval: 4m}, paths: [{path: a, raw: text, hooks: %q}]}`, b.URL),
+	})
 	s := n.open("demo/a", "")
 	s.want("hello")
 	s.logIn("ann")
@@ -177,11 +191,15 @@ func startRawPair(t *testing.T, binary string) (first, second *rawNode) {
 		Config: fmt.Sprintf(rawConfig+"auth: {resume_secret: %q}", startRawBackend(t).URL, harness.Secret),
 		Own: func(n *harness.Node) []string {
 			apps[n.ID] = pickRawAddress(t, n.Host)
-			return []string{"--applications.listen=" + apps[n.ID], "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")}
+			return []string{
+				"--applications.listen=" + apps[n.ID],
+				"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+			}
 		},
 		Binary: func(n *harness.Node) string { return map[string]string{"n1": binary}[n.ID] },
 	})
-	return &rawNode{Process: c.Nodes[0].Process, app: apps["n1"]}, &rawNode{Process: c.Nodes[1].Process, app: apps["n2"]}
+	return &rawNode{Process: c.Nodes[0].Process, app: apps["n1"]},
+		&rawNode{Process: c.Nodes[1].Process, app: apps["n2"]}
 }
 
 // TestRawLoginInCluster uses the API of one node for the clients of another.
@@ -196,7 +214,8 @@ func TestRawLoginInCluster(t *testing.T) {
 	var listed struct{ Sessions []struct{ Session string } }
 	api.must(json.Unmarshal([]byte(api.call("sessions", `{"tenant":"demo","user":"ann"}`)), &listed))
 	for _, s := range listed.Sessions {
-		api.call("disconnect", fmt.Sprintf(`{"tenant":"demo","session":%q,"reason":%q}`, s.Session, strings.Repeat("é", 100)))
+		api.call("disconnect",
+			fmt.Sprintf(`{"tenant":"demo","session":%q,"reason":%q}`, s.Session, strings.Repeat("é", 100)))
 	}
 	first.want("close 1008 " + strings.Repeat("é", 61))
 	second.want("close 1008 " + strings.Repeat("é", 61))
@@ -228,7 +247,9 @@ edge: {ping_interval: 4m}`
 	b := startRawBackend(t)
 	n := startRawNode(t, harness.Setup{Config: fmt.Sprintf(format, b.URL, "old", "1h")})
 	beat, mqtt := n.open("demo/beat", ""), n.open("demo/mqtt", "")
-	anonymous, late, named := n.openAnonymous("demo/login"), n.openAnonymous("demo/login").logIn("bob"), n.open("demo/login", "")
+	anonymous := n.openAnonymous("demo/login")
+	late := n.openAnonymous("demo/login").logIn("bob")
+	named := n.open("demo/login", "")
 	beat.want("old")
 	b.isDown.Store(true)
 	mqtt.say("waiting")

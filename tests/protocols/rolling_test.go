@@ -51,7 +51,11 @@ func TestRollingRestart(t *testing.T) {
 	requireNode(t)
 	t.Parallel()
 	harness.NeedFiles(t, 4096)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: rollingConfig, Args: []string{"--edge.presence_grace=1h"}})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Config: rollingConfig,
+		Args:   []string{"--edge.presence_grace=1h"},
+	})
 	front := startBalancer(t, c)
 	clients := startRollingClients(t, front, rollingClients, time.Hour)
 	clients.awaitReady(0)
@@ -140,7 +144,8 @@ func checkDrainTime(t *testing.T, node string, hosted int, log *harness.Log) {
 		}
 		return at
 	}
-	if took, least := timeOf("drained").Sub(timeOf("draining")), time.Duration(hosted)*15*time.Millisecond; took < least {
+	took, least := timeOf("drained").Sub(timeOf("draining")), time.Duration(hosted)*15*time.Millisecond
+	if took < least {
 		t.Errorf("%s closed %d connections in %v, want at least %v", node, hosted, took, least)
 	}
 }
@@ -182,7 +187,8 @@ func awaitRooms(t *testing.T, front string, clients, closed int) {
 		}
 		return len(complete) == rooms && sessions == 2*clients+closed
 	}) {
-		t.Fatalf("want %d users in each room and %d sessions in total, got %d in %s", rollingRoom, 2*clients+closed, sessions, response)
+		t.Fatalf("want %d users in each room and %d sessions in total, got %d in %s",
+			rollingRoom, 2*clients+closed, sessions, response)
 	}
 }
 
@@ -196,8 +202,14 @@ type rollingReport struct {
 }
 
 func (r rollingReport) String() string {
-	return fmt.Sprintf("Centrifugo %+v, Pusher %+v, %d closes, %d recoveries; the clients' process stalled for up to %d ms",
-		r.Centrifugo, r.Pusher, len(r.Closes), r.Recoveries, r.LongestStallMs)
+	return fmt.Sprintf(
+		"Centrifugo %+v, Pusher %+v, %d closes, %d recoveries; the clients' process stalled for up to %d ms",
+		r.Centrifugo,
+		r.Pusher,
+		len(r.Closes),
+		r.Recoveries,
+		r.LongestStallMs,
+	)
 }
 
 // rollingProcess is the Node.js process that runs the clients.
@@ -212,8 +224,15 @@ type rollingProcess struct {
 func startRollingClients(t *testing.T, front string, count int, grace time.Duration) *rollingProcess {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(front)
-	command := nodeCommand(t.Context(), t, []string{"HOST=" + host, "PORT=" + port, "SECRET=" + rollingSecret,
-		fmt.Sprint("CLIENTS=", count), fmt.Sprint("GRACE_MS=", grace.Milliseconds()), fmt.Sprint("ROOM_SIZE=", rollingRoom)}, "rolling.js")
+	command := nodeCommand(t.Context(), t, []string{
+		"HOST=" + host,
+		"PORT=" + port,
+		"SECRET=" + rollingSecret,
+		fmt.Sprint("CLIENTS=", count),
+		fmt.Sprint("GRACE_MS=", grace.Milliseconds()),
+		fmt.Sprint("ROOM_SIZE=", rollingRoom),
+	},
+		"rolling.js")
 	input, err := command.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -291,7 +310,9 @@ func startFeed(t *testing.T, front string) *steadyFeed {
 func publishUntilStored(ctx context.Context, front, channel string, n int) {
 	body := fmt.Sprintf(`{"channel":%q,"data":{"n":%d},"idempotency_key":"%[2]d"}`, channel, n)
 	testkit.PollFor(rollingPatience, func() bool { // if it gives up, the clients report the missing number
-		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+front+"/api/publish", strings.NewReader(body)) // the URL is valid
+		// The URL is valid.
+		request, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+front+"/api/publish",
+			strings.NewReader(body))
 		request.Header.Set("X-API-Key", serverAPIKey)
 		request.Header.Set("X-Centrifugo-Error-Mode", "transport")
 		response, err := harness.Web.Do(request)

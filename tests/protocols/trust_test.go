@@ -63,18 +63,30 @@ func TestTrustAcrossProtocols(t *testing.T) {
 		webhooks <- string(body)
 	}))
 	t.Cleanup(backend.Close)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Config: fmt.Sprintf(trustConfig, backend.URL)})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  2,
+		Voters: 1,
+		Args:   []string{harness.NoRelays},
+		Config: fmt.Sprintf(trustConfig, backend.URL),
+	})
 	for _, n := range c.Nodes {
 		testkit.Eventually(t, "the history is available", func() bool {
-			return strings.Contains(trustNode{n.Process, t}.callCentrifugoAPI("history", `{"channel":"private-cache-ready"}`), `"epoch"`)
+			return strings.Contains(
+				trustNode{n.Process, t}.callCentrifugoAPI("history", `{"channel":"private-cache-ready"}`),
+				`"epoch"`,
+			)
 		})
 	}
 	for name, test := range map[string]func(t *testing.T, near, far trustNode){
-		"publications": testPublicationOrigins, "members": testMemberOrigins, "backend channels": testBackendOnlyChannels,
+		"publications":     testPublicationOrigins,
+		"members":          testMemberOrigins,
+		"backend channels": testBackendOnlyChannels,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, trustNode{c.Nodes[0].Process, t}, trustNode{c.Nodes[1].Process, t}) })
 	}
-	testkit.Eventually(t, "the Pusher client's two events have reached the webhook", func() bool { return len(webhooks) >= 2 })
+	testkit.Eventually(t, "the Pusher client's two events have reached the webhook", func() bool {
+		return len(webhooks) >= 2
+	})
 	for len(webhooks) > 0 {
 		wantParts(t, "webhook", <-webhooks, `"name":"client_event"`, `-pusher","event":"client-OrderShipped"`)
 	}
@@ -117,12 +129,14 @@ func testPublicationOrigins(t *testing.T, near, far trustNode) {
 		}, "message", noInfo},
 	} {
 		for _, channel := range []string{"private-" + sender.name, "private-cache-" + sender.name} {
-			stored, event := strings.Contains(channel, "cache"), fmt.Sprintf(`{"event":%q,"channel":%q,"data":"17"}`, sender.event, channel)
+			stored := strings.Contains(channel, "cache")
+			event := fmt.Sprintf(`{"event":%q,"channel":%q,"data":"17"}`, sender.event, channel)
 			var checks []func()
 			for _, n := range []trustNode{near, far} {
 				native, pusher, centrifugo := n.native("ann"), n.pusher(), n.centrifugo("ann")
 				native.Subscribe(channel)
-				if pusher.join(channel, ""); stored {
+				pusher.join(channel, "")
+				if stored {
 					pusher.want("pusher:cache_miss")
 				}
 				centrifugo.send(`{"id":2,"subscribe":{"channel":%q}}`, channel)
@@ -148,8 +162,11 @@ func testPublicationOrigins(t *testing.T, near, far trustNode) {
 			centrifugo.send(`{"id":2,"history":{"channel":%q,"limit":10}}`, channel)
 			wantParts(t, "history of "+channel, centrifugo.want(`{"id":2,…"data":17…`), sender.info)
 			centrifugo.send(`{"id":3,"subscribe":{"channel":%q,"recover":true}}`, channel)
-			wantParts(t, "recovery of "+channel, centrifugo.want(`{"id":3,"subscribe":…`, `{"push":…"data":17…`), sender.info)
-			wantParts(t, "API history of "+channel, far.callCentrifugoAPI("history", fmt.Sprintf(`{"channel":%q,"limit":10}`, channel)), `"data":17`, sender.info)
+			wantParts(t, "recovery of "+channel,
+				centrifugo.want(`{"id":3,"subscribe":…`, `{"push":…"data":17…`), sender.info)
+			wantParts(t, "API history of "+channel,
+				far.callCentrifugoAPI("history", fmt.Sprintf(`{"channel":%q,"limit":10}`, channel)),
+				`"data":17`, sender.info)
 		}
 	}
 }
@@ -167,8 +184,13 @@ func testMemberOrigins(t *testing.T, near, far trustNode) {
 			near.pusher().join(channel, `{"user_id":"bob","user_info":{"name":"signed"}}`)
 		}, "signed", `"chan_info":{"name":"signed"}`},
 		{"centrifugo", func(channel string) {
-			token := cfToken(jwt.MapClaims{"sub": "bob", "channel": channel, "info": map[string]string{"name": "signed"}})
-			near.centrifugo("bob").send(`{"id":2,"subscribe":{"channel":%q,"token":%q,"data":{"name":"chosen"}}}`, channel, token)
+			token := cfToken(jwt.MapClaims{
+				"sub":     "bob",
+				"channel": channel,
+				"info":    map[string]string{"name": "signed"},
+			})
+			near.centrifugo("bob").send(`{"id":2,"subscribe":{"channel":%q,"token":%q,"data":{"name":"chosen"}}}`,
+				channel, token)
 		}, "signed", `"chan_info":{"name":"signed"}`},
 	} {
 		channel, data := "presence-"+member.name, fmt.Sprintf(`"data":{"name":%q}`, member.data)
@@ -188,14 +210,17 @@ func testMemberOrigins(t *testing.T, near, far trustNode) {
 
 		member.join(channel)
 		pusher.want("member_added", `\"user_id\":\"bob\",\"user_info\":{\"name\":\"signed\"}`)
-		wantParts(t, channel, aboutBob(func() string { return centrifugo.want("…") }), `"join"`, member.chanInfo, "!chosen")
+		wantParts(t, channel, aboutBob(func() string { return centrifugo.want("…") }), `"join"`,
+			member.chanInfo, "!chosen")
 		wantParts(t, channel, aboutBob(func() string { return native.Next().Text }), data, "!unsigned")
 
 		native.Send(`{"id":3,"presence":{"channel":%q}}`, channel)
 		wantParts(t, channel, aboutBob(func() string { return native.Next().Text }), data, "!unsigned")
 		centrifugo.send(`{"id":3,"presence":{"channel":%q}}`, channel)
-		wantParts(t, channel, aboutBob(func() string { return centrifugo.want("…") }), `"presence"`, member.chanInfo, "!chosen")
-		wantParts(t, channel, far.callCentrifugoAPI("presence", fmt.Sprintf(`{"channel":%q}`, channel)), `"bob"`, member.chanInfo, "!chosen")
+		wantParts(t, channel, aboutBob(func() string { return centrifugo.want("…") }), `"presence"`,
+			member.chanInfo, "!chosen")
+		wantParts(t, channel, far.callCentrifugoAPI("presence", fmt.Sprintf(`{"channel":%q}`, channel)), `"bob"`,
+			member.chanInfo, "!chosen")
 		wantParts(t, channel, far.pusher().join(channel, `{"user_id":"cay"}`), `\"bob\":{\"name\":\"signed\"}`)
 	}
 }

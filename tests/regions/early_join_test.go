@@ -17,7 +17,11 @@ import (
 // so that they have different owners.
 func TestJoinDirectlyAfterSubscribed(t *testing.T) {
 	t.Parallel()
-	p := startPair(t, setup{Nodes: 2, Config: sharedConfig, Args: []string{"--centrifugo.token_secret=" + centrifugoSecret}})
+	p := startPair(t, setup{
+		Nodes:  2,
+		Config: sharedConfig,
+		Args:   []string{"--centrifugo.token_secret=" + centrifugoSecret},
+	})
 	home := p.East.Nodes[0]
 	subscribers := map[string]func(channel string) *transcript{
 		"hawser": func(channel string) *transcript {
@@ -31,7 +35,10 @@ func TestJoinDirectlyAfterSubscribed(t *testing.T) {
 			return c
 		},
 		"server-side": func(channel string) *transcript {
-			token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "channels": []string{channel}}).SignedString([]byte(centrifugoSecret))
+			token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+				"sub":      "ann",
+				"channels": []string{channel},
+			}).SignedString([]byte(centrifugoSecret))
 			if err != nil {
 				t.Fatal(err)
 			}

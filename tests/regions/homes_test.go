@@ -67,7 +67,12 @@ func newHomeReader(t *testing.T, n *harness.Node, channels ...string) *homeReade
 func (r *homeReader) subscribe(channel string, since *client.Position) {
 	r.t.Helper()
 	handler := func(_ context.Context, p client.Publication) { r.record(channel, string(p.Data)) }
-	if _, err := r.SubscribeWith(testkit.Context(r.t), client.SubscriptionConfig{Channel: channel, Since: since, Handler: handler}); err != nil {
+	_, err := r.SubscribeWith(testkit.Context(r.t), client.SubscriptionConfig{
+		Channel: channel,
+		Since:   since,
+		Handler: handler,
+	})
+	if err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -107,12 +112,16 @@ func (r *homeReader) publish(channel string, payloads ...string) (at client.Posi
 
 func (r *homeReader) awaitNotice(reason string) {
 	r.t.Helper()
-	testkit.Eventually(r.t, fmt.Sprintf("the client's degraded reason is %q", reason), func() bool { return r.Degraded().Reason == reason })
+	testkit.Eventually(r.t, fmt.Sprintf("the client's degraded reason is %q", reason), func() bool {
+		return r.Degraded().Reason == reason
+	})
 }
 
 func awaitHome(t *testing.T, n *harness.Node, home string) {
 	t.Helper()
-	testkit.Eventually(t, "the home is available", func() bool { return n.Metric(`hawser_region_home_up{region="`+home+`"}`) == 1 })
+	testkit.Eventually(t, "the home is available", func() bool {
+		return n.Metric(`hawser_region_home_up{region="`+home+`"}`) == 1
+	})
 }
 
 func countTo(n int) (all []string) {
@@ -127,10 +136,16 @@ func TestHomes(t *testing.T) {
 	t.Parallel()
 	output, _, _ := harness.Run(t, nil, "token", "app", "backend", "--tenant=demo", "--scope=publish,read")
 	key := strings.Fields(output) // key K applications.keys ENTRY
-	p := startPair(t, setup{RoundTrip: 10 * time.Millisecond, Config: homesConfig(key[3], "east", 0), Args: []string{"--applications.listen=127.0.0.1:0"}})
+	p := startPair(t, setup{
+		RoundTrip: 10 * time.Millisecond,
+		Config:    homesConfig(key[3], "east", 0),
+		Args:      []string{"--applications.listen=127.0.0.1:0"},
+	})
 	east, west := p.East.Nodes[0], p.West.Nodes[0]
 	awaitHome(t, west, "east")
-	near, far, local := newHomeReader(t, east, "chat.room"), newHomeReader(t, west, "chat.room", "chat.busy"), newHomeReader(t, west, "local")
+	near := newHomeReader(t, east, "chat.room")
+	far := newHomeReader(t, west, "chat.room", "chat.busy")
+	local := newHomeReader(t, west, "local")
 	board, err := far.Watch(testkit.Context(t), "board")
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +158,10 @@ func TestHomes(t *testing.T) {
 	}
 	awaitBoard := func(keys int) {
 		t.Helper()
-		testkit.Eventually(t, fmt.Sprint("the board has ", keys, " keys"), func() bool { all, _ := board.Snapshot(); return len(all) == keys })
+		testkit.Eventually(t, fmt.Sprint("the board has ", keys, " keys"), func() bool {
+			all, _ := board.Snapshot()
+			return len(all) == keys
+		})
 	}
 
 	first := far.publish("chat.room", "1")
@@ -172,7 +190,8 @@ func TestHomes(t *testing.T) {
 	local.publish("local", "1")
 	local.expect("local", "1")
 	if !west.Ready() || local.Degraded().On || near.Degraded().On {
-		t.Errorf("in a partition: west is ready: %v, notices: %v and %v", west.Ready(), local.Degraded(), near.Degraded())
+		t.Errorf("in a partition: west is ready: %v, notices: %v and %v",
+			west.Ready(), local.Degraded(), near.Degraded())
 	}
 	near.publish("chat.room", countTo(10)...)
 	near.publish("chat.busy", countTo(30)...)
@@ -191,7 +210,11 @@ func TestHomes(t *testing.T) {
 	for _, n := range []*harness.Node{west, east} {
 		backend := harness.ConnectApp(t, "nats://"+n.Host+":4222")
 		testkit.Eventually(t, "the publication is stored", func() bool {
-			m, err := backend.RequestMsg(&nats.Msg{Subject: "hw.pub.demo.chat.busy", Data: []byte("32"), Header: nats.Header{"Nats-Msg-Id": {n.Admin}}}, time.Second)
+			m, err := backend.RequestMsg(&nats.Msg{
+				Subject: "hw.pub.demo.chat.busy",
+				Data:    []byte("32"),
+				Header:  nats.Header{"Nats-Msg-Id": {n.Admin}},
+			}, time.Second)
 			return err == nil && !strings.Contains(string(m.Data), `"error"`)
 		})
 		far.expect("chat.busy", "32")
@@ -263,12 +286,16 @@ func publishInOtherWays(t *testing.T, n *harness.Node, apiKey string) {
 	}
 
 	api := fmt.Sprint("http://", n.Log.Find("application API listening")["app"])
-	post(api+"/v1/publish", "Authorization", "Bearer "+apiKey, `{"tenant":"demo","channel":"chat.room","data":2}`, `"position"`)
+	post(api+"/v1/publish", "Authorization", "Bearer "+apiKey,
+		`{"tenant":"demo","channel":"chat.room","data":2}`, `"position"`)
 	post(api+"/api/publish", "X-API-Key", homesSecret, `{"channel":"chat.room","data":3}`, `"epoch"`)
 	event := `{"name":"said","channel":"chat.room","data":"4"}`
-	query := fmt.Sprintf("auth_key=shop&auth_timestamp=%d&auth_version=1.0&body_md5=%x", time.Now().Unix(), md5.Sum([]byte(event)))
-	post(api+"/apps/demo/events?"+query+"&auth_signature="+sign("POST\n/apps/demo/events\n"+query), "Content-Type", "application/json", event, "{}")
-	wantText(t, harness.Request(t, harness.ConnectApp(t, "nats://"+n.Host+":4222"), "hw.pub.demo.chat.room", "5"), `"seq"`)
+	query := fmt.Sprintf("auth_key=shop&auth_timestamp=%d&auth_version=1.0&body_md5=%x",
+		time.Now().Unix(), md5.Sum([]byte(event)))
+	post(api+"/apps/demo/events?"+query+"&auth_signature="+sign("POST\n/apps/demo/events\n"+query), "Content-Type",
+		"application/json", event, "{}")
+	wantText(t,
+		harness.Request(t, harness.ConnectApp(t, "nats://"+n.Host+":4222"), "hw.pub.demo.chat.room", "5"), `"seq"`)
 
 	centrifugo := dial("/connection/websocket")
 	centrifugo(`{"id":1,"connect":{}}`, `"connect"`)
@@ -278,7 +305,9 @@ func publishInOtherWays(t *testing.T, n *harness.Node, apiKey string) {
 	for i := range pushers {
 		pushers[i] = dial("/app/shop?protocol=7")
 		socketID := regexp.MustCompile(`\d+\.\d+`).FindString(pushers[i]("", "connection_established"))
-		pushers[i](`{"event":"pusher:subscribe","data":{"channel":"private-chat","auth":"shop:`+sign(socketID+":private-chat")+`"}}`, "subscription_succeeded")
+		pushers[i](`{"event":"pusher:subscribe","data":{"channel":"private-chat","auth":"shop:`+
+			sign(socketID+":private-chat")+`"}}`,
+			"subscription_succeeded")
 	}
 	pushers[0](`{"event":"client-typed","channel":"private-chat","data":{}}`, "")
 	pushers[1]("", "client-typed")

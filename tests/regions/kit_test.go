@@ -54,7 +54,12 @@ func startRegion(t *testing.T, name string, wan *regionstest.WAN, s setup) *regi
 	t.Helper()
 	proxies := map[string]string{} // by node, so that a restarted node keeps its address
 	own := func(n *harness.Node) []string {
-		args := []string{harness.NoRelays, "--region.name=" + name, "--region.secret=" + harness.Secret + name, "--nats.listen=" + n.Host + ":4222"}
+		args := []string{
+			harness.NoRelays,
+			"--region.name=" + name,
+			"--region.secret=" + harness.Secret + name,
+			"--nats.listen=" + n.Host + ":4222",
+		}
 		if s.Nodes > 1 {
 			args = append(args, "--nats.cluster_listen="+n.Host+":6222")
 		}
@@ -66,7 +71,16 @@ func startRegion(t *testing.T, name string, wan *regionstest.WAN, s setup) *regi
 		}
 		return args
 	}
-	r := &region{Name: name, Cluster: harness.StartCluster(t, harness.ClusterSetup{Nodes: max(s.Nodes, 1), Config: s.Config, Args: s.Args, Errors: s.Errors, Own: own})}
+	r := &region{
+		Name: name,
+		Cluster: harness.StartCluster(t, harness.ClusterSetup{
+			Nodes:  max(s.Nodes, 1),
+			Config: s.Config,
+			Args:   s.Args,
+			Errors: s.Errors,
+			Own:    own,
+		}),
+	}
 	for _, n := range r.Nodes {
 		testkit.Eventually(t, name+"/"+n.ID+" is ready", n.Ready)
 	}
@@ -94,7 +108,8 @@ func (r *region) invite() []string {
 // postToAPI calls a node's application API, and returns the status and the body without spaces.
 func postToAPI(t *testing.T, n *harness.Node, path, format string, args ...any) string {
 	t.Helper()
-	request, err := http.NewRequestWithContext(testkit.Context(t), http.MethodPost, "http://"+n.Log.Find("application API listening")["app"].(string)+path,
+	request, err := http.NewRequestWithContext(testkit.Context(t), http.MethodPost,
+		"http://"+n.Log.Find("application API listening")["app"].(string)+path,
 		strings.NewReader(fmt.Sprintf(format, args...)))
 	if err != nil {
 		t.Fatal(err)

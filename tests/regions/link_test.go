@@ -39,7 +39,8 @@ func TestLinkLifecycle(t *testing.T) {
 	wantText(t, p.West.run(1, "region", "invite"), "region.listen")
 	again := p.East.invite()
 	wantText(t, p.West.run(1, again...), "already linked to a region named east")
-	if audit, err := os.ReadFile(filepath.Join(site.Dir, "audit.jsonl")); err != nil || !strings.Contains(string(audit), "linkRegion") || strings.Contains(string(audit), "hwr_") {
+	audit, err := os.ReadFile(filepath.Join(site.Dir, "audit.jsonl"))
+	if err != nil || !strings.Contains(string(audit), "linkRegion") || strings.Contains(string(audit), "hwr_") {
 		t.Errorf("the audit log must record the link without its token: %v\n%s", err, audit)
 	}
 
@@ -50,7 +51,8 @@ func TestLinkLifecycle(t *testing.T) {
 		return s != nil && strings.Contains(strings.Join(findings(s), "\n"), "the link to region west is down")
 	})
 	wantText(t, p.East.run(1, "doctor"), "a-region-link-is-down", "down since", "DATA AGE")
-	if age := p.East.view(hub, "west").AgeMS; age < 10_000 || !hub.Ready() || !site.Ready() || hub.Metric(`hawser_region_link_up{region="west"}`) != 0 {
+	age := p.East.view(hub, "west").AgeMS
+	if age < 10_000 || !hub.Ready() || !site.Ready() || hub.Metric(`hawser_region_link_up{region="west"}`) != 0 {
 		t.Errorf("in a partition: data age %d ms, hub ready %v, site ready %v", age, hub.Ready(), site.Ready())
 	}
 	harness.PublishFire(t, harness.ConnectApp(t, "nats://"+site.Host+":4222"), "fire.room", []byte(`"from the site"`))

@@ -121,8 +121,14 @@ func TestPartitionAndRegionLoss(t *testing.T) {
 	}
 	p := startPair(t, setup{Nodes: 3, RoundTrip: 80 * time.Millisecond, Config: outageConfig,
 		Errors: slices.Concat(harness.EvictionErrors, []string{"nats server", "nats error"})})
-	o := &outages{pair: p, east: startAudience(t, p.East, p.West, "east"), west: startAudience(t, p.West, p.East, "west"),
-		archive: startAudience(t, p.West, p.East, "archive"), eastLocal: startAudience(t, p.East, nil, "local"), westLocal: startAudience(t, p.West, nil, "local")}
+	o := &outages{
+		pair:      p,
+		east:      startAudience(t, p.East, p.West, "east"),
+		west:      startAudience(t, p.West, p.East, "west"),
+		archive:   startAudience(t, p.West, p.East, "archive"),
+		eastLocal: startAudience(t, p.East, nil, "local"),
+		westLocal: startAudience(t, p.West, nil, "local"),
+	}
 	o.awaitRecovery(t, "the start")
 	o.partition(t)
 	o.loseEast(t)
@@ -164,7 +170,9 @@ func (o *outages) partition(t *testing.T) {
 	}
 	for _, a := range shared {
 		home := a.writers[0]
-		testkit.Within(t, recoveryTime, "the partition outlasts the retention", func() bool { return len(home.acknowledgedAfter(begun[home])) >= 3*retention })
+		testkit.Within(t, recoveryTime, "the partition outlasts the retention", func() bool {
+			return len(home.acknowledgedAfter(begun[home])) >= 3*retention
+		})
 	}
 	for _, a := range append(shared, o.eastLocal, o.westLocal) {
 		awaitDelivery(t, a.atHome, a.writers[0])
@@ -180,7 +188,8 @@ func (o *outages) partition(t *testing.T) {
 	o.awaitRecovery(t, "the partition")
 	for _, a := range []*audience{o.east, o.west} {
 		if !slices.ContainsFunc(a.away, (*reader).hasGap) {
-			t.Errorf("no reader of %s had a gap, so the partition was not longer than the retention", a.writers[0].channel)
+			t.Errorf("no reader of %s had a gap, so the partition was not longer than the retention",
+				a.writers[0].channel)
 		}
 	}
 }

@@ -65,7 +65,8 @@ channels:
 	p.heal()
 	testkit.Eventually(t, "more rows arrive", func() bool { return len(rows()) >= 40 })
 	p.West.Crash(west)
-	db.Run(t, `UPDATE hawser.outbox SET params = params || jsonb_build_object('idempotency_key', id::text) WHERE method = 'publish'`) // as if the message IDs had expired
+	// As if the message IDs had expired.
+	db.Run(t, `UPDATE hawser.outbox SET params = params || jsonb_build_object('idempotency_key', id::text) WHERE method = 'publish'`)
 	p.West.Start(west)
 	enable()
 	db.AwaitEmpty(t)

@@ -32,7 +32,9 @@ func TestOutboxUsers(t *testing.T) {
 		p.East.Start(s.east)
 		s.east.Configure(usersConfig + fmt.Sprintf("outbox: {url: %q, tenants: [demo]}", db.URL()))
 		s.east.Signal(syscall.SIGHUP)
-		testkit.Eventually(t, "east runs the outbox", func() bool { return s.east.Metric("hawser_app_outbox_active") == 1 })
+		testkit.Eventually(t, "east runs the outbox", func() bool {
+			return s.east.Metric("hawser_app_outbox_active") == 1
+		})
 	}
 	add := func(method, fields string) {
 		db.Run(t, "SELECT hawser.enqueue($1, $2)", method, `{"tenant":"demo",`+fields+`}`)
@@ -82,8 +84,13 @@ func TestOutboxUsers(t *testing.T) {
 	}
 	p.heal()
 	db.AwaitEmpty(t)
-	for user, code := range map[string]cause.Code{"kicked": cause.Kicked, "single": cause.Kicked, "demoted": cause.TokenExpired,
-		"expiring": cause.TokenExpired, "banned": cause.Forbidden} {
+	for user, code := range map[string]cause.Code{
+		"kicked":   cause.Kicked,
+		"single":   cause.Kicked,
+		"demoted":  cause.TokenExpired,
+		"expiring": cause.TokenExpired,
+		"banned":   cause.Forbidden,
+	} {
 		far[user].wantClosed(t, code)
 	}
 	wantText(t, far["member"].Next().Text, `"subscribed"`)
@@ -102,5 +109,6 @@ func TestOutboxUsers(t *testing.T) {
 	add("disconnect", `"user":"kicked"`)
 	await("SELECT min(lane) FROM hawser.outbox", "user kicked in region west")
 	p.East.run(0, "region", "unlink", "west")
-	await("SELECT string_agg(method, ' ') FROM hawser.outbox_failed WHERE reason LIKE '%west%no longer linked'", "disconnect")
+	await("SELECT string_agg(method, ' ') FROM hawser.outbox_failed WHERE reason LIKE '%west%no longer linked'",
+		"disconnect")
 }

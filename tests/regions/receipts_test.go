@@ -54,7 +54,8 @@ func checkPositions(name string, receipts []receipt, order []uint64) (found []st
 	var last, from uint64 // the positions of the last publication and of the last receipt
 	for _, got := range receipts {
 		next, _ := slices.BinarySearch(order, from+1)
-		switch from = got.seq; {
+		from = got.seq
+		switch {
 		case got.isGap():
 			continue
 		case got.seq <= last:
@@ -73,11 +74,13 @@ func checkAcknowledged(name string, receipts []receipt, acked []string) (found [
 	next, excused := 0, false
 	for _, got := range receipts {
 		i := slices.Index(acked, got.id)
-		if excused = excused || got.isGap(); i < 0 {
+		excused = excused || got.isGap()
+		if i < 0 {
 			continue
 		}
 		if i > next && !excused {
-			found = append(found, fmt.Sprintf("%s missed the acknowledged publication %s without a gap notice", name, acked[next]))
+			found = append(found,
+				fmt.Sprintf("%s missed the acknowledged publication %s without a gap notice", name, acked[next]))
 		}
 		next, excused = i+1, false
 	}
@@ -103,7 +106,10 @@ func TestFindViolations(t *testing.T) {
 		{append(whole, receipt{"d", 7}), whole, "d was stored twice"},
 		{[]receipt{a, c, d}, []receipt{a, c, d}, "home missed the acknowledged publication b"},
 	} {
-		got := strings.Join(findViolations(map[string][]receipt{"home": test.home, "away": test.away}, [][]string{{"a", "b", "d"}}), "; ")
+		got := strings.Join(
+			findViolations(map[string][]receipt{"home": test.home, "away": test.away}, [][]string{{"a", "b", "d"}}),
+			"; ",
+		)
 		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("home %v, away %v: got %q, want %q", test.home, test.away, got, test.want)
 		}

@@ -37,7 +37,12 @@ const (
 
 func removalConfig(rules string, hasLeaked bool) string {
 	entry := func(name, key string) string {
-		return appapi.Key{Name: name, Tenant: appapi.AnyTenant, Scopes: appapi.Scopes, Hash: sha256.Sum256([]byte(key))}.String()
+		return appapi.Key{
+			Name:   name,
+			Tenant: appapi.AnyTenant,
+			Scopes: appapi.Scopes,
+			Hash:   sha256.Sum256([]byte(key)),
+		}.String()
 	}
 	secret, keys := harness.Secret, entry("backend", backendKey)
 	if hasLeaked {
@@ -176,13 +181,21 @@ func (s removalStory) deleteNamedStreams(message string) {
 func (s removalStory) removals(acme string) []removal {
 	perRegion := map[string]string{"linked region": "Each region has its own keys"}
 	return []removal{
-		s.purged("acme", "chat.ann"), s.purged("acme", "doc.ann"), s.purged("acme", "news.ann"), s.purged("acme", "board.ann"),
-		s.purged("demo", "chat.ann"), s.purged("demo", "doc.ann"), s.purged("demo", "news.ann"), s.purged("demo", "board.ann"),
-		s.purged("demo", "news.bob"), s.purged("demo", "both.ann"),
+		s.purged("acme", "chat.ann"),
+		s.purged("acme", "doc.ann"),
+		s.purged("acme", "news.ann"),
+		s.purged("acme", "board.ann"),
+		s.purged("demo", "chat.ann"),
+		s.purged("demo", "doc.ann"),
+		s.purged("demo", "news.ann"),
+		s.purged("demo", "board.ann"),
+		s.purged("demo", "news.bob"),
+		s.purged("demo", "both.ann"),
 		{
 			name: "the node-wide signing secret",
 			remove: func() {
-				open, unaffected := s.login(s.East.Nodes[0], leakedSecret, "demo", "ann"), s.login(s.East.Nodes[0], keptTenantSecret, "kept", "ann")
+				open := s.login(s.East.Nodes[0], leakedSecret, "demo", "ann")
+				unaffected := s.login(s.East.Nodes[0], keptTenantSecret, "kept", "ann")
 				s.East.run(0, "config", "apply", s.write(removalConfig(laterRules, false)), "--revoke")
 				if reply, _ := open.Call(`"subscribe":{"channel":"probe"}`); reply.Subscribed != nil {
 					s.t.Error("a connection that logged in with the revoked secret is still open")
@@ -194,7 +207,8 @@ func (s removalStory) removals(acme string) []removal {
 			isPresent: s.acceptsToken(leakedSecret, "demo", "ann"),
 			returns:   perRegion,
 		},
-		{name: "a node-wide API key", isPresent: s.acceptsKey(leakedKey, "demo"), returns: perRegion}, // revoked with the secret
+		// Revoked with the secret.
+		{name: "a node-wide API key", isPresent: s.acceptsKey(leakedKey, "demo"), returns: perRegion},
 		{
 			name:      "a tenant's signing secret",
 			create:    func() { s.West.run(0, "tenant", "add", "acme", "--file", acme) },
@@ -215,8 +229,10 @@ func (s removalStory) removals(acme string) []removal {
 			isPresent: s.acceptsToken(keptTenantSecret, "kept", "eve"),
 		},
 		{
-			name:   "the secret of a tenant that was then removed",
-			create: func() { s.East.run(0, "tenant", "add", "left", "--set", "auth.hmac_secret=leaked-"+keptTenantSecret) },
+			name: "the secret of a tenant that was then removed",
+			create: func() {
+				s.East.run(0, "tenant", "add", "left", "--set", "auth.hmac_secret=leaked-"+keptTenantSecret)
+			},
 			remove: func() {
 				s.East.run(0, "tenant", "rotate-secret", "left", "--revoke")
 				s.East.run(0, "tenant", "remove", "left", "--yes")
@@ -257,7 +273,8 @@ func TestRemovalIsFinal(t *testing.T) {
 	s.awaitUp()
 
 	sum := sha256.Sum256([]byte(leakedTenantKey))
-	acme := s.write(fmt.Sprintf("{auth: {hmac_secret: %s}, api_keys: [{name: leaked, hash: %q}]}", leakedTenantSecret, hex.EncodeToString(sum[:])))
+	acme := s.write(fmt.Sprintf("{auth: {hmac_secret: %s}, api_keys: [{name: leaked, hash: %q}]}",
+		leakedTenantSecret, hex.EncodeToString(sum[:])))
 	// This publication stays in the shared stream when the tenant is registered.
 	s.mustPost(http.StatusOK, "publish", `{"tenant":"acme","channel":"news.ann","data":"PRIVATE"}`)
 	s.East.run(0, "tenant", "add", "acme", "--file", acme)
@@ -278,11 +295,12 @@ func TestRemovalIsFinal(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.East.run(0, "config", "apply", s.write(removalConfig(laterRules, true)))
-	testkit.Within(t, harness.DrainTime, "doctor reports the retired streams, and the cluster tolerates a failure", func() bool {
-		report, _, _ := harness.Run(t, nil, "doctor", "--admin=http://"+first.Admin)
-		status := strings.Join(strings.Fields(s.East.run(0, "cluster", "status")), " ")
-		return strings.Contains(report, "retired streams") && strings.Contains(status, "failure tolerance 1 node")
-	})
+	testkit.Within(t, harness.DrainTime,
+		"doctor reports the retired streams, and the cluster tolerates a failure", func() bool {
+			report, _, _ := harness.Run(t, nil, "doctor", "--admin=http://"+first.Admin)
+			status := strings.Join(strings.Fields(s.East.run(0, "cluster", "status")), " ")
+			return strings.Contains(report, "retired streams") && strings.Contains(status, "failure tolerance 1 node")
+		})
 	s.East.Crash(away)
 	s.East.AwaitDown(away)
 	for _, r := range all {
@@ -323,8 +341,11 @@ func TestRemovalIsFinal(t *testing.T) {
 		{"an old file", func() *harness.Node {
 			renamed := strings.Replace(removalConfig(earlierRules, true), "leaked:", "renamed:", 1)
 			wantRefusal("config", "apply", s.write(strings.Replace(renamed, leakedSecret, harness.Secret, 1)))
-			wantRefusal("config", "apply", s.write(strings.Replace(removalConfig(earlierRules, false), "auth: {", "auth: {hmac_previous: "+leakedSecret+", ", 1)))
-			wantRefusal("config", "apply", s.write(strings.Replace(removalConfig(earlierRules, false), harness.Secret, leakedTenantSecret, 1)))
+			wantRefusal("config", "apply",
+				s.write(strings.Replace(removalConfig(earlierRules, false), "auth: {",
+					"auth: {hmac_previous: "+leakedSecret+", ", 1)))
+			wantRefusal("config", "apply",
+				s.write(strings.Replace(removalConfig(earlierRules, false), harness.Secret, leakedTenantSecret, 1)))
 			wantRefusal("tenant", "set", "acme", "--file", acme)
 			wantRefusal("tenant", "add", "other", "--file", acme)
 			wantRefusal("tenant", "add", "other", "--set", "auth.hmac_secret="+leakedSecret)
@@ -360,11 +381,14 @@ func TestRemovalIsFinal(t *testing.T) {
 		}},
 	} {
 		n := way.try()
-		testkit.Within(t, harness.DrainTime, n.ID+" serves clients", func() bool { return s.acceptsToken(keptTenantSecret, "kept", "ann")(n) })
+		testkit.Within(t, harness.DrainTime, n.ID+" serves clients", func() bool {
+			return s.acceptsToken(keptTenantSecret, "kept", "ann")(n)
+		})
 		for _, r := range all {
 			words, returns := r.returns[way.name]
 			if r.isPresent(n) != returns || !strings.Contains(manual, words) {
-				t.Errorf("%s after %q: want present %v, and the manual must contain %q", r.name, way.name, returns, words)
+				t.Errorf("%s after %q: want present %v, and the manual must contain %q",
+					r.name, way.name, returns, words)
 			}
 		}
 	}

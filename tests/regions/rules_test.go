@@ -40,7 +40,8 @@ func (r *homeReader) has(channel, event string) bool {
 	return slices.Contains(r.events[channel], event)
 }
 
-// TestSharingChangesAtRunTime shares two channels, moves their home and makes them local again, while clients stay subscribed.
+// TestSharingChangesAtRunTime shares two channels, moves their home and makes them local again, while
+// clients stay subscribed.
 func TestSharingChangesAtRunTime(t *testing.T) {
 	t.Parallel()
 	p := startPair(t, setup{Config: rulesConfig("", "")})
@@ -67,7 +68,8 @@ func TestSharingChangesAtRunTime(t *testing.T) {
 		p.West.apply(0, rulesConfig(step.chat, step.board))
 		text := fmt.Sprint("step-", i)
 		testkit.Eventually(t, text+" reaches both clients", func() bool {
-			return step.writer.Publish(t.Context(), "chat", []byte(text)) == nil && west.has("chat", text) && step.writer.has("chat", text)
+			return step.writer.Publish(t.Context(), "chat", []byte(text)) == nil && west.has("chat", text) &&
+				step.writer.has("chat", text)
 		})
 		pusher.await(text)
 		testkit.Eventually(t, text+" has the right members", func() bool {

@@ -117,8 +117,12 @@ func (f *follower) receivesIn(group string) bool {
 
 func followWithGo(t *testing.T, preferred, other string) *follower {
 	f := new(follower)
-	c := harness.NewSDK(t, nil, client.Config{URL: preferred, FailoverURLs: [][]string{{other}}, FailbackAfter: 200 * time.Millisecond,
-		OnGroup: func(_ context.Context, group int) { fmt.Fprintln(f, "group", group) }})
+	c := harness.NewSDK(t, nil, client.Config{
+		URL:           preferred,
+		FailoverURLs:  [][]string{{other}},
+		FailbackAfter: 200 * time.Millisecond,
+		OnGroup:       func(_ context.Context, group int) { fmt.Fprintln(f, "group", group) },
+	})
 	if err := c.Connect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +154,8 @@ func followWithScript(t *testing.T, program string, args ...string) *follower {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if _ = command.Wait(); t.Failed() { // the end of the test has killed the process
+		_ = command.Wait()
+		if t.Failed() { // the end of the test has killed the process
 			t.Logf("%s:\n%s", command, errs.text.String())
 		}
 	})
@@ -171,9 +176,10 @@ func TestSDKsFailOver(t *testing.T) {
 		east, west := startGate(t, p.East, blocked), startGate(t, p.West, blocked)
 		gates = append(gates, east)
 		for sdk, f := range map[string]*follower{
-			"Go":         followWithGo(t, east.url, west.url),
-			"JavaScript": followWithScript(t, "node", "--experimental-websocket", "testdata/failover.mjs", east.url, west.url),
-			"Python":     followWithScript(t, "python3", "-uB", "testdata/failover.py", east.url, west.url),
+			"Go": followWithGo(t, east.url, west.url),
+			"JavaScript": followWithScript(t, "node",
+				"--experimental-websocket", "testdata/failover.mjs", east.url, west.url),
+			"Python": followWithScript(t, "python3", "-uB", "testdata/failover.py", east.url, west.url),
 		} {
 			if f != nil {
 				followers[sdk+" over "+way] = f
@@ -187,7 +193,9 @@ func TestSDKsFailOver(t *testing.T) {
 		t.Helper()
 		begun := time.Now()
 		for name, f := range followers {
-			testkit.Within(t, 2*time.Minute, name+" receives all channels in group "+group, func() bool { return f.receivesIn(group) })
+			testkit.Within(t, 2*time.Minute, name+" receives all channels in group "+group, func() bool {
+				return f.receivesIn(group)
+			})
 			t.Logf("%s is in group %s after at most %v", name, group, time.Since(begun).Round(time.Millisecond))
 		}
 	}
@@ -210,7 +218,8 @@ func TestSDKsFailOver(t *testing.T) {
 // reported a gap for each change of group. A busy machine can cause further changes.
 func checkFollower(t *testing.T, name string, f *follower) {
 	gaps := strings.Join(f.values("gap"), " ")
-	if strings.Count(gaps, "local") < 2 || strings.Count(gaps, "fire") < 2 || strings.Contains(gaps, "east") || strings.Contains(gaps, "west") {
+	if strings.Count(gaps, "local") < 2 || strings.Count(gaps, "fire") < 2 || strings.Contains(gaps, "east") ||
+		strings.Contains(gaps, "west") {
 		t.Errorf("%s: gaps in %q, want two each in local and fire", name, gaps)
 	}
 	for _, channel := range []string{"east", "west"} {

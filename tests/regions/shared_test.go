@@ -104,7 +104,8 @@ func joinWithPusher(t *testing.T, n *harness.Node, user string) *transcript {
 	socket, _, _ := strings.Cut(rest, `\`)
 	member, mac := fmt.Sprintf(`{"user_id":%q}`, user), hmac.New(sha256.New, []byte(harness.Secret))
 	fmt.Fprintf(mac, "%s:presence-room:%s", socket, member)
-	c.send(`{"event":"pusher:subscribe","data":{"channel":"presence-room","auth":"key:%x","channel_data":%q}}`, mac.Sum(nil), member)
+	c.send(`{"event":"pusher:subscribe","data":{"channel":"presence-room","auth":"key:%x","channel_data":%q}}`,
+		mac.Sum(nil), member)
 	c.await("subscription_succeeded")
 	return c
 }
@@ -118,14 +119,21 @@ func TestSharedWithoutHistory(t *testing.T) {
 		webhooks.Record(string(body))
 	}))
 	t.Cleanup(receiver.Close)
-	p := startPair(t, setup{RoundTrip: 20 * time.Millisecond, Config: sharedConfig + fmt.Sprintf(memberWebhook, receiver.URL),
-		Args: []string{"--applications.listen=127.0.0.1:0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")}})
+	p := startPair(t, setup{
+		RoundTrip: 20 * time.Millisecond,
+		Config:    sharedConfig + fmt.Sprintf(memberWebhook, receiver.URL),
+		Args: []string{
+			"--applications.listen=127.0.0.1:0",
+			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+		},
+	})
 	east, west := p.East.Nodes[0], p.West.Nodes[0]
 	awaitMembers := func(channel, want string) {
 		t.Helper()
 		for _, n := range []*harness.Node{east, west} {
 			testkit.Eventually(t, channel+" has "+want, func() bool {
-				return strings.Contains(postToAPI(t, n, "/v1/count", `{"tenant":"demo","channels":[%q]}`, channel), want)
+				return strings.Contains(postToAPI(t, n, "/v1/count", `{"tenant":"demo","channels":[%q]}`, channel),
+					want)
 			})
 		}
 	}
@@ -164,7 +172,8 @@ func TestSharedWithoutHistory(t *testing.T) {
 		round++
 		notices := len(westClient.find(`"degraded"`))
 		for i := range count {
-			eastClient.send(`{"id":%d,"publish":{"channel":"room.1","data":"client-%d-%d.","tags":{"a":"b"}}}`, round*count+i, round, i)
+			eastClient.send(`{"id":%d,"publish":{"channel":"room.1","data":"client-%d-%d.","tags":{"a":"b"}}}`,
+				round*count+i, round, i)
 			postToAPI(t, east, "/v1/publish", `{"tenant":"demo","channel":"room.1","data":"api-%d-%d."}`, round, i)
 			harness.PublishFire(t, backend, "room.1", fmt.Appendf(nil, `"fire-%d-%d."`, round, i))
 			harness.Request(t, backend, "hw.pub.demo.room.1", fmt.Sprintf(`"pub-%d-%d."`, round, i))
@@ -172,10 +181,13 @@ func TestSharedWithoutHistory(t *testing.T) {
 		isComplete := func() bool {
 			return !slices.ContainsFunc(ways, func(way string) bool {
 				prefix := fmt.Sprintf(`"%s-%d-`, way, round)
-				return min(len(eastClient.find(prefix)), len(westClient.find(prefix)), len(centrifugo.find(prefix))) < count
+				return min(len(eastClient.find(prefix)), len(westClient.find(prefix)),
+					len(centrifugo.find(prefix))) < count
 			})
 		}
-		testkit.Eventually(t, "the publications or a notice arrive", func() bool { return isComplete() || len(westClient.find(`"degraded"`)) > notices })
+		testkit.Eventually(t, "the publications or a notice arrive", func() bool {
+			return isComplete() || len(westClient.find(`"degraded"`)) > notices
+		})
 		return isComplete()
 	})
 	westClient.await(`"client-`, `"tags":{"a":"b"}`, `"sender":`)
@@ -183,7 +195,8 @@ func TestSharedWithoutHistory(t *testing.T) {
 		ann.send(`{"event":"client-typing","channel":"presence-room","data":{}}`)
 		return len(bob.find("client-typing", `"user_id":"ann"`)) > 0
 	}) {
-		t.Fatalf("a Pusher client's event did not arrive; the sender got %.500s, and the recipient got %.500s", fmt.Sprint(ann.find()), fmt.Sprint(bob.find()))
+		t.Fatalf("a Pusher client's event did not arrive; the sender got %.500s, and the recipient got %.500s",
+			fmt.Sprint(ann.find()), fmt.Sprint(bob.find()))
 	}
 	ann.wantNone("client-typing")
 
@@ -225,7 +238,9 @@ func TestSharedWithoutHistory(t *testing.T) {
 	p.cut()
 	testkit.Eventually(t, "subscribers are told of the partition", settled(westClient, true))
 	testkit.Eventually(t, "the node warns of the clients that cannot be told", func() bool {
-		return west.Log.Find("clients may have missed publications without history, and cannot be notified in their protocol")["reason"] == "region"
+		return west.Log.Find(
+			"clients may have missed publications without history, and cannot be notified in their protocol",
+		)["reason"] == "region"
 	})
 	eastClient.send(`{"id":99,"publish":{"channel":"room.1","data":"in the partition"}}`)
 	eastClient.await("in the partition")

@@ -45,7 +45,8 @@ func joinTenant(t *testing.T, r *region, tenant string) *tenantSide {
 
 func (s *tenantSide) call(method, fields string) string {
 	s.t.Helper()
-	return postToAPI(s.t, s.region.Nodes[0], "/v1/"+method, `{"tenant":%q%s}`, s.tenant, strings.TrimSuffix(","+fields, ","))
+	return postToAPI(s.t, s.region.Nodes[0], "/v1/"+method, `{"tenant":%q%s}`, s.tenant,
+		strings.TrimSuffix(","+fields, ","))
 }
 
 func (s *tenantSide) want(method, fields, want string) {
@@ -122,8 +123,14 @@ func wantShared(east, west *tenantSide) {
 
 func TestTenantIdentity(t *testing.T) {
 	t.Parallel()
-	p := startPair(t, setup{RoundTrip: 10 * time.Millisecond, Config: tenantsConfig,
-		Args: []string{"--applications.listen=" + harness.Loopback() + ":0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")}})
+	p := startPair(t, setup{
+		RoundTrip: 10 * time.Millisecond,
+		Config:    tenantsConfig,
+		Args: []string{
+			"--applications.listen=" + harness.Loopback() + ":0",
+			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+		},
+	})
 	awaitHome(t, p.West.Nodes[0], "east")
 	add := func(r *region, name string) string { return r.run(0, "tenant", "add", name, "--no-keys") }
 	reuse := func(r *region, name string) string {
@@ -156,7 +163,8 @@ func TestTenantIdentity(t *testing.T) {
 		}
 		testkit.Eventually(t, "doctor names the tenants", func() bool {
 			out, _, code := harness.Run(t, nil, "doctor", "--admin=http://"+r.Nodes[0].Admin)
-			return code == 1 && strings.Contains(out, "tenant at-home is not shared with region "+other) && strings.Contains(out, "away, missing with region "+other)
+			return code == 1 && strings.Contains(out, "tenant at-home is not shared with region "+other) &&
+				strings.Contains(out, "away, missing with region "+other)
 		})
 	}
 

@@ -93,18 +93,23 @@ func startReader(t *testing.T, own, fallback *region, node int, channel string) 
 		change()
 	}
 	urls := clientURLs(own)
-	cfg := client.Config{URL: urls[node], MoreURLs: slices.Delete(slices.Clone(urls), node, node+1), FailbackAfter: time.Second,
+	cfg := client.Config{
+		URL:           urls[node],
+		MoreURLs:      slices.Delete(slices.Clone(urls), node, node+1),
+		FailbackAfter: time.Second,
 		OnGap: func(_ context.Context, g client.Gap) error {
 			record(func() { r.receipts = append(r.receipts, receipt{seq: g.From.Seq}) })
 			return nil
 		},
 		OnDegraded: func(_ context.Context, d client.Degraded) {
 			record(func() {
-				if r.degraded = d.On && d.Reason == "region"; r.degraded {
+				r.degraded = d.On && d.Reason == "region"
+				if r.degraded {
 					r.notices++
 				}
 			})
-		}}
+		},
+	}
 	if fallback != nil {
 		cfg.FailoverURLs = [][]string{clientURLs(fallback)}
 	}

@@ -69,8 +69,14 @@ func (v visitor) wantClosed(t *testing.T, want cause.Code) {
 
 func TestUsersAcrossRegions(t *testing.T) {
 	t.Parallel()
-	p := startPair(t, setup{RoundTrip: 10 * time.Millisecond, Config: usersConfig,
-		Args: []string{"--applications.listen=" + harness.Loopback() + ":0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")}})
+	p := startPair(t, setup{
+		RoundTrip: 10 * time.Millisecond,
+		Config:    usersConfig,
+		Args: []string{
+			"--applications.listen=" + harness.Loopback() + ":0",
+			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+		},
+	})
 	s := &userStory{p, p.East.Nodes[0], p.West.Nodes[0], map[string]string{}}
 	t.Run("direct messages", s.sendDirects)
 	t.Run("subscriptions", s.changeSubscriptions)
@@ -103,7 +109,8 @@ func (s *userStory) sendDirects(t *testing.T) {
 			wantText(t, v.Next().Text, fmt.Sprintf(`"#%d"`, i))
 		}
 	}
-	wantText(t, postToAPI(t, s.east, "/v1/sessions", `{"tenant":"demo","user":"ann"}`), near.session, far.session, `"region":"east"`, `"region":"west"`)
+	wantText(t, postToAPI(t, s.east, "/v1/sessions", `{"tenant":"demo","user":"ann"}`), near.session, far.session,
+		`"region":"east"`, `"region":"west"`)
 	near.Alive() // no duplicate has arrived
 	far.Alive()
 }
@@ -130,7 +137,8 @@ func (s *userStory) disconnectAndBlock(t *testing.T) {
 	s.call(t, s.east, "disconnect", `"user":"cy"`, `{"sessions":2}`)
 	near.wantClosed(t, cause.Kicked)
 	far.wantClosed(t, cause.Kicked)
-	if far = s.connect(t, s.west, "cy", far.resumeToken); far.resumed {
+	far = s.connect(t, s.west, "cy", far.resumeToken)
+	if far.resumed {
 		t.Error("a session that another region has ended was resumed")
 	}
 	wantText(t, postToAPI(t, s.east, "/api/disconnect", `{"user":"cy","client":%q}`, far.session), `200 {"result":{}}`)
@@ -160,7 +168,8 @@ func (s *userStory) revokeTokens(t *testing.T) {
 func (s *userStory) failOver(t *testing.T) {
 	for _, n := range []*harness.Node{s.east, s.west, s.west, s.west} {
 		testkit.Eventually(t, "the publication is stored", func() bool {
-			return strings.HasPrefix(postToAPI(t, n, "/v1/publish", `{"tenant":"demo","channel":"log","data":1}`), "200")
+			return strings.HasPrefix(postToAPI(t, n, "/v1/publish", `{"tenant":"demo","channel":"log","data":1}`),
+				"200")
 		})
 	}
 	old, bystander := s.connect(t, s.east, "di", ""), s.connect(t, s.east, "ann", "")
@@ -199,7 +208,8 @@ func (s *userStory) partition(t *testing.T) {
 	s.call(t, s.east, "disconnect", `"user":"cy"`, `{"sessions":0,`+missed)
 	s.call(t, s.east, "unsubscribe", `"user":"cy","channels":["shared.a"]`, `{"sessions":0,`+missed)
 	s.call(t, s.east, "disconnect", `"session":"`+near.session+`"`, `{"sessions":1}`)
-	wantText(t, harness.Request(t, harness.ConnectApp(t, "nats://"+s.east.Host+":4222"), "hw.user.demo.cy", "1"), `{"status":"unreached","regions":["west"]}`)
+	wantText(t, harness.Request(t, harness.ConnectApp(t, "nats://"+s.east.Host+":4222"), "hw.user.demo.cy", "1"),
+		`{"status":"unreached","regions":["west"]}`)
 	for _, options := range []string{"", `,"whitelist":["other"]`} {
 		wantText(t, postToAPI(t, s.east, "/api/disconnect", `{"user":"cy"%s}`, options), `"error"`, "regionwest")
 	}
@@ -217,5 +227,7 @@ func (s *userStory) partition(t *testing.T) {
 		})
 	}
 	s.connect(t, s.west, "pardoned", "").Alive()
-	testkit.Eventually(t, "east counts both failovers", func() bool { return s.east.Metric("hawser_region_failovers_closed_total") == 2 })
+	testkit.Eventually(t, "east counts both failovers", func() bool {
+		return s.east.Metric("hawser_region_failovers_closed_total") == 2
+	})
 }

@@ -30,7 +30,8 @@ func TestStandaloneReleaseGrows(t *testing.T) {
 	defer receiver.Close()
 	upgraded := false
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1,
-		Config: harness.ClusterConfig + fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s]}]\n", receiver.URL, webhook.NewSecret()),
+		Config: harness.ClusterConfig +
+			fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s]}]\n", receiver.URL, webhook.NewSecret()),
 		Own: func(n *harness.Node) []string {
 			if upgraded {
 				return []string{"--nats.cluster_listen=" + n.Host + ":6222"}
@@ -44,7 +45,9 @@ func TestStandaloneReleaseGrows(t *testing.T) {
 			return binary
 		}})
 	first := c.Nodes[0]
-	testkit.Eventually(t, "the old node is ready and its webhook has started", func() bool { return first.Ready() && strings.Contains(first.Log.String(), `"webhook":"app"`) })
+	testkit.Eventually(t, "the old node is ready and its webhook has started", func() bool {
+		return first.Ready() && strings.Contains(first.Log.String(), `"webhook":"app"`)
+	})
 	// publish publishes from a new session, and waits until the webhook has reported the session.
 	publish := func(n *harness.Node, text string) {
 		t.Helper()
@@ -53,7 +56,9 @@ func TestStandaloneReleaseGrows(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := sdk.Session().ID
-		testkit.Eventually(t, "the webhook reports session "+id, func() bool { return strings.Contains(events.String(), id) })
+		testkit.Eventually(t, "the webhook reports session "+id, func() bool {
+			return strings.Contains(events.String(), id)
+		})
 		_ = sdk.Close(testkit.Context(t))
 	}
 	history := func(n *harness.Node, since *client.Position) client.Page {
@@ -77,12 +82,15 @@ func TestStandaloneReleaseGrows(t *testing.T) {
 	c.Add(2)
 	last := c.Nodes[2]
 	publish(last, "3")
-	testkit.Eventually(t, "a new node serves the whole history", func() bool { return len(history(last, nil).Publications) == 3 })
+	testkit.Eventually(t, "a new node serves the whole history", func() bool {
+		return len(history(last, nil).Publications) == 3
+	})
 	if page := history(last, &old); page.Gap || page.Position.Incarnation != old.Incarnation {
 		t.Errorf("the history after %+v is %+v, want the same epoch and no gap", old, page)
 	}
 	for _, n := range c.Nodes {
-		if n.Log.Find(harness.WebhookBegins) != nil || n.Log.Find("the journal was recreated; sending all of its events to the webhook") != nil {
+		if n.Log.Find(harness.WebhookBegins) != nil ||
+			n.Log.Find("the journal was recreated; sending all of its events to the webhook") != nil {
 			t.Errorf("%s has lost the webhook's progress", n.ID)
 		}
 	}

@@ -57,10 +57,10 @@ var grown = map[string]string{
 // misdocumented lists the keys whose type or reloadability was documented incorrectly in
 // the releases. The values that these keys accept have not changed.
 var misdocumented = []string{
-	"channels[].class", "channels[].presence", "channels[].sender", "channels[].tags", "channels[].history_messages", "channels[].history_age",
-	"channels[].history_bytes", "channels[].history_channels", "channels[].replicas", "channels[].storage", "paths[].channels",
-	"webhooks[].secrets", "webhooks[].secrets_file", "webhooks[].events", "webhooks[].tenants", "webhooks[].channels",
-	"routes[].descriptor_file", "routes[].token", "routes[].authenticates",
+	"channels[].class", "channels[].presence", "channels[].sender", "channels[].tags", "channels[].history_messages",
+	"channels[].history_age", "channels[].history_bytes", "channels[].history_channels", "channels[].replicas",
+	"channels[].storage", "paths[].channels", "webhooks[].secrets", "webhooks[].secrets_file", "webhooks[].events",
+	"webhooks[].tenants", "webhooks[].channels", "routes[].descriptor_file", "routes[].token", "routes[].authenticates",
 }
 
 // TestReleaseNames verifies that every name that a release exposed to scripts,
@@ -71,7 +71,8 @@ func TestReleaseNames(t *testing.T) {
 }
 
 func checkReleaseNames(t *testing.T, release *harness.Release) {
-	old, present := version{release.Tree(t), "", release.Name()}, version{harness.FromRoot("."), harness.HawserBinary(t), ""}
+	old := version{release.Tree(t), "", release.Name()}
+	present := version{harness.FromRoot("."), harness.HawserBinary(t), ""}
 	if *rewrite {
 		_, old.binary = release.Build(t)
 	}
@@ -87,7 +88,8 @@ func checkReleaseNames(t *testing.T, release *harness.Release) {
 				// A configuration key may become reloadable, but not the reverse.
 				if got, found := is[name]; !found {
 					few.Errorf("%s is gone", name)
-				} else if got != was[name] && got != " ↻"+was[name] && grown[name] == "" && !slices.Contains(misdocumented, name) {
+				} else if got != was[name] && got != " ↻"+was[name] && grown[name] == "" &&
+					!slices.Contains(misdocumented, name) {
 					few.Errorf("%s is %q, and was %q", name, got, was[name])
 				}
 			}
@@ -105,8 +107,13 @@ func TestReleaseConfig(t *testing.T) {
 
 func checkReleaseConfig(t *testing.T, release *harness.Release) {
 	tree := release.Tree(t)
-	environ := []string{"HAWSER_AUTH_HMAC_SECRET=" + harness.Secret, "HAWSER_AUTH_AUDIENCE=api", "HAWSER_AUTH_ISSUER=https://id.example.org"}
-	if stdout, stderr, code := harness.Run(t, environ, "config", "check", filepath.Join(tree, "deploy", "hawser.yml")); code != 0 {
+	environ := []string{
+		"HAWSER_AUTH_HMAC_SECRET=" + harness.Secret,
+		"HAWSER_AUTH_AUDIENCE=api",
+		"HAWSER_AUTH_ISSUER=https://id.example.org",
+	}
+	stdout, stderr, code := harness.Run(t, environ, "config", "check", filepath.Join(tree, "deploy", "hawser.yml"))
+	if code != 0 {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
 }
@@ -200,14 +207,16 @@ func configNames(t *testing.T, v version) names {
 
 // metricNames returns all metrics with their types and labels.
 func metricNames(t *testing.T, v version) names {
-	return submatches(readMoved(t, v, "deploy/manual/reference/metrics.md", "edge/metrics/METRICS.md"), "(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
+	return submatches(readMoved(t, v, "deploy/manual/reference/metrics.md", "edge/metrics/METRICS.md"),
+		"(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
 }
 
 // subjectNames returns the documented NATS subjects for backends.
 func subjectNames(t *testing.T, v version) names {
 	text := readMoved(t, v, "deploy/manual/apps/nats.md", "proto/PROTOCOL.md")
 	// Release 0.3.0 and earlier have no separate reference page.
-	if reference, err := os.ReadFile(filepath.Join(v.tree, "deploy", "manual", "reference", "nats-backends.md")); err == nil {
+	reference, err := os.ReadFile(filepath.Join(v.tree, "deploy", "manual", "reference", "nats-backends.md"))
+	if err == nil {
 		text += string(reference)
 	}
 	return submatches(text, "`(hw\\.[^` ]+)`")
@@ -234,7 +243,8 @@ func messageNames(t *testing.T, v version) names {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, message := range regexp.MustCompile(`(?ms)^(?:message|enum) (\w+) \{(?:\}|.*?^\})`).FindAllStringSubmatch(read(t, v, filepath.ToSlash(name)), -1) {
+		for _, message := range regexp.MustCompile(`(?ms)^(?:message|enum) (\w+) \{(?:\}|.*?^\})`).
+			FindAllStringSubmatch(read(t, v, filepath.ToSlash(name)), -1) {
 			for field, is := range submatches(message[0], `(?m)^ +(?:[\w.<>, ]+ )?(\w+) = (\d+)`) {
 				all[filepath.Base(file)+" "+message[1]+"."+field] = is
 			}
@@ -258,7 +268,8 @@ func scriptNames(t *testing.T, v version) names {
 		for name := range strings.SplitSeq(list, ",") {
 			name = strings.TrimPrefix(strings.TrimSpace(name), "type ")
 			all[name] = ""
-			body := regexp.MustCompile(`(?ms)^export (?:declare )?(?:interface|class) ` + name + `\b.*?^\}`).FindString(types)
+			body := regexp.MustCompile(`(?ms)^export (?:declare )?(?:interface|class) ` + name +
+				`\b.*?^\}`).FindString(types)
 			for member := range submatches(body, `(?m)^    (?:readonly |get )?(\w+)\??[:(<]`) {
 				all[name+"."+member] = ""
 			}

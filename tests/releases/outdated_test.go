@@ -75,7 +75,9 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 	})
 	last.AwaitServing()
 	if release == harness.Outdated { // earlier releases report that they are ready without being registered
-		testkit.Eventually(t, "the old node is not ready", func() bool { return s.status(last, "/readyz") == http.StatusServiceUnavailable })
+		testkit.Eventually(t, "the old node is not ready", func() bool {
+			return s.status(last, "/readyz") == http.StatusServiceUnavailable
+		})
 	}
 	first.Kill()
 	s.launch(first, present) // the old process must not keep an upgraded node from starting
@@ -110,8 +112,17 @@ func awaitLog(t *testing.T, p *harness.Process, text string) {
 func wantRefusedJoin(c *harness.Cluster, binary string) {
 	t := c.T
 	t.Helper()
-	p := harness.Launch(t, harness.Setup{Binary: binary, Config: harness.ClusterConfig, Errors: []string{"not in the cluster yet; retrying"},
-		Args: []string{"--node.id=late", "--nats.url=" + c.NATS.URL(), "--cluster.join=http://" + c.Nodes[0].Process.Admin, "--cluster.join_token=" + c.Secret}})
+	p := harness.Launch(t, harness.Setup{
+		Binary: binary,
+		Config: harness.ClusterConfig,
+		Errors: []string{"not in the cluster yet; retrying"},
+		Args: []string{
+			"--node.id=late",
+			"--nats.url=" + c.NATS.URL(),
+			"--cluster.join=http://" + c.Nodes[0].Process.Admin,
+			"--cluster.join_token=" + c.Secret,
+		},
+	})
 	awaitLog(t, p, steps)
 	p.Kill()
 	if record := c.Nodes[0].MustView().Node("late"); record != nil {
@@ -150,8 +161,10 @@ func TestUnfinishedUpgrade(t *testing.T) {
 	for _, n := range c.Nodes {
 		install(n.ID, present)
 		_, stderr, code := harness.Run(t, nil, "node", "upgrade", n.ID, "--admin=http://"+n.Process.Admin)
-		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.3.0 or earlier") || !strings.Contains(stderr, steps) || !n.Ready() {
-			t.Errorf("upgrading %s in place: got exit code %d and %q, want a refusal that leaves it ready", n.ID, code, stderr)
+		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.3.0 or earlier") ||
+			!strings.Contains(stderr, steps) || !n.Ready() {
+			t.Errorf("upgrading %s in place: got exit code %d and %q, want a refusal that leaves it ready",
+				n.ID, code, stderr)
 		}
 	}
 }

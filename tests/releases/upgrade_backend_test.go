@@ -36,12 +36,17 @@ type siteBackend struct {
 
 // addBackend enables the HTTP API and a webhook. Call it before the nodes start.
 func (s *site) addBackend(binary string) *siteBackend {
-	key := strings.Fields(s.run(binary, "token", "app", "backend", "--tenant=demo", "--scope=publish,read,users")) // output: key K applications.keys ENTRY
+	// Output: key K applications.keys ENTRY.
+	key := strings.Fields(s.run(binary, "token", "app", "backend", "--tenant=demo", "--scope=publish,read,users"))
 	b := &siteBackend{site: s, key: key[1], events: harness.NewWebhookReceiver()}
 	receiver := httptest.NewServer(b.events)
 	s.t.Cleanup(receiver.Close)
-	s.config += fmt.Sprintf("\napplications: {keys: [%q]}\nwebhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n",
-		key[3], receiver.URL, webhook.NewSecret())
+	s.config += fmt.Sprintf(
+		"\napplications: {keys: [%q]}\nwebhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n",
+		key[3],
+		receiver.URL,
+		webhook.NewSecret(),
+	)
 	for _, n := range s.nodes {
 		at := harness.FreeAddresses(s.t, 2)
 		n.flags = append(n.flags, "--applications.listen="+at[0], "--edge.balancer_listen="+at[1])
@@ -74,7 +79,8 @@ func (b *siteBackend) startPublishing() {
 		// acknowledged.
 		for node, acknowledged := 0, true; t.Context().Err() == nil && (ctx.Err() == nil || !acknowledged); node++ {
 			n := b.published.Load() + 1
-			_, acknowledged = b.call(node, "publish", fmt.Sprintf(`{"channel":%q,"data":%d,"idempotency_key":"n.%d"}`, httpRoom, n, n))
+			_, acknowledged = b.call(node, "publish",
+				fmt.Sprintf(`{"channel":%q,"data":%d,"idempotency_key":"n.%d"}`, httpRoom, n, n))
 			if acknowledged {
 				b.published.Store(n)
 			}
@@ -84,7 +90,8 @@ func (b *siteBackend) startPublishing() {
 }
 
 func (b *siteBackend) call(node int, method, body string) (response string, ok bool) {
-	request, _ := http.NewRequestWithContext(b.site.t.Context(), http.MethodPost, b.urls[node%len(b.urls)]+"/v1/"+method, strings.NewReader(body))
+	request, _ := http.NewRequestWithContext(b.site.t.Context(), http.MethodPost,
+		b.urls[node%len(b.urls)]+"/v1/"+method, strings.NewReader(body))
 	request.Header.Set("Authorization", "Bearer "+b.key)
 	r, err := b.site.web.Do(request)
 	if err != nil {
@@ -124,7 +131,9 @@ func (b *siteBackend) finish(apps []*harness.SDKApp) {
 	b.stop()
 	last := b.published.Load()
 	for _, a := range apps {
-		testkit.Within(t, harness.DrainTime, a.Name+" has the last HTTP publication", func() bool { return a.Least(httpRoom) >= last })
+		testkit.Within(t, harness.DrainTime, a.Name+" has the last HTTP publication", func() bool {
+			return a.Least(httpRoom) >= last
+		})
 	}
 	b.events.CheckAgainstJournal(t, b.site.nats(), []string{httpRoom})
 	if last == 0 {

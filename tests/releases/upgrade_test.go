@@ -58,24 +58,43 @@ func newSite(t *testing.T, tree, old string) *site {
 	var routes, joins []string
 	for i := range 3 {
 		at := harness.FreeAddresses(t, 5)
-		n := &machine{id: fmt.Sprintf("node-%d", i+1), edge: at[0], admin: at[1], peer: at[2], nats: at[3], route: at[4], dir: t.TempDir()}
+		n := &machine{
+			id:    fmt.Sprintf("node-%d", i+1),
+			edge:  at[0],
+			admin: at[1],
+			peer:  at[2],
+			nats:  at[3],
+			route: at[4],
+			dir:   t.TempDir(),
+		}
 		host, _, err := net.SplitHostPort(n.admin)
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.run(old, "cert", "node", tls, n.id, "--host", host)
-		n.environ = []string{"HAWSER_NODE_ID=" + n.id, "HAWSER_CLUSTER_ADVERTISE=" + n.peer, "HAWSER_CLUSTER_ADMIN_URL=https://" + n.admin,
-			"HAWSER_CLUSTER_PUBLIC_URL=ws://" + n.edge, "HAWSER_CLUSTER_ZONE=a"}
+		n.environ = []string{
+			"HAWSER_NODE_ID=" + n.id,
+			"HAWSER_CLUSTER_ADVERTISE=" + n.peer,
+			"HAWSER_CLUSTER_ADMIN_URL=https://" + n.admin,
+			"HAWSER_CLUSTER_PUBLIC_URL=ws://" + n.edge,
+			"HAWSER_CLUSTER_ZONE=a",
+		}
 		routes, joins = append(routes, "nats://"+n.route), append(joins, "https://"+n.admin)
 		s.nodes = append(s.nodes, n)
 	}
-	operator := strings.Fields(s.run(old, "token", "admin", "ops", "--role", "admin")) // output: token T admin.tokens ENTRY
+	// Output: token T admin.tokens ENTRY.
+	operator := strings.Fields(s.run(old, "token", "admin", "ops", "--role", "admin"))
 	s.token = operator[1]
 	text := harness.MustRead(t, filepath.Join(tree, "deploy", "hawser-cluster.yml"))
-	s.config = strings.NewReplacer("/etc/hawser/secrets", s.dir, "/etc/hawser", s.dir, "ops:admin:"+strings.Repeat("0", 64), operator[3],
-		"live.>", "fire.>", "publish: refuse", "publish: token\n    publish_to: channel",
+	s.config = strings.NewReplacer(
+		"/etc/hawser/secrets", s.dir,
+		"/etc/hawser", s.dir,
+		"ops:admin:"+strings.Repeat("0", 64), operator[3],
+		"live.>", "fire.>",
+		"publish: refuse", "publish: token\n    publish_to: channel",
 		"nats://10.0.0.1:6222, nats://10.0.0.2:6222, nats://10.0.0.3:6222", strings.Join(routes, ", "),
-		"https://10.0.0.1:8090, https://10.0.0.2:8090, https://10.0.0.3:8090", strings.Join(joins, ", ")).Replace(text)
+		"https://10.0.0.1:8090, https://10.0.0.2:8090, https://10.0.0.3:8090", strings.Join(joins, ", "),
+	).Replace(text)
 	s.environ = []string{"HAWSER_ADMIN=" + strings.Join(joins, ","), "HAWSER_ADMIN_TOKEN=" + s.token}
 	s.web = trusting(t, filepath.Join(tls, "ca.crt"))
 	return s
@@ -89,7 +108,10 @@ func trusting(t *testing.T, file string) *http.Client {
 	if !roots.AppendCertsFromPEM([]byte(text)) {
 		t.Fatalf("no certificate in %s", file)
 	}
-	return &http.Client{Timeout: testkit.Patience, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}
+	return &http.Client{
+		Timeout:   testkit.Patience,
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}},
+	}
 }
 
 // run runs a command with the given binary and fails the test if the command fails.
@@ -106,9 +128,22 @@ func (s *site) run(binary string, args ...string) string {
 func (s *site) launch(n *machine, binary string) {
 	s.t.Helper()
 	config := strings.ReplaceAll(s.config, "/tls/node.", "/tls/"+n.id+".")
-	n.Process = harness.Launch(s.t, harness.Setup{Binary: binary, Config: config, DataDir: n.dir, Environ: n.environ, Errors: []string{"nats server", "nats error"},
-		Args: append([]string{"--edge.listen=" + n.edge, "--admin.listen=" + n.admin, "--cluster.listen=" + n.peer, "--nats.listen=" + n.nats,
-			"--nats.cluster_listen=" + n.route, "--cluster.move_within=1m", "--node.drain_timeout=2m"}, n.flags...)})
+	n.Process = harness.Launch(s.t, harness.Setup{
+		Binary:  binary,
+		Config:  config,
+		DataDir: n.dir,
+		Environ: n.environ,
+		Errors:  []string{"nats server", "nats error"},
+		Args: append([]string{
+			"--edge.listen=" + n.edge,
+			"--admin.listen=" + n.admin,
+			"--cluster.listen=" + n.peer,
+			"--nats.listen=" + n.nats,
+			"--nats.cluster_listen=" + n.route,
+			"--cluster.move_within=1m",
+			"--node.drain_timeout=2m",
+		}, n.flags...),
+	})
 	process := n.Process
 	s.t.Cleanup(func() { // runs before the process's own cleanup, which would drain the node
 		if !process.Gone() {
@@ -122,7 +157,9 @@ func (s *site) await(nodes ...*machine) {
 	s.t.Helper()
 	for _, n := range nodes {
 		n.AwaitServing()
-		testkit.Within(s.t, harness.DrainTime, n.id+" is ready", func() bool { return n.Gone() || s.status(n, "/readyz") == http.StatusOK })
+		testkit.Within(s.t, harness.DrainTime, n.id+" is ready", func() bool {
+			return n.Gone() || s.status(n, "/readyz") == http.StatusOK
+		})
 		testkit.Within(s.t, harness.DrainTime, n.id+" is active", func() bool {
 			got, err := s.client().Node(s.t.Context(), n.id)
 			return n.Gone() || err == nil && got.State == "active"
@@ -173,7 +210,8 @@ func (s *site) replace(n *machine, operator, binary string) {
 	stopped := time.Now()
 	s.launch(n, binary)
 	s.await(n)
-	s.t.Logf("%s was drained in %v, stopped in %v, and active again in %v", n.id, drained.Sub(began).Round(time.Millisecond),
+	s.t.Logf("%s was drained in %v, stopped in %v, and active again in %v",
+		n.id, drained.Sub(began).Round(time.Millisecond),
 		stopped.Sub(drained).Round(time.Millisecond), time.Since(stopped).Round(time.Millisecond))
 }
 
@@ -268,8 +306,10 @@ func (s *site) apps(release *harness.Release, channels []string) (all []*harness
 	for _, name := range names {
 		token := s.run(harness.HawserBinary(s.t), "token", "gen", "--secret-file="+filepath.Join(s.dir, "hmac.secret"),
 			"--tenant=demo", "--user="+name, "--sub=room.*", "--pub=room.*")
-		all = append(all, harness.StartApp(s.t, name, commands[name], "--urls="+strings.Join(urls, ","), "--token="+strings.TrimSpace(token),
-			"--hear="+strings.Join(channels, ","), "--say=room."+name, fmt.Sprintf("--every=%d", talkEvery.Milliseconds())))
+		all = append(all, harness.StartApp(s.t, name, commands[name], "--urls="+strings.Join(urls, ","),
+			"--token="+strings.TrimSpace(token),
+			"--hear="+strings.Join(channels, ","), "--say=room."+name,
+			fmt.Sprintf("--every=%d", talkEvery.Milliseconds())))
 	}
 	for _, a := range all {
 		testkit.Eventually(s.t, a.Name+" is connected", a.Connected)
@@ -339,7 +379,9 @@ func awaitTalk(t *testing.T, apps []*harness.SDKApp) {
 	for _, speaker := range apps {
 		floor := speaker.Least(speaker.Channel) + 3
 		for _, a := range apps {
-			testkit.Within(t, harness.DrainTime, a.Name+" hears "+speaker.Name, func() bool { return a.Least(speaker.Channel) >= floor })
+			testkit.Within(t, harness.DrainTime, a.Name+" hears "+speaker.Name, func() bool {
+				return a.Least(speaker.Channel) >= floor
+			})
 		}
 	}
 }
@@ -351,16 +393,22 @@ func finishTalk(t *testing.T, apps []*harness.SDKApp, press *harness.Publisher) 
 	heard, refused := press.Published(), 0
 	for _, speaker := range apps {
 		_ = speaker.Input.Close()
-		testkit.Within(t, harness.DrainTime, speaker.Name+" is silent", func() bool { return speaker.LastPublished() > 0 })
+		testkit.Within(t, harness.DrainTime, speaker.Name+" is silent", func() bool {
+			return speaker.LastPublished() > 0
+		})
 		heard += speaker.LastPublished()
 		refused += len(speaker.Refusals())
 	}
 	for _, a := range apps {
 		for _, speaker := range apps {
-			testkit.Within(t, harness.DrainTime, a.Name+" hears the last of "+speaker.Name, func() bool { return a.Least(speaker.Channel) >= speaker.LastPublished() })
+			testkit.Within(t, harness.DrainTime, a.Name+" hears the last of "+speaker.Name, func() bool {
+				return a.Least(speaker.Channel) >= speaker.LastPublished()
+			})
 			a.IgnoreMissing(speaker.Channel, speaker.Refusals())
 		}
-		testkit.Within(t, harness.DrainTime, a.Name+" hears the last of the press", func() bool { return a.Least(pressRoom) >= press.Published() })
+		testkit.Within(t, harness.DrainTime, a.Name+" hears the last of the press", func() bool {
+			return a.Least(pressRoom) >= press.Published()
+		})
 		a.Check()
 	}
 	t.Logf("%d clients heard %d publications each; %d were refused", 2*len(apps), heard, refused)

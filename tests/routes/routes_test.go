@@ -93,13 +93,22 @@ func startNodeWithConfig(t *testing.T, settings string) (*node.Node, config.Conf
 // ann returns a token for the user ann.
 func ann(t *testing.T) (string, error) {
 	t.Helper()
-	return jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "aud": "demo", "role": "admin", "exp": time.Now().Add(time.Hour).Unix()}).
+	return jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+		"sub":  "ann",
+		"aud":  "demo",
+		"role": "admin",
+		"exp":  time.Now().Add(time.Hour).Unix(),
+	}).
 		SignedString([]byte("0123456789abcdef0123456789abcdef"))
 }
 
 func dial(t *testing.T, n *node.Node, p client.Protocol) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"), Protocol: p, Token: func(context.Context, client.TokenReason) (string, error) { return ann(t) }})
+	c, err := client.New(client.Config{
+		URL:      n.Addrs().WebSocket("demo"),
+		Protocol: p,
+		Token:    func(context.Context, client.TokenReason) (string, error) { return ann(t) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +124,8 @@ func dial(t *testing.T, n *node.Node, p client.Protocol) *client.Client {
 func TestTutorial(t *testing.T) {
 	text := section(t)
 	shop := shoptest.Start(t, "127.0.0.1:0", "reflection")
-	n := startNode(t, "auth: {hmac_secret: 0123456789abcdef0123456789abcdef}\n"+strings.Replace(block(t, text, "yaml"), "127.0.0.1:9000", shop.Address, 1))
+	n := startNode(t, "auth: {hmac_secret: 0123456789abcdef0123456789abcdef}\n"+
+		strings.Replace(block(t, text, "yaml"), "127.0.0.1:9000", shop.Address, 1))
 	asked, err := codec.DecodeClient(codec.JSON, []byte(block(t, text, "json client")))
 	if err != nil {
 		t.Fatal(err)
@@ -146,7 +156,8 @@ routes:
 `)
 	nc := natstest.Connect(t, n.Addrs().NATS)
 	if _, err := nc.Subscribe("costs.quote", func(m *nats.Msg) {
-		_ = m.Respond([]byte(`"` + m.Header.Get("Hw-Tenant") + " " + m.Header.Get("Hw-User") + " " + m.Header.Get("Hw-Claim-role") + `"`))
+		_ = m.Respond([]byte(`"` + m.Header.Get("Hw-Tenant") + " " + m.Header.Get("Hw-User") + " " +
+			m.Header.Get("Hw-Claim-role") + `"`))
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +168,8 @@ routes:
 		c := dial(t, n, p)
 		const all, bytes = 500, 4096 // more data than the outbox can hold
 		next := 1
-		for data, err := range c.Stream(testkit.Context(t), "shop.prices", []byte(`{"item": "tea", "messages": 500, "bytes": 4096}`)) {
+		for data, err := range c.Stream(testkit.Context(t), "shop.prices",
+			[]byte(`{"item": "tea", "messages": 500, "bytes": 4096}`)) {
 			var price struct {
 				Cents   int `json:",string"`
 				Padding []byte
@@ -173,7 +185,8 @@ routes:
 		if next != all+1 {
 			t.Errorf("%s: got %d answers, want %d", p, next-1, all)
 		}
-		for _, err := range c.Stream(testkit.Context(t), "shop.prices", []byte(`{"item": "endless", "messages": 100}`)) {
+		for _, err := range c.Stream(testkit.Context(t), "shop.prices",
+			[]byte(`{"item": "endless", "messages": 100}`)) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -185,10 +198,12 @@ routes:
 		for _, err := range c.Stream(testkit.Context(t), "shop.prices", []byte(`{"item": "failing"}`)) {
 			harness.WantSDKError(t, err, 404)
 		}
-		if got, err := c.RPC(testkit.Context(t), "billing.quote", nil); err != nil || string(got) != `"demo ann admin"` {
+		got, err := c.RPC(testkit.Context(t), "billing.quote", nil)
+		if err != nil || string(got) != `"demo ann admin"` {
 			t.Errorf("%s: by NATS: got %s, %v", p, got, err)
 		}
-		if got, err := c.RPC(testkit.Context(t), "shop.order", []byte(`{"item": "metadata"}`)); err != nil || !strings.Contains(string(got), `"hw-claim-role":"admin"`) {
+		if got, err := c.RPC(testkit.Context(t), "shop.order",
+			[]byte(`{"item": "metadata"}`)); err != nil || !strings.Contains(string(got), `"hw-claim-role":"admin"`) {
 			t.Errorf("%s: metadata: got %s, %v", p, got, err)
 		}
 		if _, err := c.RPC(testkit.Context(t), "login.now", []byte(`{"item": "secret"}`)); err == nil {
@@ -297,7 +312,10 @@ routes:
   - {rpc: shop.*, grpc: "grpc://`+shop.Address+`/shop.v1.Shop"}
 `)
 	ctx, direct := testkit.Context(t), make(chan string, 1)
-	c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"), OnDirect: func(_ context.Context, data []byte) { direct <- string(data) }})
+	c, err := client.New(client.Config{
+		URL:      n.Addrs().WebSocket("demo"),
+		OnDirect: func(_ context.Context, data []byte) { direct <- string(data) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -309,7 +327,8 @@ routes:
 	if _, err := c.RPC(ctx, "login.verify", []byte(`{"item": "user:ann"}`)); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := c.RPC(ctx, "shop.order", []byte(`{"item": "metadata"}`)); err != nil || !strings.Contains(string(got), `"hw-user":"ann"`) {
+	if got, err := c.RPC(ctx, "shop.order", []byte(`{"item": "metadata"}`)); err != nil ||
+		!strings.Contains(string(got), `"hw-user":"ann"`) {
 		t.Errorf("got %s, %v, want hw-user ann", got, err)
 	}
 	nc := natstest.Connect(t, n.Addrs().NATS)
@@ -319,7 +338,8 @@ routes:
 	if got := <-direct; got != `"hello"` {
 		t.Errorf("direct message: got %s", got)
 	}
-	if reply, err := nc.RequestWithContext(ctx, "hw.app.demo.block", []byte(`{"user":"ann","for_ms":60000}`)); err != nil || strings.Contains(string(reply.Data), "error") {
+	if reply, err := nc.RequestWithContext(ctx, "hw.app.demo.block",
+		[]byte(`{"user":"ann","for_ms":60000}`)); err != nil || strings.Contains(string(reply.Data), "error") {
 		t.Fatalf("block: got %v, %v", reply, err)
 	}
 	testkit.Eventually(t, "the block closes the connection", func() bool {
@@ -334,7 +354,12 @@ routes:
 func TestFailedReloadAdmitsNobody(t *testing.T) {
 	n, cfg := startNodeWithConfig(t, "auth: {hmac_secret: 0123456789abcdef0123456789abcdef, allow_anonymous: false}")
 	cfg.Auth.AllowAnonymous = true
-	cfg.Routes = []config.Route{{RPC: "login.*", GRPC: "grpc://127.0.0.1:9000/shop.v1.Shop", DescriptorFile: filepath.Join(t.TempDir(), "absent"), Authenticates: true}}
+	cfg.Routes = []config.Route{{
+		RPC:            "login.*",
+		GRPC:           "grpc://127.0.0.1:9000/shop.v1.Shop",
+		DescriptorFile: filepath.Join(t.TempDir(), "absent"),
+		Authenticates:  true,
+	}}
 	if err := n.Reload(cfg); err == nil {
 		t.Fatal("the reload succeeded without the descriptor set")
 	}

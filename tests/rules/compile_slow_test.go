@@ -53,7 +53,9 @@ func newTypeFinder(t *testing.T, top string) func(name string) types.Type {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		files[path] = file
 	}
-	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
+	packages := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(files[path])
+	})
 	return func(name string) types.Type {
 		dot := strings.LastIndex(name, ".")
 		p, err := packages.Import(name[:dot])
@@ -133,7 +135,8 @@ func TestTestsRecompileLittle(t *testing.T) {
 	}
 	for tested, packages := range variants {
 		if len(packages) > 2 { // the package itself and one other
-			t.Errorf("the tests of %s recompile %q; move them to a package that already depends on these", tested, packages)
+			t.Errorf("the tests of %s recompile %q; move them to a package that already depends on these",
+				tested, packages)
 		}
 	}
 }

@@ -40,7 +40,9 @@ var exempt = []string{"sim/stack", "sim/chaos", "sim/driver", "sim/clients", "si
 
 // ioImports perform I/O, except for the packages in harmlessImports.
 var (
-	ioImports       = []string{"net", "os", "syscall", "golang.org/x/sys", "golang.org/x/net", "plugin", "log", "crypto/rand"}
+	ioImports = []string{
+		"net", "os", "syscall", "golang.org/x/sys", "golang.org/x/net", "plugin", "log", "crypto/rand",
+	}
 	harmlessImports = []string{"net/url", "net/netip", "log/slog"}
 )
 
@@ -51,7 +53,9 @@ var impureImports = []string{"sync", "context", "math/rand", "math/rand/v2"}
 var clockFunctions = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 
 // generatorNames are the names in math/rand that do not use the global generator.
-var generatorNames = []string{"New", "NewPCG", "NewChaCha8", "NewSource", "NewZipf", "Rand", "Source", "Source64", "PCG", "ChaCha8", "Zipf"}
+var generatorNames = []string{
+	"New", "NewPCG", "NewChaCha8", "NewSource", "NewZipf", "Rand", "Source", "Source64", "PCG", "ChaCha8", "Zipf",
+}
 
 func TestDeterminism(t *testing.T) {
 	for _, d := range deterministic {

@@ -23,12 +23,15 @@ func brokenRule(from, to string) string {
 		}
 	case within(from, sealedGroups...):
 		group := sealedGroups[slices.IndexFunc(sealedGroups, func(g string) bool { return within(from, g) })]
-		if !within(to, "proto", "actors", "edge/frame", group) && (group != "edge/transport" || to != "edge/protocols") {
-			return "rule 2: transport, auth, backend and balancer import only actors, frame and proto; transport also imports protocols"
+		if !within(to, "proto", "actors", "edge/frame", group) &&
+			(group != "edge/transport" || to != "edge/protocols") {
+			return "rule 2: transport, auth, backend and balancer import only actors, frame and proto; " +
+				"transport also imports protocols"
 		}
 	case within(from, "edge/protocols"):
 		own := strings.Join(strings.SplitN(from+"/", "/", 4)[:3], "/")
-		if !within(to, "proto", "actors", "edge/auth", "edge/backend", "edge/protocols/module", own) && to != "edge/protocols" {
+		if !within(to, "proto", "actors", "edge/auth", "edge/backend", "edge/protocols/module", own) &&
+			to != "edge/protocols" {
 			return "rule 6: a protocol imports only actors, auth, backend, module and proto, and no other protocol"
 		}
 	case within(from, "edge/client", "edge/frame"):
@@ -110,23 +113,45 @@ var libraries = []struct {
 	roots    []string // import paths, including the packages below them
 	packages []string // exactly these packages
 }{
-	{[]string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/raft-wal"}, []string{"cluster/placement"}},
-	{[]string{"github.com/nats-io"}, []string{"cluster/fabric", "cluster/fabric/internal/bus", "cluster/fabric/embedded", "cluster/fabric/history",
-		"cluster/fabric/journal", "cluster/fabric/leaf", "cluster/fabric/natstest", "cluster/fabric/snapshots", "cluster/fabric/state", "cluster/fabric/status", "cluster/fabric/streams",
-		"cluster/fabric/core", "cluster/fabric/entry", "cluster/fabric/live", "cluster/fabric/live/catchup", "cluster/fabric/ordered", "cluster/fabric/storage", "cluster/fabric/unnumbered",
-		"cluster/fabric/writes"}},
+	{[]string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/raft-wal"},
+		[]string{"cluster/placement"}},
+	{
+		[]string{"github.com/nats-io"},
+		[]string{
+			"cluster/fabric", "cluster/fabric/internal/bus", "cluster/fabric/embedded", "cluster/fabric/history",
+			"cluster/fabric/journal", "cluster/fabric/leaf", "cluster/fabric/natstest", "cluster/fabric/snapshots",
+			"cluster/fabric/state", "cluster/fabric/status", "cluster/fabric/streams", "cluster/fabric/core",
+			"cluster/fabric/entry", "cluster/fabric/live", "cluster/fabric/live/catchup", "cluster/fabric/ordered",
+			"cluster/fabric/storage", "cluster/fabric/unnumbered", "cluster/fabric/writes",
+		},
+	},
 	{[]string{"github.com/jackc"}, []string{"edge/backend/pgoutbox"}},
 	{[]string{"filippo.io/age"}, []string{"cluster/backup"}},
 	{[]string{"github.com/asynkron"}, []string{"actors"}},
 	// gws trusts its input, so each importer must put a frame.Guard in front of it.
 	{[]string{"github.com/lxzan/gws"}, []string{"edge/transport/message", "edge/client"}},
-	{[]string{"github.com/prometheus"}, []string{"edge/observe/metrics", "edge/observe/host", "edge/observe/otlp", "edge/node",
-		"edge/node/adminserver", "edge/node/balancing", "edge/node/component", "edge/node/monitors"}},
-	{[]string{"github.com/spf13/cobra", "github.com/spf13/pflag"}, []string{"edge/cmd/hawser/internal/cli", "edge/cmd/hawser/internal/command",
-		"edge/cmd/hawser/internal/keys", "edge/cmd/hawser/internal/operate", "edge/cmd/hawser/internal/remote", "edge/cmd/hawser/internal/serve",
-		"edge/cmd/hawser/internal/simulate"}},
-	{[]string{"go.yaml.in/yaml"}, []string{"edge/node/config", "edge/cmd/hawser/internal/command", "edge/cmd/hawser/internal/front",
-		"edge/protocols/centrifugo/centrifugoconfig"}},
+	{
+		[]string{"github.com/prometheus"},
+		[]string{"edge/observe/metrics", "edge/observe/host", "edge/observe/otlp", "edge/node",
+			"edge/node/adminserver", "edge/node/balancing", "edge/node/component", "edge/node/monitors"},
+	},
+	{
+		[]string{"github.com/spf13/cobra", "github.com/spf13/pflag"},
+		[]string{
+			"edge/cmd/hawser/internal/cli",
+			"edge/cmd/hawser/internal/command",
+			"edge/cmd/hawser/internal/keys",
+			"edge/cmd/hawser/internal/operate",
+			"edge/cmd/hawser/internal/remote",
+			"edge/cmd/hawser/internal/serve",
+			"edge/cmd/hawser/internal/simulate",
+		},
+	},
+	{
+		[]string{"go.yaml.in/yaml"},
+		[]string{"edge/node/config", "edge/cmd/hawser/internal/command", "edge/cmd/hawser/internal/front",
+			"edge/protocols/centrifugo/centrifugoconfig"},
+	},
 	{[]string{"github.com/pelletier/go-toml"}, []string{"edge/protocols/centrifugo/centrifugoconfig"}},
 	{[]string{"github.com/golang-jwt", "github.com/MicahParks"}, []string{"edge/auth"}},
 	{[]string{"github.com/centrifugal"}, []string{"edge/protocols/centrifugo"}},
@@ -136,7 +161,13 @@ var libraries = []struct {
 	{[]string{"github.com/cilium/ebpf"}, []string{"edge/transport/ebpf"}},
 	{[]string{"golang.org/x/crypto/chacha20poly1305"}, []string{"edge/transport/tlsrecord"}},
 	{[]string{"github.com/quic-go"}, []string{"edge/transport/internal/h3"}},
-	{[]string{"connectrpc.com"}, []string{"edge/backend/api", "edge/backend/hooks", "edge/backend/route", "edge/balancer", "edge/balancer/xds", "edge/observe/otlp"}},
+	{
+		[]string{"connectrpc.com"},
+		[]string{
+			"edge/backend/api", "edge/backend/hooks", "edge/backend/route", "edge/balancer",
+			"edge/balancer/xds", "edge/observe/otlp",
+		},
+	},
 }
 
 // TestLibraryImports exempts tests, the simulator and the examples, because they use the
@@ -149,7 +180,8 @@ func TestLibraryImports(t *testing.T) {
 		for _, target := range f.imports {
 			for _, l := range libraries {
 				if within(target, l.roots...) && !slices.Contains(l.packages, f.dir) {
-					t.Errorf("%s imports %s, which only these packages may import: %s", f.path, target, strings.Join(l.packages, ", "))
+					t.Errorf("%s imports %s, which only these packages may import: %s",
+						f.path, target, strings.Join(l.packages, ", "))
 				}
 			}
 		}

@@ -73,10 +73,12 @@ func TestEverySlowTestHasAPart(t *testing.T) {
 				}
 				switches := switchesOf(function, f, files)
 				enables := func(c ciCall) bool {
-					return c.covers(dir) && (c.run == nil || c.run.MatchString(name)) && slices.ContainsFunc(switches, c.sets)
+					return c.covers(dir) && (c.run == nil || c.run.MatchString(name)) &&
+						slices.ContainsFunc(switches, c.sets)
 				}
 				if len(switches) > 0 && !slices.ContainsFunc(calls, enables) {
-					t.Errorf("%s: %s can be skipped without %q, which no part in .ci/parts sets for it", f.path, name, switches)
+					t.Errorf("%s: %s can be skipped without %q, which no part in .ci/parts sets for it",
+						f.path, name, switches)
 				}
 			}
 		}
@@ -145,7 +147,8 @@ func firstArgumentOf(e ast.Expr, pkg string) string {
 // TestLintersSeeSlowFiles requires the tag in each command that runs a linter on the module.
 func TestLintersSeeSlowFiles(t *testing.T) {
 	for _, linter := range []string{`go vet `, `go run "\$staticcheck" `} {
-		if !regexp.MustCompile(`(?m)^step_\w+\(\) \{.* ` + linter + `-tags slow \./\.\.\.;`).MatchString(readFile(t, ".ci/steps")) {
+		if !regexp.MustCompile(`(?m)^step_\w+\(\) \{.* ` + linter + `-tags slow \./\.\.\.;`).
+			MatchString(readFile(t, ".ci/steps")) {
 			t.Errorf(".ci/steps has no step that matches %s-tags slow ./...", linter)
 		}
 	}

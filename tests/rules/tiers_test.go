@@ -116,7 +116,8 @@ func dependencesOf(test *ast.FuncDecl, in *sourceFile, files []*sourceFile) []st
 			inRealTime = append(inRealTime, "has an upper limit in real time")
 		}
 		f.visitUsesIn(function, func(pkg, name string) {
-			startsProgram := pkg == "os/exec" || pkg == testkitPath && name == "Program" || pkg == module+"/tests/harness" && strings.HasPrefix(name, "Start")
+			startsProgram := pkg == "os/exec" || pkg == testkitPath && name == "Program" ||
+				pkg == module+"/tests/harness" && strings.HasPrefix(name, "Start")
 			switch {
 			case pkg == testkitPath && name == "Bubble":
 				virtual = true

@@ -25,16 +25,27 @@ func TestRunner(t *testing.T) {
 		fails bool
 		want  []string
 	}{
-		{"Passes|Skips", false, []string{"ok  \ttestdata/sample", "TestSkips: sample_test.go:", "a missing program", "s testdata/sample TestPasses"}},
+		{
+			"Passes|Skips",
+			false,
+			[]string{
+				"ok  \ttestdata/sample",
+				"TestSkips: sample_test.go:",
+				"a missing program",
+				"s testdata/sample TestPasses",
+			},
+		},
 		{"Passes|Fails", true, []string{"--- FAIL: TestFails", "the reason", "FAIL\ttestdata/sample"}},
 		{"Passes|Crashes", true, []string{"panic: the crash", "FAIL\ttestdata/sample"}},
 		{"Passes|Leaks", true, []string{"after the tests: a leak", "FAIL\ttestdata/sample"}},
 		{"Skips", true, []string{"no test ran"}},
 		{"Unknown", true, []string{"no test ran"}},
 	} {
-		output, err := exec.CommandContext(t.Context(), runner, "-vet=off", "-run", c.run, "./testdata/sample").CombinedOutput()
+		output, err := exec.CommandContext(t.Context(), runner, "-vet=off", "-run", c.run,
+			"./testdata/sample").CombinedOutput()
 		if failed := err != nil; failed != c.fails || strings.Contains(string(output), "hidden text") {
-			t.Errorf("-run %s: got the error %v, want failure %v and no output of a passed test:\n%s", c.run, err, c.fails, output)
+			t.Errorf("-run %s: got the error %v, want failure %v and no output of a passed test:\n%s",
+				c.run, err, c.fails, output)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(string(output), want) {
@@ -45,7 +56,8 @@ func TestRunner(t *testing.T) {
 }
 
 func TestMessagesFollowTheLogs(t *testing.T) {
-	const message, log, result = "    a_test.go:1: the reason\n", `        {"time":"now"}` + "\n", "--- FAIL: TestA (1s)\n"
+	const message, log, result = "    a_test.go:1: the reason\n", `        {"time":"now"}` +
+		"\n", "--- FAIL: TestA (1s)\n"
 	for output, want := range map[string]string{
 		message + log + result: message + log + message + result,
 		message + result:       message + result,

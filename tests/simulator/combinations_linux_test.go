@@ -31,7 +31,8 @@ func TestCombinations(t *testing.T) {
 				err = fmt.Errorf("%d deliveries with the violations %q", r.Received(), r.Violations)
 			}
 			if err != nil {
-				t.Errorf("%v\nrepeat it with: hawser sim combinations --seed %d --steps %d\n%s", err, run.Seed, run.Steps, log)
+				t.Errorf("%v\nrepeat it with: hawser sim combinations --seed %d --steps %d\n%s",
+					err, run.Seed, run.Steps, log)
 			}
 		})
 	}

@@ -19,7 +19,11 @@ func TestDisconnectSoak(t *testing.T) {
 	t.Parallel()
 	const each = 8
 	cfg := soak.DefaultConfig()
-	cfg.Program, cfg.Nodes, cfg.Clients, cfg.Rate, cfg.DropEvery = harness.HawserBinary(t), 1, each*len(subscriber.Kinds), 10, 0
+	cfg.Program = harness.HawserBinary(t)
+	cfg.Nodes = 1
+	cfg.Clients = each * len(subscriber.Kinds)
+	cfg.Rate = 10
+	cfg.DropEvery = 0
 	cfg.Length, cfg.Schedule = 8*time.Second, soak.Schedule{Upgrade: 8 * time.Second, Crash: 8 * time.Second}
 	defer testkit.CountNodes(t, cfg.Nodes)()
 	r, err := soak.Run(t.Context(), cfg)
@@ -37,8 +41,10 @@ func TestDisconnectSoak(t *testing.T) {
 	}
 	crashes := r.Causes[3].Performed // 0 if the upgrade took the whole run on a busy machine
 	for _, k := range r.Kinds {
-		if d := k.Disconnects; d[soak.Upgrade] != 0 || d[soak.Crash] != each*crashes || d[soak.Unexplained] != 0 || k.Received == 0 {
-			t.Errorf("%s: got the disconnects %v and %d publications, want none by the upgrade and %d by the crash", k.Kind, d, k.Received, each*crashes)
+		d := k.Disconnects
+		if d[soak.Upgrade] != 0 || d[soak.Crash] != each*crashes || d[soak.Unexplained] != 0 || k.Received == 0 {
+			t.Errorf("%s: got the disconnects %v and %d publications, want none by the upgrade and %d by the crash",
+				k.Kind, d, k.Received, each*crashes)
 		}
 	}
 }

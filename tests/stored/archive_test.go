@@ -92,7 +92,8 @@ func advanceBlock(t *testing.T, block []byte, name string, d time.Duration) {
 			content = content[4:]
 		}
 		sum := func() uint64 {
-			return highwayhash.Sum64(bytes.Join([][]byte{record[4:20], record[subjectAt:subjectEnd], content}, nil), key[:])
+			return highwayhash.Sum64(bytes.Join([][]byte{record[4:20], record[subjectAt:subjectEnd], content}, nil),
+				key[:])
 		}
 		if sum() != le.Uint64(checksum) {
 			t.Fatalf("a record in block %s has an unexpected checksum", name)

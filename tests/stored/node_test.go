@@ -78,7 +78,8 @@ func (n *node) sharedConfig(hasWebhook bool, rules ...string) string {
 		text += fmt.Sprintf("  - {pattern: %q, class: history, %s}\n", pattern, open)
 	}
 	if hasWebhook && n.release >= sinceWebhooks {
-		text += fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [whsec_%s]}]\n", n.webhook, strings.Repeat("A", 32))
+		text += fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [whsec_%s]}]\n",
+			n.webhook, strings.Repeat("A", 32))
 	}
 	return text
 }
@@ -88,10 +89,16 @@ func (n *node) start(args ...string) {
 	args = append(args, "--node.id=n1")
 	if n.release >= sinceTenants {
 		host := harness.Loopback()
-		args = append(args, "--applications.listen="+host+":0", "--region.name=east", "--region.secret="+harness.Secret+"east",
+		args = append(args, "--applications.listen="+host+":0", "--region.name=east",
+			"--region.secret="+harness.Secret+"east",
 			"--region.listen="+harness.FreeAddresses(n.t, 1)[0])
 	}
-	n.Process = harness.Start(n.t, harness.Setup{Binary: n.binary, Config: n.sharedConfig(true), DataDir: filepath.Join(n.dir, dataDir), Args: args})
+	n.Process = harness.Start(n.t, harness.Setup{
+		Binary:  n.binary,
+		Config:  n.sharedConfig(true),
+		DataDir: filepath.Join(n.dir, dataDir),
+		Args:    args,
+	})
 }
 
 func (n *node) admin() *adminclient.Client { return adminOf(n.t, n.Process) }
@@ -159,5 +166,7 @@ func (n *node) dial(tenant string, r record) *client.Client {
 // awaitEvent waits until the webhook has reported a session.
 func (n *node) awaitEvent(session string) {
 	n.t.Helper()
-	testkit.Eventually(n.t, "the webhook reports session "+session, func() bool { return strings.Contains(n.events.String(), session) })
+	testkit.Eventually(n.t, "the webhook reports session "+session, func() bool {
+		return strings.Contains(n.events.String(), session)
+	})
 }

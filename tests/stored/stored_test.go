@@ -99,7 +99,8 @@ func (n *node) checkSession(r record) {
 	}
 	resumer, err := auth.NewResumer(cfg, fixedClock(r.Written))
 	must(n.t, err)
-	if claims, err := resumer.Open(r.ResumeToken); err != nil || claims.Session != r.Session || claims.Tenant != "demo" || claims.Node != "n1" {
+	if claims, err := resumer.Open(r.ResumeToken); err != nil || claims.Session != r.Session ||
+		claims.Tenant != "demo" || claims.Node != "n1" {
 		n.t.Errorf("the resume token contains %+v, %v; want session %s of demo on n1", claims, err, r.Session)
 	}
 	if region, _ := auth.PeekResumeIssuer(r.ResumeToken); region != cfg.Region {
@@ -135,7 +136,8 @@ func (n *node) checkHistory(tenant string, r record) {
 			got += string(p.Data)
 		}
 		if got != want || page.Gap || page.Position.Incarnation != since.Incarnation {
-			n.t.Errorf("%s: got %q at %+v with gap %v, want %q in the epoch of %+v", tenant, got, page.Position, page.Gap, want, since)
+			n.t.Errorf("%s: got %q at %+v with gap %v, want %q in the epoch of %+v",
+				tenant, got, page.Position, page.Gap, want, since)
 		}
 	}
 }

@@ -60,8 +60,13 @@ func writeArchive(t *testing.T, release int, archive string) {
 func (n *node) writeTicketKeys(r *record) {
 	files := peertest.NewCA(n.t).Files(n.t, "edge")
 	n.start("--edge.tls_tickets=cluster", "--edge.tls_cert_file="+files.Cert, "--edge.tls_key_file="+files.Key)
-	testkit.Eventually(n.t, "the node has ticket keys", func() bool { r.TicketKeys = n.ticketKeys(); return len(r.TicketKeys) > 0 })
-	testkit.Eventually(n.t, "the webhook has started", func() bool { return strings.Contains(n.Log.String(), `"webhook":"app"`) })
+	testkit.Eventually(n.t, "the node has ticket keys", func() bool {
+		r.TicketKeys = n.ticketKeys()
+		return len(r.TicketKeys) > 0
+	})
+	testkit.Eventually(n.t, "the webhook has started", func() bool {
+		return strings.Contains(n.Log.String(), `"webhook":"app"`)
+	})
 	n.Stop()
 }
 
@@ -92,9 +97,13 @@ func (n *node) writeSession(r *record) {
 	c, reply := harness.ConnectRaw(n.t, n.Process, "")
 	r.Session, r.ResumeToken = reply.Connected.Session, reply.Connected.ResumeToken
 	c.Goodbye()
-	testkit.Eventually(n.t, "the journal has the session", func() bool { return n.journalOf(r.Session) == "opened closed" })
+	testkit.Eventually(n.t, "the journal has the session", func() bool {
+		return n.journalOf(r.Session) == "opened closed"
+	})
 	if n.release >= sinceWebhooks {
-		testkit.Eventually(n.t, "the webhook has the session", func() bool { return strings.Count(n.events.String(), r.Session) >= 2 })
+		testkit.Eventually(n.t, "the webhook has the session", func() bool {
+			return strings.Count(n.events.String(), r.Session) >= 2
+		})
 	}
 }
 
@@ -130,7 +139,10 @@ func (n *node) writeTenant(r *record) {
 
 // writeRegionLink links a region that accepts no connections, so that the node never dials it.
 func (n *node) writeRegionLink() {
-	west := harness.Start(n.t, harness.Setup{Binary: n.binary, Args: []string{"--region.name=west", "--region.secret=" + harness.Secret + "west"}})
+	west := harness.Start(n.t, harness.Setup{
+		Binary: n.binary,
+		Args:   []string{"--region.name=west", "--region.secret=" + harness.Secret + "west"},
+	})
 	invitation, err := n.admin().InviteRegion(n.t.Context(), api.InviteRegion{})
 	must(n.t, err)
 	_, err = adminOf(n.t, west).LinkRegion(n.t.Context(), api.LinkRegion{URL: invitation.URL, Token: invitation.Token})

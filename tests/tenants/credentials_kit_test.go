@@ -76,7 +76,11 @@ func (n credentialsNode) dial(t *testing.T, path string, headers ...string) *wsc
 }
 
 // connect returns a WebSocket and the response to its connect command.
-func (n credentialsNode) connect(t *testing.T, tenant, token, resume string, headers ...string) (*wsclient.Socket, string) {
+func (n credentialsNode) connect(
+	t *testing.T,
+	tenant, token, resume string,
+	headers ...string,
+) (*wsclient.Socket, string) {
 	t.Helper()
 	s := n.dial(t, "/ws/"+tenant, headers...)
 	return s, s.Ask(`{"id":1,"connect":{"token":%q,"resume_token":%q}}`, token, resume)
@@ -113,7 +117,8 @@ func request(t *testing.T, method, url, body string, headers ...string) string {
 
 func (n credentialsNode) follow(t *testing.T, tenant, token string, headers ...string) string {
 	t.Helper()
-	return request(t, "GET", "http://"+n.Edge+"/ws/"+tenant+"?channel=room.1", "", append(headers, "Accept", "text/event-stream", "Authorization", "Bearer "+token)...)
+	return request(t, "GET", "http://"+n.Edge+"/ws/"+tenant+"?channel=room.1", "",
+		append(headers, "Accept", "text/event-stream", "Authorization", "Bearer "+token)...)
 }
 
 func (n credentialsNode) call(t *testing.T, key, method, tenant string) string {

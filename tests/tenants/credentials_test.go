@@ -50,7 +50,9 @@ func TestCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := credentialsNode{app: harness.FreeAddresses(t, 1)[0]}
-	n.Process = harness.Start(t, harness.Setup{Config: fmt.Sprintf(credentialsConfig, harness.Secret, n.app, entry, operatorHook.URL)})
+	n.Process = harness.Start(t, harness.Setup{
+		Config: fmt.Sprintf(credentialsConfig, harness.Secret, n.app, entry, operatorHook.URL),
+	})
 	n.admin = harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + n.Admin}})
 	alpha, beta := n.tenant(t, "add", "alpha"), n.tenant(t, "add", "beta")
 
@@ -84,8 +86,14 @@ func testTokenMatrix(t *testing.T, n credentialsNode, alpha, beta issued) {
 	if got := provider.received(); got != "" {
 		t.Errorf("the key set was fetched before a client needed it: %s", got)
 	}
-	keys := map[string]auth.MintOptions{"alpha": {Secret: alpha.Secret}, "beta": {Secret: beta.Secret}, "gamma": {PrivateKey: own.Private},
-		"delta": {PrivateKey: provided.Private, Audience: "app"}, "unregistered": {Secret: harness.Secret}, "centrifugo": {Secret: "centrifugo-secret-of-thirty-two-bytes"}}
+	keys := map[string]auth.MintOptions{
+		"alpha":        {Secret: alpha.Secret},
+		"beta":         {Secret: beta.Secret},
+		"gamma":        {PrivateKey: own.Private},
+		"delta":        {PrivateKey: provided.Private, Audience: "app"},
+		"unregistered": {Secret: harness.Secret},
+		"centrifugo":   {Secret: "centrifugo-secret-of-thirty-two-bytes"},
+	}
 	for _, tenant := range []string{"alpha", "beta", "gamma", "delta", "unregistered"} {
 		s, resume := n.open(t, tenant, signAs(t, keys[tenant], tenant, ""))
 		for owner, key := range keys {
@@ -95,8 +103,10 @@ func testTokenMatrix(t *testing.T, n credentialsNode, alpha, beta issued) {
 			for way, accepted := range map[string]bool{
 				"connect":      strings.Contains(connected, `"connected"`),
 				"event stream": strings.Contains(n.follow(t, tenant, token), "subscribed"),
-				"subscribe":    strings.Contains(s.Ask(`{"id":2,"subscribe":{"channel":"doc.%s","token":%q}}`, owner, signAs(t, key, tenant, "doc."+owner)), `"subscribed"`),
-				"refresh":      refreshes(t, n, tenant, signAs(t, keys[tenant], tenant, ""), token),
+				"subscribe": strings.Contains(s.Ask(`{"id":2,"subscribe":{"channel":"doc.%s","token":%q}}`,
+					owner, signAs(t, key, tenant, "doc."+owner)),
+					`"subscribed"`),
+				"refresh": refreshes(t, n, tenant, signAs(t, keys[tenant], tenant, ""), token),
 			} {
 				if accepted != (owner == tenant) {
 					t.Errorf("%s to %s with the key of %s: accepted is %t", way, tenant, owner, accepted)
@@ -109,7 +119,8 @@ func testTokenMatrix(t *testing.T, n credentialsNode, alpha, beta issued) {
 				t.Errorf("resume token of %s in beta: got %s, want a new session", tenant, got)
 			}
 		}
-		if _, got := n.connect(t, tenant, "", "", "Cookie", "operator=1"); strings.Contains(got, `"connected"`) != (tenant == "unregistered") {
+		_, got := n.connect(t, tenant, "", "", "Cookie", "operator=1")
+		if strings.Contains(got, `"connected"`) != (tenant == "unregistered") {
 			t.Errorf("connect to %s with the operator's cookie: got %s", tenant, got)
 		}
 	}
@@ -119,7 +130,10 @@ func testTokenMatrix(t *testing.T, n credentialsNode, alpha, beta issued) {
 			t.Errorf("Centrifugo client with the key of %s: got %s", owner, got)
 		}
 	}
-	plain, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(time.Hour).Unix()}).SignedString([]byte(beta.Secret))
+	plain, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+		"sub": "ann",
+		"exp": time.Now().Add(time.Hour).Unix(),
+	}).SignedString([]byte(beta.Secret))
 	n.open(t, "beta", plain) // a tenant's token need not name the tenant
 }
 
@@ -133,18 +147,21 @@ func testAPIKeyMatrix(t *testing.T, n credentialsNode, alpha, beta issued, opera
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	defer transport.CloseIdleConnections()
-	grpc := connect.NewClient[appv1.PresenceRequest, appv1.PresenceResponse](&http.Client{Transport: transport}, "http://"+n.app+"/hawser.app.v1.App/Presence", connect.WithGRPC())
+	grpc := connect.NewClient[appv1.PresenceRequest, appv1.PresenceResponse](&http.Client{Transport: transport},
+		"http://"+n.app+"/hawser.app.v1.App/Presence", connect.WithGRPC())
 	for owner, key := range map[string]string{"alpha": alpha.Key, "beta": beta.Key, "operator": operatorKey} {
 		for _, tenant := range []string{"alpha", "beta", "unregistered"} {
 			q := connect.NewRequest(&appv1.PresenceRequest{Tenant: tenant, Channel: "room.1"})
 			q.Header().Set("Authorization", "Bearer "+key)
 			_, err := grpc.CallUnary(t.Context(), q)
 			got := n.call(t, key, "presence", tenant)
-			if want := owner == tenant || owner == "operator"; strings.HasPrefix(got, "status 200") != want || (err == nil) != want {
+			want := owner == tenant || owner == "operator"
+			if strings.HasPrefix(got, "status 200") != want || (err == nil) != want {
 				t.Errorf("key of %s for %s: got %s over HTTP and %v over gRPC", owner, tenant, got, err)
 			}
 		}
-		if got := request(t, "POST", "http://"+n.Edge+"/api/presence", `{"channel":"room.1"}`, "X-API-Key", key); strings.HasPrefix(got, "status 200") != (owner != "beta") {
+		got := request(t, "POST", "http://"+n.Edge+"/api/presence", `{"channel":"room.1"}`, "X-API-Key", key)
+		if strings.HasPrefix(got, "status 200") != (owner != "beta") {
 			t.Errorf("key of %s for the Centrifugo API of alpha: got %s", owner, got)
 		}
 	}
@@ -162,7 +179,10 @@ func testAPIKeyMatrix(t *testing.T, n credentialsNode, alpha, beta issued, opera
 func testOrigins(t *testing.T, n credentialsNode) {
 	key := auth.MintOptions{Secret: strings.Repeat("o", 32)}
 	n.put(t, "site", `{"auth":{"hmac_secret":%q},"origins":["https://site.example"]}`, key.Secret)
-	for tenant, token := range map[string]string{"site": signAs(t, key, "site", ""), "operator": signAs(t, auth.MintOptions{Secret: harness.Secret}, "operator", "")} {
+	for tenant, token := range map[string]string{
+		"site":     signAs(t, key, "site", ""),
+		"operator": signAs(t, auth.MintOptions{Secret: harness.Secret}, "operator", ""),
+	} {
 		for _, owner := range []string{"site", "operator"} {
 			page := "https://" + owner + ".example"
 			_, socket := n.connect(t, tenant, token, "", "Origin", page)
@@ -178,13 +198,15 @@ func testOrigins(t *testing.T, n credentialsNode) {
 func testRotation(t *testing.T, n credentialsNode) {
 	first := n.tenant(t, "add", "rotating")
 	old, stderr, _ := n.try(t, "token", "tenant", "rotating", "--user", "ann")
-	if old = strings.TrimSpace(old); old == "" {
+	old = strings.TrimSpace(old)
+	if old == "" {
 		t.Fatal(stderr)
 	}
 	s, resume := n.open(t, "rotating", old)
 	second := n.tenant(t, "rotate-secret", "rotating")
 	n.open(t, "rotating", signAs(t, auth.MintOptions{Secret: first.Secret}, "rotating", ""))
-	if _, stderr, code := n.try(t, "tenant", "rotate-secret", "rotating"); code == 0 || !strings.Contains(stderr, "not finished") {
+	if _, stderr, code := n.try(t, "tenant", "rotate-secret", "rotating"); code == 0 ||
+		!strings.Contains(stderr, "not finished") {
 		t.Errorf("second rotation: got exit code %d: %s", code, stderr)
 	}
 	n.tenant(t, "set", "rotating", "--unset", "auth.hmac_previous")
@@ -210,13 +232,15 @@ func testHooks(t *testing.T, n credentialsNode, operatorHook *recordingBackend) 
 	own := newRecordingBackend(t, func(r *http.Request) string {
 		return map[string]string{"/connect": `{"user":"bob"}`, "/rpc": `{"data":"from the tenant"}`}[r.URL.Path]
 	})
-	stuck, confused := newRecordingBackend(t, neverRespond), newRecordingBackend(t, respondWith(`{"user":"eve","tenant":"hooked"}`))
+	stuck := newRecordingBackend(t, neverRespond)
+	confused := newRecordingBackend(t, respondWith(`{"user":"eve","tenant":"hooked"}`))
 	const settings = `{"hooks":{"url":%q,"token":"token-of-%s","connect":true,"headers":["X-Login"],"rpc":["shop.*"]}}`
 	for name, b := range map[string]*recordingBackend{"hooked": own, "stuck": stuck, "confused": confused} {
 		n.put(t, name, settings, b.URL, name)
 	}
 	for range 40 { // more than one address may have in flight
-		_ = n.dial(t, "/ws/stuck").WriteJSON(map[string]any{"id": 1, "connect": struct{}{}}) // a failure shows in the next line
+		// A failure shows in the next line.
+		_ = n.dial(t, "/ws/stuck").WriteJSON(map[string]any{"id": 1, "connect": struct{}{}})
 	}
 	stuck.await(t, "token-of-stuck")
 
@@ -244,16 +268,21 @@ func testWebhooks(t *testing.T, n credentialsNode) {
 	n.put(t, "watching", `{}`)
 	early, _ := n.open(t, "watching", signAs(t, nodeWide, "watching", ""))
 	wantText(t, early.Ask(`{"id":2,"subscribe":{"channel":"room.early"}}`), `"subscribed"`)
-	secret := n.tenant(t, "webhook", "add", "watching", "crm", "--url", own.URL, "--channel", "room.*", "--event", strings.Join(webhook.Types, ",")).Secret
+	secret := n.tenant(t, "webhook", "add", "watching", "crm", "--url", own.URL, "--channel", "room.*",
+		"--event", strings.Join(webhook.Types, ",")).Secret
 	wantText(t, secret, "whsec_")
 	for _, tenant := range []string{"hanging", "unregistered", "watching"} {
 		s, _ := n.open(t, tenant, signAs(t, nodeWide, tenant, ""))
 		wantText(t, s.Ask(`{"id":2,"subscribe":{"channel":"room.1"}}`), `"subscribed"`)
-		wantText(t, s.Ask(`{"id":3,"update":{"channel":"room.board","ops":[{"op":"set","key":"k","data":1}]}}`), `"updated"`)
+		wantText(t,
+			s.Ask(`{"id":3,"update":{"channel":"room.board","ops":[{"op":"set","key":"k","data":1}]}}`), `"updated"`)
 	}
 	wantText(t, early.Ask(`{"id":3,"unsubscribe":{"channel":"room.early"}}`), `"unsubscribed"`)
 	stuck.await(t, `"tenant":"hanging"`)
-	for _, part := range []string{webhook.SessionOpened, webhook.ChannelOccupied, webhook.MemberJoined, webhook.ChannelVacated, webhook.StateChanged, "Webhook-Signature:[v1,"} {
+	for _, part := range []string{
+		webhook.SessionOpened, webhook.ChannelOccupied, webhook.MemberJoined, webhook.ChannelVacated,
+		webhook.StateChanged, "Webhook-Signature:[v1,",
+	} {
 		own.await(t, part)
 	}
 	for tenant, b := range map[string]*recordingBackend{"watching": own, "hanging": stuck} {
@@ -267,8 +296,9 @@ func testWebhooks(t *testing.T, n credentialsNode) {
 
 func testBadSettings(t *testing.T, n credentialsNode, beta issued) {
 	for settings, want := range map[string]string{
-		`{"auth":{"hmac_secret":"short"}}`:                                                "at least 32 bytes",
-		`{"auth":{"hmac_secret":"` + beta.Secret + `"}}`:                                  "tenant beta has the same signing secret",
+		`{"auth":{"hmac_secret":"short"}}`: "at least 32 bytes",
+		`{"auth":{"hmac_secret":"` + beta.Secret +
+			`"}}`: "tenant beta has the same signing secret",
 		`{"auth":{"hmac_secret":"` + harness.Secret + `"}}`:                               "node-wide",
 		`{"auth":{"public_keys":[{"pem":"text"}]}}`:                                       "no PEM block",
 		`{"auth":{"jwks_url":"http://id.example/keys","audience":["app"]}}`:               "must use https",
@@ -307,7 +337,8 @@ func testSuspension(t *testing.T, n credentialsNode, alpha, beta issued, operato
 	wantText(t, n.follow(t, "alpha", token), "retry: ", "tenant_suspended")
 	for _, key := range []string{alpha.Key, operatorKey} {
 		wantText(t, n.call(t, key, "publish", "alpha"), "status 403", "is suspended: invoice overdue")
-		wantText(t, request(t, "POST", "http://"+n.Edge+"/api/info", `{}`, "X-API-Key", key), "status 403", "is suspended")
+		wantText(t, request(t, "POST", "http://"+n.Edge+"/api/info", `{}`, "X-API-Key", key),
+			"status 403", "is suspended")
 	}
 
 	n.tenant(t, "resume", "alpha")
@@ -334,7 +365,8 @@ func testRemoval(t *testing.T, n credentialsNode, operatorKey string) {
 	wantText(t, n.call(t, operatorKey, "publish", "leaving"), "status 403", "has been removed")
 
 	n.put(t, "leaving", settings, key.Secret)
-	if _, got := n.connect(t, "leaving", token, resume); !strings.Contains(got, `"connected"`) || strings.Contains(got, `"resumed":true`) {
+	_, got := n.connect(t, "leaving", token, resume)
+	if !strings.Contains(got, `"connected"`) || strings.Contains(got, `"resumed":true`) {
 		t.Errorf("resume token of the earlier tenant: got %s, want a new session", got)
 	}
 }
@@ -353,7 +385,9 @@ channels: [{pattern: room, subscribe: allow, presence: true}]
 	n.put(t, "acme", "{}")
 	lost, _ := n.open(t, "acme", token)
 	wantText(t, lost.Ask(`{"id":2,"subscribe":{"channel":"room"}}`), `"subscribed"`)
-	testkit.Eventually(t, "the member is listed", func() bool { return strings.Contains(lost.Ask(members), `"session"`) })
+	testkit.Eventually(t, "the member is listed", func() bool {
+		return strings.Contains(lost.Ask(members), `"session"`)
+	})
 	n.tenant(t, "suspend", "acme")
 	wantText(t, lost.NextText(), "tenant_suspended")
 	n.tenant(t, "remove", "acme", "--yes")
@@ -372,7 +406,8 @@ func testPusherTenant(t *testing.T, n credentialsNode) {
 	n.put(t, "shop", `{"auth":{"hmac_secret":%q}}`, strings.Repeat("s", 32))
 	app := pusher.App{Secret: "pusher-secret-of-thirty-two-bytes"}
 	query := fmt.Sprintf("auth_key=shop-key&auth_timestamp=%d&auth_version=1.0", time.Now().Unix())
-	list := "http://" + n.Edge + "/apps/shop/channels?" + query + "&auth_signature=" + app.Sign([]byte("GET\n/apps/shop/channels\n"+query))
+	list := "http://" + n.Edge + "/apps/shop/channels?" + query + "&auth_signature=" +
+		app.Sign([]byte("GET\n/apps/shop/channels\n"+query))
 	s := n.dial(t, "/app/shop-key")
 	wantText(t, s.NextText(), "connection_established")
 	wantText(t, request(t, "GET", list, ""), "status 200")

@@ -95,7 +95,8 @@ func (s limitSite) checkFlood(t *testing.T) {
 		defer c.Close()
 		wantParts(t, c.Ask(`{"id":2,"publish":{"channel":"room.a","data":%d}}`, sent), "published")
 		wantParts(t, subscriber.NextText(), fmt.Sprintf(`"data":%d`, sent))
-		if got := c.Ask(`{"id":3,"history":{"channel":"room.a","limit":1000}}`); strings.Count(got, `"data"`) != sent || strings.Contains(got, `"gap"`) {
+		got := c.Ask(`{"id":3,"history":{"channel":"room.a","limit":1000}}`)
+		if strings.Count(got, `"data"`) != sent || strings.Contains(got, `"gap"`) {
 			t.Fatalf("history: got %s, want all %d publications", got, sent)
 		}
 		c.Send(`{"id":4,"rpc":{"method":"a.b","data":1}}`)
@@ -112,7 +113,9 @@ func (s limitSite) checkFlood(t *testing.T) {
 		sendCommands(mustConnectTo(t, n, "noisy"), 16, func(int) string { return `"rpc":{"method":"a.b","data":1}` })
 	}
 	const share = 52 // the anonymous clients of a tenant get 4/5 of nats.max_requests, which is 64
-	s.awaitUsage(t, n, "noisy", "its share of nats.max_requests", func(u api.TenantUsage) bool { return u.Refused["pending"] == 5*16-share })
+	s.awaitUsage(t, n, "noisy", "its share of nats.max_requests", func(u api.TenantUsage) bool {
+		return u.Refused["pending"] == 5*16-share
+	})
 	limits["messages_per_second"] = 50
 	s.setLimits(t, "noisy", limits)
 	large := strings.Repeat("x", payloadBytes)
@@ -127,16 +130,20 @@ func (s limitSite) checkFlood(t *testing.T) {
 		}
 	})
 	for client := range 5 { // together, these clients have more reads pending than the node has room for
-		f.send(mustConnectTo(t, n, "noisy"), 16, func(i int) string { return fmt.Sprintf(`"history":{"channel":"room.r%d-%d"}`, client, i) }, func(string) {})
+		f.send(mustConnectTo(t, n, "noisy"), 16,
+			func(i int) string { return fmt.Sprintf(`"history":{"channel":"room.r%d-%d"}`, client, i) },
+			func(string) {})
 	}
 	for range 8 {
 		f.connect(n.Edge)
 	}
 	pace := time.NewTicker(100 * time.Millisecond) // well below the quiet tenant's own connection rate
 	defer pace.Stop()
-	for deadline := time.Now().Add(harness.DrainTime); sent < 10 || f.refusedEarly.Load() < 360 || f.storedBytes.Load() < 2*ruleBytes; {
+	for deadline := time.Now().Add(harness.DrainTime); sent < 10 || f.refusedEarly.Load() < 360 ||
+		f.storedBytes.Load() < 2*ruleBytes; {
 		if time.Now().After(deadline) {
-			t.Fatalf("the flood stalled after %d handshakes, %d refusals and %d bytes", f.handshakes.Load(), f.refusedEarly.Load(), f.storedBytes.Load())
+			t.Fatalf("the flood stalled after %d handshakes, %d refusals and %d bytes",
+				f.handshakes.Load(), f.refusedEarly.Load(), f.storedBytes.Load())
 		}
 		useQuiet()
 		<-pace.C
@@ -144,11 +151,17 @@ func (s limitSite) checkFlood(t *testing.T) {
 	t.Logf("%d rounds during %d handshakes and %d bytes of history", sent, f.handshakes.Load(), f.storedBytes.Load())
 
 	s.awaitUsage(t, n, "noisy", "refusals by each limit", func(u api.TenantUsage) bool {
-		return u.Connections <= 20 && u.Refused["connections"] > 0 && u.Refused["messages_per_second"] > 0 && u.HistoryBytes <= 128<<10
+		return u.Connections <= 20 && u.Refused["connections"] > 0 && u.Refused["messages_per_second"] > 0 &&
+			u.HistoryBytes <= 128<<10
 	})
 	s.awaitUsage(t, n, "quiet", "no refusal", func(u api.TenantUsage) bool { return len(u.Refused) == 0 })
 	metrics := n.Metrics()
-	for _, name := range []string{"hawser_fabric_requests_refused_total", "hawser_fabric_history_fetches_refused_total", "hawser_fabric_publishes_refused_total", "hawser_fabric_dropped_total"} {
+	for _, name := range []string{
+		"hawser_fabric_requests_refused_total",
+		"hawser_fabric_history_fetches_refused_total",
+		"hawser_fabric_publishes_refused_total",
+		"hawser_fabric_dropped_total",
+	} {
 		if got, ok := metrics[name]; !ok || got != 0 {
 			t.Errorf("%s is %v (present: %t), want 0", name, got, ok)
 		}

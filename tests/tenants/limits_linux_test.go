@@ -45,7 +45,9 @@ func (s limitSite) setLimits(t *testing.T, tenant string, limits map[string]any)
 		t.Fatal(err)
 	}
 	for _, id := range outcome.Pending {
-		s.awaitUsage(t, s.Node(id), tenant, "the tenant is known", func(u api.TenantUsage) bool { return !u.Since.IsZero() })
+		s.awaitUsage(t, s.Node(id), tenant, "the tenant is known", func(u api.TenantUsage) bool {
+			return !u.Since.IsZero()
+		})
 	}
 }
 
@@ -60,7 +62,9 @@ func (s limitSite) awaitUsage(t *testing.T, n *harness.Node, tenant, what string
 func (s limitSite) awaitConnections(t *testing.T, tenant string, want int64) {
 	t.Helper()
 	for _, n := range s.Live() {
-		s.awaitUsage(t, n, tenant, fmt.Sprint(want, " connections"), func(u api.TenantUsage) bool { return u.Connections == want })
+		s.awaitUsage(t, n, tenant, fmt.Sprint(want, " connections"), func(u api.TenantUsage) bool {
+			return u.Connections == want
+		})
 	}
 }
 
@@ -94,7 +98,8 @@ func wantParts(t *testing.T, got string, parts ...string) {
 func firstRefusal(t *testing.T, request func() string) (response string) {
 	t.Helper()
 	for range 100 {
-		if response = request(); strings.Contains(response, "limit") {
+		response = request()
+		if strings.Contains(response, "limit") {
 			break
 		}
 	}
@@ -115,7 +120,9 @@ func fetchText(t *testing.T, method, url, body string, header http.Header) strin
 }
 
 func TestLimits(t *testing.T) {
-	s := limitSite{harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: limitsConfig, Errors: harness.EvictionErrors})}
+	s := limitSite{
+		harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: limitsConfig, Errors: harness.EvictionErrors}),
+	}
 	t.Run("connections", s.checkConnections)
 	t.Run("other protocols", s.checkOtherProtocols)
 	t.Run("messages", s.checkMessages)
@@ -135,7 +142,9 @@ func (s limitSite) checkConnections(t *testing.T) {
 	third := mustOpenLimitSocket(t, s.Nodes[2], "/ws/small")
 	wantParts(t, third.Ask(`{"id":1,"connect":{}}`), `"code":429`, "limit of 2 connections", `"temporary":true`)
 	wantParts(t, third.NextText(), `"code":4431`, `"reconnect":true`, "retry_after_ms")
-	s.awaitUsage(t, s.Nodes[0], "small", "the refusal", func(u api.TenantUsage) bool { return u.Refused["connections"] == 1 })
+	s.awaitUsage(t, s.Nodes[0], "small", "the refusal", func(u api.TenantUsage) bool {
+		return u.Refused["connections"] == 1
+	})
 	testkit.Eventually(t, "the refusal is in the metrics", func() bool {
 		return s.Nodes[2].Metrics()[`hawser_tenant_refused_total{limit="connections",tenant="small"}`] == 1
 	})
@@ -154,33 +163,51 @@ func (s limitSite) checkOtherProtocols(t *testing.T) {
 	s.setLimits(t, "dialects", map[string]any{"connections": 1, "messages_per_second": 1})
 	centrifugo := mustOpenLimitSocket(t, n, "/connection/websocket")
 	wantParts(t, centrifugo.Ask(`{"id":1,"connect":{}}`), `"client"`)
-	wantParts(t, firstRefusal(t, func() string { return centrifugo.Ask(`{"id":2,"publish":{"channel":"fire.a","data":{}}}`) }), `"code":111`, "limit of 1 messages per second")
+	wantParts(t,
+		firstRefusal(t, func() string { return centrifugo.Ask(`{"id":2,"publish":{"channel":"fire.a","data":{}}}`) }),
+		`"code":111`, "limit of 1 messages per second")
 	wantParts(t, firstRefusal(t, func() string {
-		return fetchText(t, "POST", "http://"+n.Edge+"/api/publish", `{"channel":"fire.a","data":{}}`, http.Header{"X-Api-Key": {harness.Secret}})
+		return fetchText(t, "POST", "http://"+n.Edge+"/api/publish", `{"channel":"fire.a","data":{}}`, http.Header{
+			"X-Api-Key": {harness.Secret},
+		})
 	}), `"code":106`, "limit of 1 messages per second")
 	wantParts(t, firstRefusal(t, func() string {
 		const body = `{"name":"a","channel":"news","data":"{}"}`
-		query := fmt.Sprintf("auth_key=shop&auth_timestamp=%d&auth_version=1.0&body_md5=%x", time.Now().Unix(), md5.Sum([]byte(body)))
+		query := fmt.Sprintf("auth_key=shop&auth_timestamp=%d&auth_version=1.0&body_md5=%x",
+			time.Now().Unix(), md5.Sum([]byte(body)))
 		mac := hmac.New(sha256.New, []byte("a-secret-that-is-long-enough-for-a-test"))
 		fmt.Fprintf(mac, "POST\n/apps/dialects/events\n%s", query)
-		return fetchText(t, "POST", fmt.Sprintf("http://%s/apps/dialects/events?%s&auth_signature=%x", n.Edge, query, mac.Sum(nil)), body, http.Header{"Content-Type": {"application/json"}})
+		return fetchText(t, "POST",
+			fmt.Sprintf("http://%s/apps/dialects/events?%s&auth_signature=%x", n.Edge, query, mac.Sum(nil)), body,
+			http.Header{"Content-Type": {"application/json"}})
 	}), "status 429, Retry-After 1", "limit of 1 messages per second")
 
 	wantParts(t, mustOpenLimitSocket(t, n, "/connection/websocket").NextText(), "3013", "limit of 1 connections")
 	wantParts(t, mustOpenLimitSocket(t, n, "/app/shop?protocol=7").NextText(), "4100", "limit of 1 connections")
 	events := "http://" + n.Edge + "/ws/dialects?channel=fire.a"
-	wantParts(t, fetchText(t, "GET", events, "", http.Header{"Accept": {"text/event-stream"}}), "retry: ", "4431", "limit of 1 connections")
-	wantParts(t, fetchText(t, "GET", events, "", http.Header{"Accept": {"application/x-ndjson"}}), "status 429, Retry-After 5", "limit of 1 connections")
+	wantParts(t, fetchText(t, "GET", events, "", http.Header{"Accept": {"text/event-stream"}}), "retry: ", "4431",
+		"limit of 1 connections")
+	wantParts(t, fetchText(t, "GET", events, "", http.Header{"Accept": {"application/x-ndjson"}}),
+		"status 429, Retry-After 5", "limit of 1 connections")
 }
 
 func (s limitSite) checkMessages(t *testing.T) {
 	s.setLimits(t, "slow", map[string]any{"messages_per_second": 1})
 	c := mustConnectTo(t, s.Nodes[0], "slow")
-	for _, command := range []string{`"publish":{"channel":"fire.a","data":1}`, `"update":{"channel":"board.a","ops":[{"op":"set","key":"k","data":1}]}`, `"rpc":{"method":"a.b","data":1}`} {
-		wantParts(t, firstRefusal(t, func() string { return c.Ask(`{"id":2,%s}`, command) }), `"code":429`, "limit of 1 messages per second")
+	for _, command := range []string{
+		`"publish":{"channel":"fire.a","data":1}`,
+		`"update":{"channel":"board.a","ops":[{"op":"set","key":"k","data":1}]}`,
+		`"rpc":{"method":"a.b","data":1}`,
+	} {
+		wantParts(t, firstRefusal(t, func() string { return c.Ask(`{"id":2,%s}`, command) }), `"code":429`,
+			"limit of 1 messages per second")
 	}
 	backend := harness.ConnectApp(t, s.NATS.URL())
-	for method, request := range map[string]string{"publish": `{"channel":"fire.a","data":1}`, "send": `{"user":"ann","data":1}`, "update": `{"channel":"board.a","ops":[{"op":"set","key":"k","data":1}]}`} {
+	for method, request := range map[string]string{
+		"publish": `{"channel":"fire.a","data":1}`,
+		"send":    `{"user":"ann","data":1}`,
+		"update":  `{"channel":"board.a","ops":[{"op":"set","key":"k","data":1}]}`,
+	} {
 		wantParts(t, firstRefusal(t, func() string {
 			response, err := backend.Request("hw.app.slow."+method, []byte(request), testkit.Patience)
 			if err != nil {
@@ -209,7 +236,10 @@ func (s limitSite) checkUpgradeAndDrain(t *testing.T) {
 	s.setLimits(t, "full", map[string]any{"connections": limit})
 	var clients []*client.Client
 	for range limit {
-		clients = append(clients, harness.DialSDK(t, n.Process, client.Config{URL: "ws://" + n.Edge + "/ws/full", MoreURLs: []string{"ws://" + s.Nodes[0].Edge + "/ws/full"}}))
+		clients = append(clients, harness.DialSDK(t, n.Process, client.Config{
+			URL:      "ws://" + n.Edge + "/ws/full",
+			MoreURLs: []string{"ws://" + s.Nodes[0].Edge + "/ws/full"},
+		}))
 	}
 	harness.MustRun(t, "node", "upgrade", "--admin=http://"+n.Admin, n.ID)
 	s.awaitConnections(t, "full", limit)

@@ -33,9 +33,16 @@ func importLimited(t *testing.T, c *harness.Cluster, withKeys bool) (names []str
 		settings := tenants.Settings{Limits: tenants.Limits{Connections: 1, MessagesPerSecond: 10}}
 		if withKeys {
 			key, _ := tenants.NewAPIKey(name, "default")
-			settings.Auth, settings.APIKeys = tenants.Auth{HMACSecret: tenants.NewSigningSecret()}, []tenants.APIKey{key}
+			settings.Auth = tenants.Auth{HMACSecret: tenants.NewSigningSecret()}
+			settings.APIKeys = []tenants.APIKey{key}
 		}
-		names, records = append(names, name), append(records, &clusterv1.TenantRecord{Name: name, CreatedMs: 1, Salt: make([]byte, ring.TenantSaltBytes), Document: settings.Encode()})
+		names = append(names, name)
+		records = append(records, &clusterv1.TenantRecord{
+			Name:      name,
+			CreatedMs: 1,
+			Salt:      make([]byte, ring.TenantSaltBytes),
+			Document:  settings.Encode(),
+		})
 	}
 	export, err := tenants.Export(records)
 	if err == nil {
@@ -45,7 +52,9 @@ func importLimited(t *testing.T, c *harness.Cluster, withKeys bool) (names []str
 		t.Fatal(err)
 	}
 	for _, n := range c.Nodes {
-		limitSite{c}.awaitUsage(t, n, names[manyTenants-1], "the tenant is known", func(u api.TenantUsage) bool { return !u.Since.IsZero() })
+		limitSite{c}.awaitUsage(t, n, names[manyTenants-1], "the tenant is known", func(u api.TenantUsage) bool {
+			return !u.Since.IsZero()
+		})
 	}
 	return names
 }
@@ -53,7 +62,10 @@ func importLimited(t *testing.T, c *harness.Cluster, withKeys bool) (names []str
 // TestThousandTenants gives each of 1,000 tenants a client on a channel of the same name.
 func TestThousandTenants(t *testing.T) {
 	harness.NeedFiles(t, 2*manyTenants)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1, Args: []string{"--edge.ping_interval=10m", "--edge.pong_timeout=5m"}})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes: 1,
+		Args:  []string{"--edge.ping_interval=10m", "--edge.pong_timeout=5m"},
+	})
 	n := c.Nodes[0]
 	series := func(name string) (count int, sum float64) {
 		for key, value := range n.Metrics() {
@@ -78,7 +90,9 @@ func TestThousandTenants(t *testing.T) {
 	}
 	last := names[manyTenants-1]
 	wantParts(t, mustOpenLimitSocket(t, n, "/ws/"+last).Ask(`{"id":1,"connect":{}}`), "limit of 1 connections")
-	limitSite{c}.awaitUsage(t, n, last, "its own usage", func(u api.TenantUsage) bool { return u.Connections == 1 && u.Messages == 1 && u.Deliveries == 1 })
+	limitSite{c}.awaitUsage(t, n, last, "its own usage", func(u api.TenantUsage) bool {
+		return u.Connections == 1 && u.Messages == 1 && u.Deliveries == 1
+	})
 	testkit.Eventually(t, "a bounded number of series accounts for all tenants", func() bool {
 		count, connections := series("hawser_tenant_connections")
 		_, deliveries := series("hawser_tenant_deliveries_total")
@@ -107,8 +121,10 @@ func TestMeasureIdleTenants(t *testing.T) {
 		bytes.Store(0)
 		cpu := n.CPU()
 		<-time.After(period)
-		t.Logf("%s: heap %.1f MB, %v goroutines, CPU %.2f%% of a core; NATS traffic of the cluster: %.1f messages and %.0f bytes per second", what, heap/1e6, goroutines,
-			100*(n.CPU()-cpu).Seconds()/period.Seconds(), float64(messages.Load())/period.Seconds(), float64(bytes.Load())/period.Seconds())
+		t.Logf("%s: heap %.1f MB, %v goroutines, CPU %.2f%% of a core; NATS traffic of the cluster: "+
+			"%.1f messages and %.0f bytes per second", what, heap/1e6, goroutines,
+			100*(n.CPU()-cpu).Seconds()/period.Seconds(), float64(messages.Load())/period.Seconds(),
+			float64(bytes.Load())/period.Seconds())
 		return goroutines
 	}
 	before := measure("no tenants")

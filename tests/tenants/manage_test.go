@@ -37,8 +37,16 @@ func exportOf(t *testing.T, n int) []byte {
 	for i := range n {
 		name := fmt.Sprintf("t%04d", i)
 		key, _ := tenants.NewAPIKey(name, "default")
-		settings := tenants.Settings{Auth: tenants.Auth{HMACSecret: tenants.NewSigningSecret()}, APIKeys: []tenants.APIKey{key}}
-		records = append(records, &clusterv1.TenantRecord{Name: name, CreatedMs: 1, Salt: make([]byte, ring.TenantSaltBytes), Document: settings.Encode()})
+		settings := tenants.Settings{
+			Auth:    tenants.Auth{HMACSecret: tenants.NewSigningSecret()},
+			APIKeys: []tenants.APIKey{key},
+		}
+		records = append(records, &clusterv1.TenantRecord{
+			Name:      name,
+			CreatedMs: 1,
+			Salt:      make([]byte, ring.TenantSaltBytes),
+			Document:  settings.Encode(),
+		})
 	}
 	data, err := tenants.Export(records)
 	if err != nil {
@@ -51,8 +59,16 @@ func exportOf(t *testing.T, n int) []byte {
 func TestManageTenants(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1, Voters: 1, Errors: harness.EvictionErrors})
 	join := func(id string) *harness.Node {
-		n := &harness.Node{ID: id, Host: harness.Loopback(), Dir: t.TempDir(),
-			Join: []string{"--cluster.join=http://" + c.Nodes[0].Admin, "--cluster.join_token=" + c.Secret, "--cluster.voter=false"}}
+		n := &harness.Node{
+			ID:   id,
+			Host: harness.Loopback(),
+			Dir:  t.TempDir(),
+			Join: []string{
+				"--cluster.join=http://" + c.Nodes[0].Admin,
+				"--cluster.join_token=" + c.Secret,
+				"--cluster.voter=false",
+			},
+		}
 		c.Nodes = append(c.Nodes, n)
 		c.Launch(n, n.Host+":0", n.Host+":0", n.Host+":0")
 		c.Serve(n)
@@ -73,7 +89,8 @@ func TestManageTenants(t *testing.T) {
 		Secret string `json:"signing_secret"`
 		Key    string `json:"api_key"`
 	}
-	if err := json.Unmarshal([]byte(run(0, "add", "acme", "--max-connections=10", "-o", "json")), &added); err != nil || len(added.Secret) < 32 || added.Key == "" {
+	if err := json.Unmarshal([]byte(run(0, "add", "acme", "--max-connections=10", "-o", "json")),
+		&added); err != nil || len(added.Secret) < 32 || added.Key == "" {
 		t.Fatalf("got %+v, %v; want a secret and a key", added, err)
 	}
 	if got := localTenant(t, n2, "acme"); got.State != api.TenantActive { // the command has waited for n2
@@ -82,12 +99,15 @@ func TestManageTenants(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "acme.yml")
 	shown := run(0, "show", "acme", "-o", "yaml")
-	if err := os.WriteFile(file, []byte(strings.Replace(shown, "connections: 10", "history_bytes: 1MiB", 1)), 0o600); err != nil {
+	if err := os.WriteFile(file,
+		[]byte(strings.Replace(shown, "connections: 10", "history_bytes: 1MiB", 1)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	run(0, "set", "acme", "--file", file, "--replace")
 	export, err := c.Admin().ExportTenant(testkit.Context(t), "acme")
-	if text := string(export); err != nil || !strings.Contains(text, added.Secret) || !strings.Contains(text, `"limits":{"history_bytes":1048576}`) {
+	text := string(export)
+	if err != nil || !strings.Contains(text, added.Secret) ||
+		!strings.Contains(text, `"limits":{"history_bytes":1048576}`) {
 		t.Errorf("after editing the output of show: got %s, %v", export, err)
 	}
 
@@ -95,13 +115,17 @@ func TestManageTenants(t *testing.T) {
 	var patches sync.WaitGroup
 	for _, limit := range []string{"connections", "messages_per_second", "history_bytes", "state_bytes"} {
 		patches.Go(func() {
-			if _, err := n2.AdminClient().PatchTenant(testkit.Context(t), "acme", map[string]any{"limits": map[string]int{limit: 1 << 24}}); err != nil {
+			_, err := n2.AdminClient().PatchTenant(testkit.Context(t), "acme", map[string]any{
+				"limits": map[string]int{limit: 1 << 24},
+			})
+			if err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	patches.Wait()
-	if got := fmt.Sprint(localTenant(t, n2, "acme").Settings["limits"]); strings.Count(got, fmt.Sprint(float64(1<<24))) != 4 {
+	got := fmt.Sprint(localTenant(t, n2, "acme").Settings["limits"])
+	if strings.Count(got, fmt.Sprint(float64(1<<24))) != 4 {
 		t.Errorf("after four patches: got the limits %s", got)
 	}
 
@@ -111,7 +135,8 @@ func TestManageTenants(t *testing.T) {
 	if lines := strings.Count(run(0, "ls"), " active "); lines != 1001 {
 		t.Errorf("ls printed %d tenants, want 1001", lines)
 	}
-	if first := strings.Fields(strings.Split(run(0, "usage"), "\n")[1]); strings.Join(first[:4], " ") != "acme 0 of 16777216" {
+	first := strings.Fields(strings.Split(run(0, "usage"), "\n")[1])
+	if strings.Join(first[:4], " ") != "acme 0 of 16777216" {
 		t.Errorf("usage: got the row %v", first)
 	}
 	run(2, "show", "..")
@@ -122,7 +147,8 @@ func TestManageTenants(t *testing.T) {
 	wantAll := func(n *harness.Node) {
 		t.Helper()
 		page, err := n.AdminClient().Tenants(testkit.Context(t), adminclient.TenantQuery{Limit: 1}, harness.Stale)
-		if err != nil || page.Total != 1000 || page.Tenants[0].State != api.TenantSuspended || localTenant(t, n, "t0001").State != api.TenantRemoved {
+		if err != nil || page.Total != 1000 || page.Tenants[0].State != api.TenantSuspended ||
+			localTenant(t, n, "t0001").State != api.TenantRemoved {
 			t.Errorf("%s: got %+v, %v", n.ID, page, err)
 		}
 	}

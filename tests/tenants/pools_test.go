@@ -40,7 +40,9 @@ func TestPools(t *testing.T) {
 	publisher := harness.StartPublisher(t, c.Nodes[0].NATS, channels, 50*time.Millisecond)
 	awaitSessionsOn := func(node string) {
 		t.Helper()
-		testkit.Within(t, harness.DrainTime, "all sessions are on "+node, func() bool { return crowd.SessionsByNode()[node] == len(crowd.Listeners) })
+		testkit.Within(t, harness.DrainTime, "all sessions are on "+node, func() bool {
+			return crowd.SessionsByNode()[node] == len(crowd.Listeners)
+		})
 		crowd.AwaitNews(publisher)
 	}
 	awaitSessionsOn("n1")

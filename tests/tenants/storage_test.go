@@ -37,12 +37,21 @@ type storageSite struct {
 func startStorageSite(t *testing.T) storageSite {
 	at := harness.FreeAddresses(t, 6)
 	s := storageSite{natsURL: map[string]string{}}
-	s.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: storageConfig, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
+	s.Cluster = harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Config: storageConfig,
+		Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
 		Own: func(n *harness.Node) []string {
 			i := int(n.ID[1] - '1')
 			s.natsURL[n.ID] = "nats://" + at[3+i]
-			return []string{"--nats.listen=" + at[3+i], "--nats.cluster_name=tests", "--nats.cluster_listen=" + at[i], "--nats.routes=nats://" + strings.Join(at[:3], ",nats://")}
-		}})
+			return []string{
+				"--nats.listen=" + at[3+i],
+				"--nats.cluster_name=tests",
+				"--nats.cluster_listen=" + at[i],
+				"--nats.routes=nats://" + strings.Join(at[:3], ",nats://"),
+			}
+		},
+	})
 	return s
 }
 
@@ -108,7 +117,10 @@ func (s storageSite) wantData(tenant string, n *harness.Node, history, key strin
 		return nil
 	})
 	var board *client.SharedState
-	s.retry("read the state", func(ctx context.Context) (err error) { board, err = c.Watch(ctx, "board.a"); return err })
+	s.retry("read the state", func(ctx context.Context) (err error) {
+		board, err = c.Watch(ctx, "board.a")
+		return err
+	})
 	if value, _ := board.Get("k"); string(value.Data()) != key {
 		s.T.Fatalf("%s on %s: got key %q, want %q", tenant, n.ID, value.Data(), key)
 	}
@@ -120,7 +132,9 @@ func (s storageSite) tenantStreams(tenant string) []api.NATSStream {
 	if err != nil || status.NATS == nil {
 		return nil
 	}
-	return slices.DeleteFunc(status.NATS.Streams, func(s api.NATSStream) bool { return !strings.Contains(s.Name, "+"+tenant+"+") })
+	return slices.DeleteFunc(status.NATS.Streams, func(s api.NATSStream) bool {
+		return !strings.Contains(s.Name, "+"+tenant+"+")
+	})
 }
 
 // TestStorage follows a tenant's history and state through its registration, another tenant's
@@ -143,7 +157,8 @@ func TestStorage(t *testing.T) {
 		t.Fatal(err)
 	}
 	early.Close(testkit.Context(t))
-	quiet, noisy := s.register("quiet", tenants.Limits{}, others[0]), s.register("noisy", tenants.Limits{HistoryBytes: 256 << 10}, others[1])
+	quiet := s.register("quiet", tenants.Limits{}, others[0])
+	noisy := s.register("noisy", tenants.Limits{HistoryBytes: 256 << 10}, others[1])
 	s.wantData("quiet", others[1], "0", "1")
 
 	publish := func(js jetstream.JetStream, tenant, text string) func(context.Context) error {
@@ -169,7 +184,8 @@ func TestStorage(t *testing.T) {
 	s.wantData("quiet", leader, "0 1 2 3 4 5 6 7 8", "1")
 	testkit.Eventually(t, "the tenant's streams have three current replicas", func() bool {
 		all := s.tenantStreams("quiet")
-		return len(all) == 2 && !slices.ContainsFunc(all, func(s api.NATSStream) bool { return s.Replicas != 3 || s.Missing > 0 })
+		return len(all) == 2 &&
+			!slices.ContainsFunc(all, func(s api.NATSStream) bool { return s.Replicas != 3 || s.Missing > 0 })
 	})
 	testkit.Eventually(t, "another node knows the usage", func() bool {
 		got, err := others[0].AdminClient().Tenant(t.Context(), "quiet", harness.Stale)

@@ -123,7 +123,8 @@ func (l *limiter) count(t testing.TB, n int) (exited func(), err error) {
 			l.mu.Lock()
 		}
 	}
-	if s.running += n; s.running > s.peak {
+	s.running += n
+	if s.running > s.peak {
 		s.peak = s.running
 		err = s.file.Truncate(int64(s.peak))
 	}

@@ -112,7 +112,8 @@ func Context(t testing.TB) context.Context {
 	return ctx
 }
 
-var seed = flag.Uint64("seed", 0, "random seed for tests; the default is 1, or a new seed for each test with -tags slow")
+var seed = flag.Uint64("seed", 0,
+	"random seed for tests; the default is 1, or a new seed for each test with -tags slow")
 
 // Seed returns the test's random seed. It is fixed in the plain tier, and new in each run of
 // the slow tier. If the test fails, the seed is printed so that it can be passed to the -seed flag.

@@ -59,8 +59,17 @@ func serve(t *testing.T, l wsconform.Limits, f fault) *echoServer {
 		limits.MaxMessageBytes = frame.DefaultMaxMessageBytes
 	}
 	s := &echoServer{listener: listener, limits: limits, fault: f, conns: map[net.Conn]bool{}}
-	s.upgrader = gws.NewUpgrader(handler{fault: f}, &gws.ServerOption{ReadMaxPayloadSize: limits.MaxMessageBytes, CheckUtf8Enabled: f.bare,
-		PermessageDeflate: gws.PermessageDeflate{Enabled: f.deflate, ServerContextTakeover: f.window, ServerMaxWindowBits: 15, Threshold: 1, PoolSize: 1}})
+	s.upgrader = gws.NewUpgrader(handler{fault: f}, &gws.ServerOption{
+		ReadMaxPayloadSize: limits.MaxMessageBytes,
+		CheckUtf8Enabled:   f.bare,
+		PermessageDeflate: gws.PermessageDeflate{
+			Enabled:               f.deflate,
+			ServerContextTakeover: f.window,
+			ServerMaxWindowBits:   15,
+			Threshold:             1,
+			PoolSize:              1,
+		},
+	})
 	s.wg.Add(1)
 	go s.acceptLoop()
 	t.Cleanup(s.stop)
@@ -186,7 +195,8 @@ func (c *guardedConn) Read(p []byte) (int, error) {
 	}
 	n, err := c.r.Read(p)
 	ok, v := c.guard.Scan(p[:n])
-	if c.bad = v; v != nil && ok == 0 {
+	c.bad = v
+	if v != nil && ok == 0 {
 		return 0, c.fail()
 	}
 	if ok < n {

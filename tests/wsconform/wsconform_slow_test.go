@@ -37,7 +37,12 @@ func TestSuiteHasTeeth(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			s := serve(t, wsconform.Limits{}, f.server)
-			suite := wsconform.Suite{Dial: s.dial, FailFast: 100 * time.Millisecond, Patience: 200 * time.Millisecond, Quiet: 10 * time.Millisecond}
+			suite := wsconform.Suite{
+				Dial:     s.dial,
+				FailFast: 100 * time.Millisecond,
+				Patience: 200 * time.Millisecond,
+				Quiet:    10 * time.Millisecond,
+			}
 			found := map[string]wsconform.Behaviour{}
 			for _, c := range wsconform.Cases() {
 				if c.Skip != "" || !slices.Contains(f.play, group(c.ID)) {
@@ -64,7 +69,8 @@ func TestDeflate(t *testing.T) {
 		for _, c := range wsconform.Cases() {
 			if strings.HasPrefix(c.ID, "12.") || strings.HasPrefix(c.ID, "13.") {
 				r := suite.Play(c)
-				if report = append(report, r); r.Behaviour == wsconform.Failed && !f.window {
+				report = append(report, r)
+				if r.Behaviour == wsconform.Failed && !f.window {
 					t.Errorf("%s: %s: %s", c.ID, c.What, r.Reason)
 				}
 			}
@@ -106,11 +112,24 @@ var faults = []struct {
 	{"bare gws sees bad UTF-8 late", fault{bare: true}, []string{"6.3", "6.4"}, each("6.4", 4, wsconform.NonStrict)},
 	{"wrong close code", fault{closeCode: 1008}, []string{"4.2", "6.1"}, each("4.2", 5, wsconform.Failed)},
 	{"no close frame", fault{noClose: true}, []string{"4.2", "6.3", "1.1"}, map[string]wsconform.Behaviour{
-		"4.2.1": wsconform.NonStrict, "4.2.2": wsconform.NonStrict, "4.2.3": wsconform.NonStrict, "4.2.4": wsconform.NonStrict, "4.2.5": wsconform.NonStrict,
-		"6.3.1": wsconform.NonStrict, "6.3.2": wsconform.NonStrict}},
+		"4.2.1": wsconform.NonStrict,
+		"4.2.2": wsconform.NonStrict,
+		"4.2.3": wsconform.NonStrict,
+		"4.2.4": wsconform.NonStrict,
+		"4.2.5": wsconform.NonStrict,
+		"6.3.1": wsconform.NonStrict,
+		"6.3.2": wsconform.NonStrict,
+	}},
 	{"no pongs", fault{noPong: true}, []string{"2"}, map[string]wsconform.Behaviour{
-		"2.1": wsconform.Failed, "2.2": wsconform.Failed, "2.3": wsconform.Failed, "2.4": wsconform.Failed, "2.6": wsconform.Failed,
-		"2.9": wsconform.Failed, "2.10": wsconform.Failed, "2.11": wsconform.Failed}},
+		"2.1":  wsconform.Failed,
+		"2.2":  wsconform.Failed,
+		"2.3":  wsconform.Failed,
+		"2.4":  wsconform.Failed,
+		"2.6":  wsconform.Failed,
+		"2.9":  wsconform.Failed,
+		"2.10": wsconform.Failed,
+		"2.11": wsconform.Failed,
+	}},
 	{"echoes twice", fault{echoes: 2}, []string{"6.2"}, each("6.2", 4, wsconform.Failed)},
 	{"swallows messages", fault{swallow: true}, []string{"1.2"}, each("1.2", 8, wsconform.Failed)},
 	{"text echoed as binary", fault{binary: true}, []string{"6.1"}, each("6.1", 3, wsconform.Failed)},

@@ -37,7 +37,19 @@ func TestGuardedGWSHostile(t *testing.T) {
 
 // TestCases verifies that each section has the same number of cases as in Autobahn.
 func TestCases(t *testing.T) {
-	want := map[string]int{"1": 16, "2": 11, "3": 7, "4": 10, "5": 20, "6": 145, "7": 37, "9": 54, "10": 1, "12": 90, "13": 126}
+	want := map[string]int{
+		"1":  16,
+		"2":  11,
+		"3":  7,
+		"4":  10,
+		"5":  20,
+		"6":  145,
+		"7":  37,
+		"9":  54,
+		"10": 1,
+		"12": 90,
+		"13": 126,
+	}
 	got := map[string]int{}
 	seen := map[string]bool{}
 	for _, c := range wsconform.Cases() {

@@ -41,7 +41,8 @@ func run(ctx context.Context) error {
 	centrifugo := flag.String("centrifugo", "centrifugo", "`path` of Centrifugo")
 	redis := flag.String("redis", "redis-server", "`path` of the Redis server for Centrifugo")
 	rounds := flag.Int("rounds", 3, "`number` of times to run each benchmark, except for those of idle memory")
-	reports := flag.String("reports", "", "`directory` in which to keep the JSON reports; the ones that it already has are not measured again")
+	reports := flag.String("reports", "",
+		"`directory` in which to keep the JSON reports; the ones that it already has are not measured again")
 	flag.Parse()
 	if *rounds < 1 || flag.NArg() > 0 {
 		return errors.New("-rounds must be at least 1, and the command accepts only flags")
@@ -55,11 +56,21 @@ func run(ctx context.Context) error {
 		*reports = dir
 	}
 	p := &page{Rounds: *rounds, Versions: make(map[string]string)}
-	paths := map[string]string{"BUN": *bun, "CENTRIFUGO": *centrifugo, "REDIS": *redis, "hawser": filepath.Join(dir, "hawser")}
+	paths := map[string]string{
+		"BUN":        *bun,
+		"CENTRIFUGO": *centrifugo,
+		"REDIS":      *redis,
+		"hawser":     filepath.Join(dir, "hawser"),
+	}
 	if _, err := output(ctx, "go", "build", releaseProfile, "-o", paths["hawser"], "./edge/cmd/hawser"); err != nil {
 		return err
 	}
-	for name, argument := range map[string]string{"BUN": "--version", "CENTRIFUGO": "version", "REDIS": "--version", "hawser": "version"} {
+	for name, argument := range map[string]string{
+		"BUN":        "--version",
+		"CENTRIFUGO": "version",
+		"REDIS":      "--version",
+		"hawser":     "version",
+	} {
 		if paths[name], err = exec.LookPath(paths[name]); err != nil {
 			return fmt.Errorf("%w; set -bun, -centrifugo and -redis", err)
 		}

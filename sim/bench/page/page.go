@@ -84,7 +84,11 @@ func (p *page) write(root string) error {
 		return err
 	}
 	texts := make(map[string]string)
-	for _, name := range []string{"deploy/manual/reference/benchmarks.md", "README.md", "deploy/manual/images/benchmarks.svg"} {
+	for _, name := range []string{
+		"deploy/manual/reference/benchmarks.md",
+		"README.md",
+		"deploy/manual/images/benchmarks.svg",
+	} {
 		path := filepath.Join(root, name)
 		old, err := os.ReadFile(path)
 		if err != nil {

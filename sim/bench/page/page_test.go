@@ -24,9 +24,11 @@ func reportAll(value float64) (r bench.Report) {
 func TestWrite(t *testing.T) {
 	root := t.TempDir()
 	wanted := map[string][]string{
-		"README.md":                             {"| CPU per connect | 2,000 µs | 4,100 µs |\n", "| 2,000 MB | 4,100 MB |\n", "go test ./..."},
-		"deploy/manual/reference/benchmarks.md": {"| Memory per connection | 2.0 KB (0.84 to 13) |", "\n## Long runs\n"},
-		"deploy/manual/images/benchmarks.svg":   {`width="105"`, `width="210"`, "</svg>"},
+		"README.md": {"| CPU per connect | 2,000 µs | 4,100 µs |\n",
+			"| 2,000 MB | 4,100 MB |\n", "go test ./..."},
+		"deploy/manual/reference/benchmarks.md": {"| Memory per connection | 2.0 KB (0.84 to 13) |",
+			"\n## Long runs\n"},
+		"deploy/manual/images/benchmarks.svg": {`width="105"`, `width="210"`, "</svg>"},
 	}
 	for name := range wanted {
 		text, err := os.ReadFile("../../../" + name)
@@ -44,7 +46,9 @@ func TestWrite(t *testing.T) {
 			t.Errorf("%s has more than one round", command)
 		}
 		report := reportAll([]float64{12600, 840, 2040}[round])
-		report.Runs = slices.DeleteFunc(report.Runs, func(r bench.Run) bool { return !strings.HasPrefix(r.Scenario, c.Name()) })
+		report.Runs = slices.DeleteFunc(report.Runs, func(r bench.Run) bool {
+			return !strings.HasPrefix(r.Scenario, c.Name())
+		})
 		return report, err
 	}}
 	if err := p.write(root); err != nil {

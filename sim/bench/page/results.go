@@ -21,7 +21,8 @@ type results struct {
 func (r *results) check() error {
 	for _, run := range r.runs {
 		for _, v := range run.Values {
-			if v.Value != 0 && slices.Contains([]string{"lost_count", "duplicated_count", "reordered_count", "failed_count"}, v.Name) {
+			if v.Value != 0 &&
+				slices.Contains([]string{"lost_count", "duplicated_count", "reordered_count", "failed_count"}, v.Name) {
 				return fmt.Errorf("%s, %s: %s is %v", run.Target, run.Scenario, v.Name, v.Value)
 			}
 		}
@@ -151,7 +152,12 @@ func (r *results) Bars(figure string) (bars []bar, err error) {
 	}
 	for _, server := range servers {
 		if v := values[server]; v != nil {
-			bars = append(bars, bar{titles[server], cell(figure, v, false), spacing * (len(bars) + 1), int(math.Round(longest * median(v) / most))})
+			bars = append(bars, bar{
+				titles[server],
+				cell(figure, v, false),
+				spacing * (len(bars) + 1),
+				int(math.Round(longest * median(v) / most)),
+			})
 		}
 	}
 	return bars, err

@@ -48,7 +48,8 @@ func TestProcMeter(t *testing.T) {
 }
 
 func TestParseMeminfo(t *testing.T) {
-	const text = "MemTotal:       24689804 kB\nMemAvailable:   22097128 kB\nSlab:             382640 kB\nHugePages_Total:       0\n"
+	const text = "MemTotal:       24689804 kB\nMemAvailable:   22097128 kB\nSlab:             382640 kB\n" +
+		"HugePages_Total:       0\n"
 	got, ok := parseMeminfo(text)
 	if want := (Memory{Available: 22097128 << 10, Slab: 382640 << 10}); !ok || got != want {
 		t.Errorf("got %+v, %v, want %+v", got, ok, want)

@@ -49,9 +49,15 @@ func ThisProgram(args ...string) (*exec.Cmd, error) {
 
 // OpenToAll holds the flags that allow anonymous clients and disable the limits that a
 // benchmark would hit.
-var OpenToAll = []string{"--edge.accept_rate=0", "--edge.max_connections=0", "--edge.rate_messages=0", "--edge.rate_bytes=0",
-	"--auth.allow_anonymous=true", "--admin.pprof=true",
-	"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]"}
+var OpenToAll = []string{
+	"--edge.accept_rate=0",
+	"--edge.max_connections=0",
+	"--edge.rate_messages=0",
+	"--edge.rate_bytes=0",
+	"--auth.allow_anonymous=true",
+	"--admin.pprof=true",
+	"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]",
+}
 
 // StartHawser starts a node with embedded NATS on free loopback ports. It passes the
 // OpenToAll flags, followed by any additional flags.

@@ -81,10 +81,17 @@ type cluster struct {
 func newCluster(s schedule, dir string, log *slog.Logger) (*cluster, error) {
 	c := &cluster{net: network.New(s.seed), log: log}
 	c.net.SetDefault(func(_, _ string) network.Link { return network.Link{Latency: s.latency, Jitter: s.latency / 2} })
-	// A node closes a connection that has sent no request for 5 seconds, and a spare one must not be used at that moment.
-	c.ops = &http.Transport{DialContext: c.net.Host("ops").DialContext, MaxIdleConnsPerHost: 8, IdleConnTimeout: 4 * time.Second, DisableCompression: true}
+	// A node closes a connection that has sent no request for 5 seconds, and a spare one must not be used
+	// at that moment.
+	c.ops = &http.Transport{
+		DialContext:         c.net.Host("ops").DialContext,
+		MaxIdleConnsPerHost: 8,
+		IdleConnTimeout:     4 * time.Second,
+		DisableCompression:  true,
+	}
 	file := filepath.Join(dir, "hawser.yml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, settings, secret, sha256.Sum256([]byte(secret)), retention), 0o600); err != nil {
+	if err := os.WriteFile(file,
+		fmt.Appendf(nil, settings, secret, sha256.Sum256([]byte(secret)), retention), 0o600); err != nil {
 		return nil, err
 	}
 	shared, err := config.Load(config.Sources{Base: config.Default(), File: file, WithoutStored: true})
@@ -117,7 +124,8 @@ func (c *cluster) form(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := eventually(ctx, func(ctx context.Context) error { return c.checkHealth(ctx, founders, cores) }); err != nil {
+	err := eventually(ctx, func(ctx context.Context) error { return c.checkHealth(ctx, founders, cores) })
+	if err != nil {
 		return err
 	}
 	admin := c.admin(founders...)

@@ -22,11 +22,13 @@ const (
 	diagnosisTimeout = 15 * time.Second
 )
 
-// diagnose asks one node for a diagnosis of the step's fault, once. The fault must not end before the returned function has returned.
+// diagnose asks one node for a diagnosis of the step's fault, once. The fault must not end before the
+// returned function has returned.
 func (r *run) diagnose(ctx context.Context, s step) (finish func()) {
 	fault, observers := testbed.Fault{Nodes: []string{nodeID(s.node)}}, r.others(r.nodes[s.node])
 	if s.action == cutLink {
-		fault, observers = testbed.Fault{Nodes: nodeIDs([]int{s.node, s.other}), Runbook: checkup.NodeLinkRunbook}, r.nodes
+		fault = testbed.Fault{Nodes: nodeIDs([]int{s.node, s.other}), Runbook: checkup.NodeLinkRunbook}
+		observers = r.nodes
 	}
 	observer := observers[int(s.delay.Milliseconds())%len(observers)]
 	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
@@ -45,7 +47,8 @@ func (r *run) diagnose(ctx context.Context, s step) (finish func()) {
 			r.ledger.Report(ledger.Diagnosis, "%s: %v", observer.id, err)
 			return
 		}
-		fmt.Printf("%s has diagnosed the fault after %v, with %d findings\n", observer.id, time.Since(began).Round(100*time.Millisecond), len(report.Findings))
+		fmt.Printf("%s has diagnosed the fault after %v, with %d findings\n",
+			observer.id, time.Since(began).Round(100*time.Millisecond), len(report.Findings))
 	}()
 	return func() {
 		if s.length >= diagnosedFault {

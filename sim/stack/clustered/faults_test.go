@@ -41,7 +41,8 @@ func (r *run) perform(ctx context.Context, s step) error {
 	return errors.Join(err, end())
 }
 
-// checkSettingsChange checks that all nodes validate new settings, even if the request is sent to an end of a broken link.
+// checkSettingsChange checks that all nodes validate new settings, even if the request is sent to an end of
+// a broken link.
 func (r *run) checkSettingsChange(ctx context.Context, s step) error {
 	if s.action != cutLink {
 		return nil

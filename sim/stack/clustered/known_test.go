@@ -21,9 +21,11 @@ func (r *run) exceptKnownFaults(s step) (end func()) {
 	return r.ledger.Except(ledger.Exception{
 		// An isolated node closes its Pusher and Centrifugo clients only when it is ready again.
 		Loss: func(c ledger.Client, _ *ledger.Feed, _ string) bool {
-			return s.action == isolate && s.length >= 8*time.Second && !c.Warned && strings.HasSuffix(c.Name, " of "+nodeID(s.node))
+			return s.action == isolate && s.length >= 8*time.Second && !c.Warned &&
+				strings.HasSuffix(c.Name, " of "+nodeID(s.node))
 		},
-		// A node that a broken link has left behind delivers its backlog to new Pusher subscribers too. P1 excludes them.
+		// A node that a broken link has left behind delivers its backlog to new Pusher subscribers too. P1
+		// excludes them.
 		Rewind: s.action == isolate || s.action == cutLink,
 		Lead:   justBefore,
 	})

@@ -47,7 +47,8 @@ func TestSchedules(t *testing.T) {
 	program := patchedProgram(t)
 	var played, cpu atomic.Int64
 	t.Cleanup(func() {
-		t.Logf("%d schedules used %.1f CPU seconds each", played.Load(), time.Duration(cpu.Load()).Seconds()/float64(played.Load()))
+		t.Logf("%d schedules used %.1f CPU seconds each",
+			played.Load(), time.Duration(cpu.Load()).Seconds()/float64(played.Load()))
 	})
 	for i := range *schedules {
 		seed := *firstSeed + i
@@ -78,8 +79,10 @@ func playInChild(t *testing.T, program string, seed uint64) time.Duration {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	child := exec.CommandContext(t.Context(), program, "-test.run=^TestSchedules$", "-test.timeout="+hangTimeout.String(), fmt.Sprint("-strict=", *strict))
-	child.Env = append(os.Environ(), fmt.Sprint(seedVariable, "=", seed), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400")
+	child := exec.CommandContext(t.Context(), program, "-test.run=^TestSchedules$",
+		"-test.timeout="+hangTimeout.String(), fmt.Sprint("-strict=", *strict))
+	child.Env = append(os.Environ(), fmt.Sprint(seedVariable, "=", seed), dirVariable+"="+dir,
+		"GOMAXPROCS=1", "GOGC=400")
 	var report, log bytes.Buffer
 	child.Stdout, child.Stderr = &report, &log
 	err = child.Run()
@@ -87,7 +90,8 @@ func playInChild(t *testing.T, program string, seed uint64) time.Duration {
 		t.Fatal(err)
 	}
 	if err != nil {
-		t.Errorf("%v\n%s%v\nrerun: go test -tags slow ./sim/stack/clustered -run TestSchedules -first-seed %d -schedules 1 -strict=%v",
+		t.Errorf("%v\n%s%v\nrerun: go test -tags slow ./sim/stack/clustered -run TestSchedules -first-seed %d "+
+			"-schedules 1 -strict=%v",
 			newSchedule(seed), &report, err, seed, *strict)
 	} else {
 		t.Logf("%v\n%s", newSchedule(seed), &report)

@@ -101,7 +101,8 @@ func (r *run) performAndCheck(ctx context.Context, s step) error {
 	if err := r.perform(ctx, s); err != nil {
 		return err
 	}
-	if err := eventually(ctx, func(ctx context.Context) error { return r.checkHealth(ctx, r.nodes, s.cores) }); err != nil {
+	err := eventually(ctx, func(ctx context.Context) error { return r.checkHealth(ctx, r.nodes, s.cores) })
+	if err != nil {
 		return err
 	}
 	if err := r.checkService(ctx); err != nil {
@@ -141,7 +142,8 @@ func (r *run) watchBystanders(s step) (report func()) {
 				r.ledger.Report(ledger.Availability, "%v was disconnected by the step %v", c.Account, s)
 			}
 		}
-		fmt.Printf("%s the step has disconnected %d clients of other nodes\n", time.Now().Format(time.TimeOnly+".000"), count)
+		fmt.Printf("%s the step has disconnected %d clients of other nodes\n",
+			time.Now().Format(time.TimeOnly+".000"), count)
 	}
 }
 
@@ -159,7 +161,8 @@ func (r *run) returnClients(ctx context.Context) error {
 	return r.checkService(ctx)
 }
 
-// checkService checks that all clients come online, and that every node confirms and delivers publications on every feed.
+// checkService checks that all clients come online, and that every node confirms and delivers publications
+// on every feed.
 func (r *run) checkService(ctx context.Context) error {
 	err := eventually(ctx, func(context.Context) error {
 		if i := slices.IndexFunc(r.clients, func(c *client) bool { return !c.IsStable() }); i >= 0 {
@@ -216,7 +219,8 @@ func (r *run) checkDeliveries(ctx context.Context, timeout time.Duration, select
 	c := r.ledger.Checkpoint(selects)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_ = ticks.Await(ctx, pollInterval/5, func() bool { return c.Outstanding() == 0 }) // Close reports the outstanding clients
+	// Close reports the outstanding clients.
+	_ = ticks.Await(ctx, pollInterval/5, func() bool { return c.Outstanding() == 0 })
 	c.Close()
 	if _, total := r.ledger.Violations(); total > 0 {
 		return errViolation

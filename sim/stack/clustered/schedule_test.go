@@ -115,14 +115,16 @@ func (s step) String() string {
 	case changeCore:
 		return fmt.Sprintf("%s from %s to %s", s.action, nodeID(s.node), nodeID(s.other))
 	case cutLink:
-		return fmt.Sprintf("%s %s (%s) and %s (%s) for %v", s.action, nodeID(s.node), s.role(s.node), nodeID(s.other), s.role(s.other), s.length)
+		return fmt.Sprintf("%s %s (%s) and %s (%s) for %v",
+			s.action, nodeID(s.node), s.role(s.node), nodeID(s.other), s.role(s.other), s.length)
 	}
 	return fmt.Sprintf("%s %s (%s) for %v", s.action, nodeID(s.node), s.role(s.node), s.length)
 }
 
 func (s schedule) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d: %d nodes, of which n1 to n%d are core nodes, with a link delay of %v", s.seed, s.nodes, coreSize, s.latency)
+	fmt.Fprintf(&b, "seed %d: %d nodes, of which n1 to n%d are core nodes, with a link delay of %v",
+		s.seed, s.nodes, coreSize, s.latency)
 	for i, next := range s.steps {
 		fmt.Fprintf(&b, "\n  %d. %v", i+1, next)
 	}

@@ -45,8 +45,10 @@ const backendChannel = "backend"
 
 // Each node is the home of one client from each of these groups, if the feed supports the group's protocol.
 var (
-	sdkKinds        = []subscriber.Kind{subscriber.SDKProto, subscriber.SDKJSON}
-	nativeKinds     = []subscriber.Kind{subscriber.SDKProto, subscriber.SDKJSON, subscriber.Plain, subscriber.EventStream}
+	sdkKinds    = []subscriber.Kind{subscriber.SDKProto, subscriber.SDKJSON}
+	nativeKinds = []subscriber.Kind{
+		subscriber.SDKProto, subscriber.SDKJSON, subscriber.Plain, subscriber.EventStream,
+	}
 	pusherKinds     = []subscriber.Kind{subscriber.Pusher}
 	centrifugoKinds = []subscriber.Kind{subscriber.CentrifugoJSON, subscriber.CentrifugoProto}
 )
@@ -57,10 +59,14 @@ var workload = []struct {
 	interval time.Duration // mean time between two publications
 	groups   [][]subscriber.Kind
 }{
-	{ledger.Feed{Name: "history", Class: ledger.History, Retained: retention}, 400 * time.Millisecond, [][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
-	{ledger.Feed{Name: "fire", Class: ledger.Fire, KeepsNodeOrder: true}, 200 * time.Millisecond, [][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
-	{ledger.Feed{Name: backendChannel, Class: ledger.Fire, KeepsNodeOrder: true}, 400 * time.Millisecond, [][]subscriber.Kind{pusherKinds}},
-	{ledger.Feed{Name: directChannel, Class: ledger.Fire, KeepsNodeOrder: true}, 400 * time.Millisecond, [][]subscriber.Kind{nativeKinds, centrifugoKinds}},
+	{ledger.Feed{Name: "history", Class: ledger.History, Retained: retention}, 400 * time.Millisecond,
+		[][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
+	{ledger.Feed{Name: "fire", Class: ledger.Fire, KeepsNodeOrder: true}, 200 * time.Millisecond,
+		[][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
+	{ledger.Feed{Name: backendChannel, Class: ledger.Fire, KeepsNodeOrder: true}, 400 * time.Millisecond,
+		[][]subscriber.Kind{pusherKinds}},
+	{ledger.Feed{Name: directChannel, Class: ledger.Fire, KeepsNodeOrder: true}, 400 * time.Millisecond,
+		[][]subscriber.Kind{nativeKinds, centrifugoKinds}},
 	{ledger.Feed{Name: "state", Class: ledger.State}, 800 * time.Millisecond, [][]subscriber.Kind{sdkKinds}},
 }
 
@@ -102,7 +108,9 @@ func (r *run) startClient(ctx context.Context, f *feed, kind subscriber.Kind, ho
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := r.net.Host("clients").DialContext(ctx, network, address)
 		if err == nil {
-			c.node.Store(r.nodes[slices.IndexFunc(r.nodes, func(m *member) bool { return m.Host.IP()+edgePort == address })])
+			c.node.Store(
+				r.nodes[slices.IndexFunc(r.nodes, func(m *member) bool { return m.Host.IP()+edgePort == address })],
+			)
 		}
 		return conn, err
 	}
@@ -118,7 +126,13 @@ func (r *run) startClient(ctx context.Context, f *feed, kind subscriber.Kind, ho
 	if f.Name == directChannel {
 		user = directUser
 	}
-	token, err := auth.Mint(auth.MintOptions{Tenant: tenant, User: user, Secret: secret, TTL: 24 * time.Hour, Now: time.Now()})
+	token, err := auth.Mint(auth.MintOptions{
+		Tenant: tenant,
+		User:   user,
+		Secret: secret,
+		TTL:    24 * time.Hour,
+		Now:    time.Now(),
+	})
 	if err != nil {
 		r.t.Error(err)
 	}
@@ -164,12 +178,14 @@ func (r *run) publishLoop(ctx context.Context, f *feed, interval time.Duration, 
 			f.Confirm(r.acceptor(f, i))
 			f.confirmedBy[i].Store(n)
 			if took := time.Since(began); mustSucceed && took > attemptTimeout {
-				fmt.Printf("%s a call for %s on %s took %v\n", time.Now().Format(time.TimeOnly+".000"), f.Name, r.nodes[i].id, took.Round(time.Millisecond))
+				fmt.Printf("%s a call for %s on %s took %v\n",
+					time.Now().Format(time.TimeOnly+".000"), f.Name, r.nodes[i].id, took.Round(time.Millisecond))
 			}
 			continue
 		}
 		if mustSucceed && r.step.Load() == s && ctx.Err() == nil {
-			r.ledger.Report(ledger.Availability, "a call for %s on %s failed because of the failure of %s: %v", f.Name, r.nodes[i].id, nodeID(s.node), err)
+			r.ledger.Report(ledger.Availability, "a call for %s on %s failed because of the failure of %s: %v",
+				f.Name, r.nodes[i].id, nodeID(s.node), err)
 		}
 		r.log.Info("publication failed", "feed", f.Name, "number", n, "node", r.nodes[i].id, "err", err)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -197,7 +213,12 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatie
 	if f.Name == backendChannel {
 		return r.publishOnNATS(ctx, m, f, n)
 	}
-	api, err := app.New(app.Config{URLs: []string{"http://" + m.Host.IP() + apiPort}, Key: secret, Tenant: tenant, Transport: r.ops})
+	api, err := app.New(app.Config{
+		URLs:      []string{"http://" + m.Host.IP() + apiPort},
+		Key:       secret,
+		Tenant:    tenant,
+		Transport: r.ops,
+	})
 	if err != nil {
 		return err
 	}
@@ -208,7 +229,8 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatie
 	var reading sync.WaitGroup // the read must meet the same phase of the failure as the write
 	var readErr error
 	reading.Go(func() {
-		readErr = api.Call(ctx, "history", &appv1.HistoryRequest{Tenant: tenant, Channel: f.Name, Newest: true, Limit: 2}, nil)
+		readErr = api.Call(ctx, "history",
+			&appv1.HistoryRequest{Tenant: tenant, Channel: f.Name, Newest: true, Limit: 2}, nil)
 	})
 	err = api.Call(ctx, method, request, nil)
 	reading.Wait()
@@ -225,7 +247,8 @@ func (r *run) publishOnNATS(ctx context.Context, m *member, f *feed, n uint64) e
 		return err
 	}
 	defer socket.Close()
-	conn, err := nats.Connect("", nats.InProcessServer(openSocket{socket}), nats.UserInfo("sim", secret), nats.NoReconnect(), nats.Timeout(attemptTimeout))
+	conn, err := nats.Connect("", nats.InProcessServer(openSocket{socket}), nats.UserInfo("sim", secret),
+		nats.NoReconnect(), nats.Timeout(attemptTimeout))
 	if err != nil {
 		return errors.Join(err, ctx.Err())
 	}
@@ -249,7 +272,13 @@ func (f *feed) request(n uint64) (method string, request proto.Message) {
 	case f.Name == directChannel:
 		return "send", &appv1.SendRequest{Tenant: tenant, User: directUser, Data: f.Payload(n)}
 	case f.Class != ledger.State:
-		return "publish", &appv1.PublishRequest{Tenant: tenant, Channel: f.Name, Event: subscriber.Event, Data: f.Payload(n), IdempotencyKey: number}
+		return "publish", &appv1.PublishRequest{
+			Tenant:         tenant,
+			Channel:        f.Name,
+			Event:          subscriber.Event,
+			Data:           f.Payload(n),
+			IdempotencyKey: number,
+		}
 	}
 	ops := []*clientv1.Operation{{Op: "set", Key: number, Data: f.Payload(n)}}
 	if n > ledger.StateKeys {

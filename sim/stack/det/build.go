@@ -33,7 +33,8 @@ func Build(ctx context.Context, dir, pkg, out string) error {
 		return err
 	}
 	if _, err := tool.Run(ctx, "list", "-find", pkg); err != nil {
-		return fmt.Errorf("%w: rebuilding hawser requires its source code; run the command in a checkout: %w", ErrUnavailable, err)
+		return fmt.Errorf("%w: rebuilding hawser requires its source code; run the command in a checkout: %w",
+			ErrUnavailable, err)
 	}
 	overlay, err := Overlay(tool.Root, tool.Version, out+".overlay")
 	if err != nil {

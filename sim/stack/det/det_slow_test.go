@@ -39,7 +39,8 @@ func TestToolchain(t *testing.T) {
 	}
 }
 
-var replay = flag.Bool("replay", false, "build a program for exact replay, which compiles the standard library: 20 s of CPU")
+var replay = flag.Bool("replay", false,
+	"build a program for exact replay, which compiles the standard library: 20 s of CPU")
 
 func TestReplay(t *testing.T) {
 	if !*replay {

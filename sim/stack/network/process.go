@@ -180,7 +180,8 @@ func (n *Network) newCircuit(p *Process, to *Host, port int) *circuit {
 	k := &circuit{network: n}
 	dialer, accepter := &k.ends[0], &k.ends[1]
 	dialer.circuit, dialer.peer, dialer.process = k, accepter, p
-	dialer.local, dialer.remote = &net.TCPAddr{IP: from.ip, Port: from.nextFreePort()}, &net.TCPAddr{IP: to.ip, Port: port}
+	dialer.local = &net.TCPAddr{IP: from.ip, Port: from.nextFreePort()}
+	dialer.remote = &net.TCPAddr{IP: to.ip, Port: port}
 	dialer.in = n.newStream(to, from, out.dials, 1)
 	accepter.circuit, accepter.peer = k, dialer
 	accepter.local, accepter.remote = dialer.remote, dialer.local

@@ -17,8 +17,9 @@ const never = math.MaxInt64
 // causes one wakeup and does not require a goroutine. All fields are guarded by the mutex
 // passed to the methods.
 type waiter struct {
-	timer    *time.Timer
-	now      chan struct{} // used for immediate wakeups, which a timer would delay until after synctest.Wait returns; never closed
+	timer *time.Timer
+	// Used for immediate wakeups, which a timer would delay until after synctest.Wait returns; never closed.
+	now      chan struct{}
 	asleep   bool
 	busy     bool       // true while a Read, Write or Accept call is in progress
 	turn     *sync.Cond // concurrent calls wait on this for their turn; created on demand

@@ -18,7 +18,8 @@ const natsModule = "github.com/nats-io/nats-server/v2"
 var natsEdits = []Edit{
 	{"server/server.go", `natsListen("tcp", hp)`, `hawserListen(s.getOpts().ServerName, hp)`},
 	{"server/route.go", `natsListen("tcp", hp)`, `hawserListen(opts.ServerName, hp)`},
-	{"server/route.go", `natsDialTimeout("tcp", address, DEFAULT_ROUTE_DIAL)`, `hawserDial(opts.ServerName, address, DEFAULT_ROUTE_DIAL)`},
+	{"server/route.go", `natsDialTimeout("tcp", address, DEFAULT_ROUTE_DIAL)`,
+		`hawserDial(opts.ServerName, address, DEFAULT_ROUTE_DIAL)`},
 	{"server/util.go", "// natsListen() is the same", natsHooks + "$"},
 }
 
@@ -68,7 +69,8 @@ func BuildClustered(ctx context.Context, out string, files map[string]string) er
 	if err := t.writeModFile(ctx, out, nats); err != nil {
 		return err
 	}
-	_, err = t.Run(ctx, "test", "-c", "-vet=off", "-tags", "slow", "-ldflags=-w", "-modfile", out+".mod", "-overlay", overlay, "-o", out, "hawser/sim/stack/clustered")
+	_, err = t.Run(ctx, "test", "-c", "-vet=off", "-tags", "slow", "-ldflags=-w", "-modfile", out+".mod",
+		"-overlay", overlay, "-o", out, "hawser/sim/stack/clustered")
 	return err
 }
 

@@ -28,7 +28,8 @@ func Apply(edits []Edit, root, version string) (map[string]string, error) {
 			text = string(b)
 		}
 		if n := strings.Count(text, e.Find); n != 1 {
-			return nil, fmt.Errorf("patch: %s of %s contains %q %d times; expected exactly one match", e.File, version, e.Find, n)
+			return nil, fmt.Errorf("patch: %s of %s contains %q %d times; expected exactly one match",
+				e.File, version, e.Find, n)
 		}
 		files[path] = strings.Replace(text, e.Find, strings.Replace(e.Put, "$", e.Find, 1), 1)
 	}

@@ -32,7 +32,8 @@ func TestApplyRefuses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			files, err := Apply([]Edit{c.edit}, root, "go1.99")
 			if c.want == "" {
-				if got, want := files[filepath.Join(root, "a.go")], "one two two three four\n"; err != nil || got != want {
+				got, want := files[filepath.Join(root, "a.go")], "one two two three four\n"
+				if err != nil || got != want {
 					t.Errorf("got %q, %v, want %q", got, err, want)
 				}
 				return

@@ -31,7 +31,8 @@ func FindToolchain(ctx context.Context, dir, link string) (*Toolchain, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the go command is missing; %w", ErrNoToolchain)
 	}
-	t := &Toolchain{tool: tool, dir: dir, environ: append(os.Environ(), "CGO_ENABLED=0")} // C threads would bypass a patched scheduler
+	// C threads would bypass a patched scheduler.
+	t := &Toolchain{tool: tool, dir: dir, environ: append(os.Environ(), "CGO_ENABLED=0")}
 	var env struct{ GOROOT, GOVERSION, GOMODCACHE string }
 	if err := t.query(ctx, &env, "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE"); err != nil {
 		return nil, err

@@ -134,7 +134,9 @@ func (a *Account) Subscribed() {
 	defer a.lock()()
 	if a.mayLack == everything {
 		a.mayLack, a.advanced = a.feed.started, time.Now()
-		a.mayRewind = slices.ContainsFunc(a.feed.ledger.exceptions, func(e *exception) bool { return e.Rewind && e.to.IsZero() })
+		a.mayRewind = slices.ContainsFunc(a.feed.ledger.exceptions, func(e *exception) bool {
+			return e.Rewind && e.to.IsZero()
+		})
 	}
 	a.setStatus(true, a.degraded)
 }
@@ -205,8 +207,11 @@ func (a *Account) Gap() {
 		a.setStatus(false, a.degraded)
 		a.setStatus(true, a.degraded)
 	}
-	if missed := f.started - min(f.started, max(a.sequence.Last, a.mayLack)); f.Class == History && a.mayLack != everything && missed < f.Retained && !a.mayHaveGap() {
-		a.report(Recovery, "was told of a gap after publication %d, although it missed at most %d and the history retains %d", a.sequence.Last, missed, f.Retained)
+	missed := f.started - min(f.started, max(a.sequence.Last, a.mayLack))
+	if f.Class == History && a.mayLack != everything && missed < f.Retained && !a.mayHaveGap() {
+		a.report(Recovery,
+			"was told of a gap after publication %d, although it missed at most %d and the history retains %d",
+			a.sequence.Last, missed, f.Retained)
 	}
 	a.mayLack, a.advanced = f.started, time.Now()
 }

@@ -32,7 +32,8 @@ func (c *Checkpoint) Outstanding() (count int) {
 	c.ledger.mu.Lock()
 	defer c.ledger.mu.Unlock()
 	for _, a := range c.accounts {
-		if a.isBehind(c.confirmed[a]) || len(a.unexplainedLosses(c.confirmed[a])) > 0 || len(a.unexplainedRepeats()) > 0 {
+		if a.isBehind(c.confirmed[a]) || len(a.unexplainedLosses(c.confirmed[a])) > 0 ||
+			len(a.unexplainedRepeats()) > 0 {
 			count++
 		}
 	}
@@ -52,8 +53,14 @@ func (c *Checkpoint) Close() {
 		lost := a.unexplainedLosses(confirmed)
 		if len(lost) > 0 {
 			a.counts.Lost += uint64(len(lost))
-			c.ledger.report("P15", fmt.Sprintf("%s: missed %d confirmed publications without an excuse, first number %d through %q at %s",
-				a.describeAt(lost[0].to), len(lost), lost[0].n, lost[0].node, lost[0].from.Format(timeFormat)))
+			c.ledger.report("P15", fmt.Sprintf(
+				"%s: missed %d confirmed publications without an excuse, first number %d through %q at %s",
+				a.describeAt(lost[0].to),
+				len(lost),
+				lost[0].n,
+				lost[0].node,
+				lost[0].from.Format(timeFormat),
+			))
 		}
 		if repeats := a.unexplainedRepeats(); len(repeats) > 0 {
 			a.counts.Repeated += uint64(len(repeats))
@@ -61,7 +68,8 @@ func (c *Checkpoint) Close() {
 				a.describeAt(repeats[0]), len(repeats), repeats[0].Format(timeFormat)))
 		}
 		missing := 0
-		for a.repeats = nil; a.judged < len(a.feed.publications) && a.feed.publications[a.judged].n <= confirmed; a.judged++ {
+		for a.repeats = nil; a.judged < len(a.feed.publications) &&
+			a.feed.publications[a.judged].n <= confirmed; a.judged++ {
 			if !a.sequence.Has(a.feed.publications[a.judged].n) {
 				missing++
 			}
@@ -94,7 +102,8 @@ func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
 		excepts := func(e *exception) bool {
 			return e.Loss != nil && e.overlaps(p.period) && e.Loss(a.client, a.feed, p.node)
 		}
-		isExcused := slices.ContainsFunc(a.warnings, p.overlaps) || slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
+		isExcused := slices.ContainsFunc(a.warnings, p.overlaps) ||
+			slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
 		if !isExcused || slices.ContainsFunc(a.feed.ledger.exceptions, requires) {
 			lost = append(lost, p)
 		}
@@ -106,6 +115,7 @@ func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
 func (a *Account) unexplainedRepeats() []time.Time {
 	return slices.DeleteFunc(slices.Clone(a.repeats), func(at time.Time) bool {
 		excepts := func(e *exception) bool { return e.Repeat != nil && e.overlaps(period{at, at}) && e.Repeat(a.feed) }
-		return slices.ContainsFunc(a.moves, period{at, at}.overlaps) || slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
+		return slices.ContainsFunc(a.moves, period{at, at}.overlaps) ||
+			slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
 	})
 }

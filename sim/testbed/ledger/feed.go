@@ -99,7 +99,8 @@ func (f *Feed) Delivered() uint64 {
 func (f *Feed) Confirm(node string) {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	if f.confirmed = f.started; f.Class == Fire {
+	f.confirmed = f.started
+	if f.Class == Fire {
 		f.publications = append(f.publications, publication{f.started, node, period{f.began, time.Now()}})
 	}
 }

@@ -50,7 +50,8 @@ func (l *Ledger) Report(guarantee, format string, args ...any) {
 }
 
 func (l *Ledger) report(guarantee, text string) {
-	if l.total++; l.total <= maxViolations {
+	l.total++
+	if l.total <= maxViolations {
 		l.violations = append(l.violations, Violation{guarantee, text, time.Now()})
 	}
 }
@@ -82,7 +83,8 @@ type Exception struct {
 	Delivery func(c Client, f *Feed, node string) bool
 	// Repeat, if set, reports whether a client may receive a publication without history twice.
 	Repeat func(f *Feed) bool
-	// Rewind allows a new connection of a client without positions to start with publications that the previous one has received.
+	// Rewind allows a new connection of a client without positions to start with publications that the
+	// previous one has received.
 	Rewind bool
 	// Gap, if set, reports whether a feed's history may become impossible to recover.
 	Gap func(f *Feed) bool

@@ -31,7 +31,8 @@ func TestSequence(t *testing.T) {
 		for _, n := range c.arrived {
 			arrivals[s.Record(n)]++
 		}
-		if s.Missing(c.sent) != c.missing || arrivals[Late] != c.late || arrivals[Twice] != c.twice || int(s.Late) != c.late || int(s.Twice) != c.twice {
+		if s.Missing(c.sent) != c.missing || arrivals[Late] != c.late || arrivals[Twice] != c.twice ||
+			int(s.Late) != c.late || int(s.Twice) != c.twice {
 			t.Errorf("%s: got %d missing and %+v, want %+v", c.name, s.Missing(c.sent), s, c)
 		}
 	}
@@ -83,7 +84,10 @@ func play(properties Feed, c Client, script string) (violated string, counts Del
 		"rewind":   func() { endException = l.Except(Exception{Rewind: true}) },
 		"mended":   func() { endException() },
 		"fault": func() {
-			endException = l.Except(Exception{Loss: func(c Client, _ *Feed, _ string) bool { return !c.Warned }, Gap: func(*Feed) bool { return true }})
+			endException = l.Except(Exception{
+				Loss: func(c Client, _ *Feed, _ string) bool { return !c.Warned },
+				Gap:  func(*Feed) bool { return true },
+			})
 		},
 	}
 	for _, word := range strings.Fields(script) {
@@ -202,7 +206,8 @@ func TestViolationsNameTheNode(t *testing.T) {
 		a.Received([]byte("garbage"))
 		l.Checkpoint(func(*Feed) bool { return true }).Close()
 		got, _ := l.Violations()
-		if len(got) != 2 || !strings.HasPrefix(got[0].Text, "ann at n5 on acme/news:") || !strings.HasPrefix(got[1].Text, "ann at n4 on acme/news:") {
+		if len(got) != 2 || !strings.HasPrefix(got[0].Text, "ann at n5 on acme/news:") ||
+			!strings.HasPrefix(got[1].Text, "ann at n4 on acme/news:") {
 			t.Errorf("got %q, want a violation at n5 and a loss at n4", got)
 		}
 	})
@@ -221,7 +226,8 @@ func TestRewindAppliesOnlyToNewConnections(t *testing.T) {
 		{Client{Recovers: true}, "rewind end sub 2 3", "P1"},
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
-			if got, _ := play(Feed{Class: History}, c.client, start+c.script); (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
+			got, _ := play(Feed{Class: History}, c.client, start+c.script)
+			if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
 				t.Errorf("%+v %s: got %q, want %q", c.client, c.script, got, c.want)
 			}
 		})

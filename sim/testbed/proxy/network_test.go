@@ -105,7 +105,9 @@ func TestLatency(t *testing.T) {
 			t.Errorf("a round trip of %v, want 100ms at least", got)
 		}
 		n.Mend("f1")
-		testkit.Eventually(t, "a round trip is fast again", func() bool { return trip(t, c, []byte("after")) < 90*time.Millisecond })
+		testkit.Eventually(t, "a round trip is fast again", func() bool {
+			return trip(t, c, []byte("after")) < 90*time.Millisecond
+		})
 	})
 }
 
@@ -188,7 +190,10 @@ func TestSlowClose(t *testing.T) {
 }
 
 func TestTimeoutAndResetPeer(t *testing.T) {
-	for name, toxic := range map[string]Toxic{"timeout": {Timeout: 50 * time.Millisecond}, "reset_peer": {ResetPeer: 50 * time.Millisecond}} {
+	for name, toxic := range map[string]Toxic{
+		"timeout":    {Timeout: 50 * time.Millisecond},
+		"reset_peer": {ResetPeer: 50 * time.Millisecond},
+	} {
 		t.Run(name, func(t *testing.T) {
 			n := NewNetwork(1)
 			defer n.Close()

@@ -127,7 +127,8 @@ func (c *Client) Run(ctx context.Context) error {
 		if c.IsOnline() {
 			backoff = firstBackoff
 		}
-		if c.ended(); !ticks.Sleep(ctx, rand.N(backoff)) {
+		c.ended()
+		if !ticks.Sleep(ctx, rand.N(backoff)) {
 			return nil
 		}
 	}
@@ -232,13 +233,15 @@ func (c *Client) Entry() string {
 func (c *Client) subscribed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Account.Subscribed(); c.online {
+	c.Account.Subscribed()
+	if c.online {
 		return
 	}
 	if c.since.IsZero() {
 		close(c.first)
 	}
-	if c.online, c.since = true, time.Now(); c.OnOnline != nil {
+	c.online, c.since = true, time.Now()
+	if c.OnOnline != nil {
 		c.OnOnline()
 	}
 }
@@ -248,7 +251,8 @@ func (c *Client) ended() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.Account.Interrupted()
-	if c.Account.Degraded(false); !c.online {
+	c.Account.Degraded(false)
+	if !c.online {
 		return
 	}
 	if c.OnOffline != nil {
@@ -311,7 +315,8 @@ func (c *Client) Drop() bool {
 func (c *Client) SetAway(away bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.away = away; away && c.socket != nil {
+	c.away = away
+	if away && c.socket != nil {
 		c.dropping = c.socket.Close() == nil && c.online
 	}
 }

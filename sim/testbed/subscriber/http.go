@@ -41,7 +41,10 @@ func (c *Client) serveHTTP(conn net.Conn, p socketProtocol) {
 		}
 		return c.secure(raw), nil
 	}
-	stream := httpstream.Dial(httpstream.Config{Transport: &http.Transport{DialContext: dial}, MaxMessageBytes: frame.DefaultMaxMessageBytes})
+	stream := httpstream.Dial(httpstream.Config{
+		Transport:       &http.Transport{DialContext: dial},
+		MaxMessageBytes: frame.DefaultMaxMessageBytes,
+	})
 	queued := &queuedConn{Conn: stream, queue: make(chan []byte, 64)}
 	var writing sync.WaitGroup
 	writing.Go(queued.writeLoop)

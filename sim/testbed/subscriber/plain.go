@@ -19,8 +19,14 @@ func (*plainProtocol) wire() codec.Protocol { return codec.JSON }
 func (p *plainProtocol) greet(send func([]byte)) {
 	connect := &clientv1.Connect{Token: p.client.Token(), ResumeToken: p.resumeToken}
 	subscribe := &clientv1.Subscribe{Channel: p.client.Channel, Since: p.position, Presence: p.client.Joins}
-	send(codec.AppendClient(nil, codec.JSON, &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: connect}}))
-	send(codec.AppendClient(nil, codec.JSON, &clientv1.ClientMessage{Id: 2, Body: &clientv1.ClientMessage_Subscribe{Subscribe: subscribe}}))
+	send(codec.AppendClient(nil, codec.JSON, &clientv1.ClientMessage{
+		Id:   1,
+		Body: &clientv1.ClientMessage_Connect{Connect: connect},
+	}))
+	send(codec.AppendClient(nil, codec.JSON, &clientv1.ClientMessage{
+		Id:   2,
+		Body: &clientv1.ClientMessage_Subscribe{Subscribe: subscribe},
+	}))
 }
 
 func (p *plainProtocol) handle(message []byte, _ func([]byte)) bool {

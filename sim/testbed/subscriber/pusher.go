@@ -54,7 +54,8 @@ func (p *pusherProtocol) handle(message []byte, send func([]byte)) bool {
 		send(fmt.Appendf(nil, `{"event":"pusher:subscribe","data":{"channel":%q}}`, p.client.Channel))
 	case "pusher:signin_success":
 		channel := p.client.Channel
-		send(fmt.Appendf(nil, `{"event":"pusher:subscribe","data":{"channel":%q,"auth":%q}}`, channel, p.authorize(":"+channel)))
+		send(fmt.Appendf(nil, `{"event":"pusher:subscribe","data":{"channel":%q,"auth":%q}}`,
+			channel, p.authorize(":"+channel)))
 	case "pusher:error":
 		return p.client.IsOnline() // otherwise the sign-in has failed
 	case "pusher_internal:subscription_succeeded":
@@ -88,6 +89,7 @@ func (p *pusherProtocol) signIn(data []byte, send func([]byte)) bool {
 	}
 	p.socketID = established.SocketID
 	user := fmt.Sprintf(`{"id":%q}`, p.client.User)
-	send(fmt.Appendf(nil, `{"event":"pusher:signin","data":{"auth":%q,"user_data":%q}}`, p.authorize("::user::"+user), user))
+	send(fmt.Appendf(nil, `{"event":"pusher:signin","data":{"auth":%q,"user_data":%q}}`,
+		p.authorize("::user::"+user), user))
 	return true
 }

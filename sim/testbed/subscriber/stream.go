@@ -18,7 +18,8 @@ type streamClient struct {
 // serve reads one event stream from conn until the stream ends.
 func (c *streamClient) serve(conn net.Conn) {
 	// A node on loopback accepts an anonymous event stream only under a local host name.
-	request, err := http.NewRequest(http.MethodGet, "http://localhost/ws/"+c.client.Tenant+"?channel="+c.client.Channel, nil)
+	request, err := http.NewRequest(http.MethodGet,
+		"http://localhost/ws/"+c.client.Tenant+"?channel="+c.client.Channel, nil)
 	if err != nil {
 		return
 	}

@@ -66,15 +66,18 @@ type comparison struct {
 	hasJustPublished bool // in the previous step
 }
 
-// do performs a step and ends the test at a difference that the table does not accept. It returns Centrifugo's first reply.
+// do performs a step and ends the test at a difference that the table does not accept. It returns
+// Centrifugo's first reply.
 func (c *comparison) do(s *step) (reply object) {
-	c.log = append(c.log, fmt.Sprintf("%s %s %.400s, backend %s", c.nameOf(s.client), s.method, encode(s.params(c.theirs)), encode(s.response)))
+	c.log = append(c.log, fmt.Sprintf("%s %s %.400s, backend %s",
+		c.nameOf(s.client), s.method, encode(s.params(c.theirs)), encode(s.response)))
 	var unexplained []string
 	attempt := func() bool {
 		reply, unexplained = c.compareReplies(s)
 		return len(unexplained) == 0
 	}
-	if strings.HasPrefix(s.method, "presence") || s.method == "channels" { // both servers update these lists asynchronously
+	if strings.HasPrefix(s.method, "presence") || s.method == "channels" {
+		// Both servers update these lists asynchronously.
 		testkit.PollFor(testkit.Patience/6, attempt)
 	} else {
 		attempt()
@@ -128,7 +131,8 @@ func (c *comparison) compareReplies(s *step) (first object, unexplained []string
 	wantAll, gotAll := object{}, object{}
 	for i := range want {
 		key := fmt.Sprint("reply.", i)
-		if wantAll[key], gotAll[key] = want[i], got[i]; outcomeOf(want[i]) != outcomeOf(got[i]) {
+		wantAll[key], gotAll[key] = want[i], got[i]
+		if outcomeOf(want[i]) != outcomeOf(got[i]) {
 			wantAll[key], gotAll[key] = object{"outcome": outcomeOf(want[i])}, object{"outcome": outcomeOf(got[i])}
 		}
 	}
@@ -139,7 +143,9 @@ func (c *comparison) compareReplies(s *step) (first object, unexplained []string
 	}
 	if s.client != nil && (hasEnded || hasDiverged) {
 		c.drop(s.client)
-		c.forgetPositions(func(key string) bool { return hasDiverged && strings.HasPrefix(key, positionKey(s.client.slot, "")) })
+		c.forgetPositions(func(key string) bool {
+			return hasDiverged && strings.HasPrefix(key, positionKey(s.client.slot, ""))
+		})
 	}
 	return first, unexplained
 }
@@ -150,13 +156,18 @@ func (c *comparison) checkRecovery(s *step) {
 	socket := c.ours.sockets[s.client.name]
 	for _, offset := range c.ours.published[s.channel] {
 		isDelivered := func() bool {
-			return slices.ContainsFunc(socket.pushes, func(p object) bool { return p["channel"] == s.channel && p.at("pub")["offset"] == offset })
+			return slices.ContainsFunc(socket.pushes, func(p object) bool {
+				return p["channel"] == s.channel && p.at("pub")["offset"] == offset
+			})
 		}
 		if offset <= socket.since || c.purged[s.channel] {
 			continue
 		}
-		if socket.await(isDelivered); !isDelivered() {
-			c.require(s, []string{fmt.Sprintf("hawser has reported a recovery without the publication at offset %v", offset)})
+		socket.await(isDelivered)
+		if !isDelivered() {
+			c.require(s, []string{
+				fmt.Sprintf("hawser has reported a recovery without the publication at offset %v", offset),
+			})
 		}
 		c.totals.add("publications that only hawser has recovered")
 	}
@@ -210,7 +221,8 @@ func (c *comparison) comparePushes(s *step) (unexplained []string) {
 	}
 	for _, cl := range c.clients {
 		theirs, ours := c.theirs.sockets[cl.name], c.ours.sockets[cl.name]
-		if theirs.flush(); s.isRepeat { // only Centrifugo announces the member again
+		theirs.flush()
+		if s.isRepeat { // only Centrifugo announces the member again
 			theirs.events = nil
 		}
 		ours.await(func() bool { return len(ours.pushes) >= cl.countChanges(theirs.pushes) && c.matchEvents(cl) })
@@ -237,7 +249,8 @@ func (c *comparison) comparePushes(s *step) (unexplained []string) {
 func (c *client) countChanges(pushes []object) (n int) {
 	for _, push := range pushes {
 		isSubscribed := c.channels[fmt.Sprint(push["channel"])]
-		if isRepeat := push["subscribe"] != nil && isSubscribed || push["unsubscribe"] != nil && !isSubscribed; !isRepeat {
+		isRepeat := push["subscribe"] != nil && isSubscribed || push["unsubscribe"] != nil && !isSubscribed
+		if !isRepeat {
 			n++
 		}
 	}
@@ -250,7 +263,8 @@ func (c *comparison) matchEvents(cl *client) bool {
 	theirs, ours := c.theirs.sockets[cl.name], c.ours.sockets[cl.name]
 	theirs.events = slices.DeleteFunc(theirs.events, func(e object) bool {
 		text := c.describeEvent(c.theirs, e)
-		if i := slices.IndexFunc(ours.events, func(e object) bool { return c.describeEvent(c.ours, e) == text }); i >= 0 {
+		i := slices.IndexFunc(ours.events, func(e object) bool { return c.describeEvent(c.ours, e) == text })
+		if i >= 0 {
 			ours.events = slices.Delete(ours.events, i, i+1)
 			c.totals.add("joins and leaves")
 			return true
@@ -307,9 +321,17 @@ func (c *comparison) compare(s *step, theirs, ours object) (unexplained []string
 		if want[path] == got[path] {
 			continue
 		}
-		a := findAccepted(difference{comparison: c, step: s, path: path, want: want[path], got: got[path], observations: want})
+		a := findAccepted(difference{
+			comparison:   c,
+			step:         s,
+			path:         path,
+			want:         want[path],
+			got:          got[path],
+			observations: want,
+		})
 		if a == nil {
-			unexplained = append(unexplained, fmt.Sprintf("difference in %s at %s: Centrifugo has %q, hawser has %q", s.kind(), path, want[path], got[path]))
+			unexplained = append(unexplained, fmt.Sprintf("difference in %s at %s: Centrifugo has %q, hawser has %q",
+				s.kind(), path, want[path], got[path]))
 			continue
 		}
 		c.totals.add(fmt.Sprintf("accepted: %.70s", a.behavior))

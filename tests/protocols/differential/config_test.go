@@ -45,7 +45,11 @@ type config struct {
 
 func drawConfig(number int) *config {
 	d := dice{rand.New(rand.NewPCG(uint64(number), 1))}
-	c := &config{prefixes: []string{""}, namespaces: map[string]object{"": drawNamespace(d)}, hasConnectProxy: d.chance(60)}
+	c := &config{
+		prefixes:        []string{""},
+		namespaces:      map[string]object{"": drawNamespace(d)},
+		hasConnectProxy: d.chance(60),
+	}
 	var named []object
 	for i := range 5 {
 		n, name := drawNamespace(d), fmt.Sprint("n", i)
@@ -63,7 +67,10 @@ func drawConfig(number int) *config {
 			"proxy":                                 object{"connect": connect, "refresh": refresh},
 			"allow_anonymous_connect_without_token": guests < 2,
 			"disallow_anonymous_connection_tokens":  guests == 2,
-			"subscribe_to_user_personal_channel":    object{"enabled": d.chance(30), "personal_channel_namespace": "n0"},
+			"subscribe_to_user_personal_channel": object{
+				"enabled":                    d.chance(30),
+				"personal_channel_namespace": "n0",
+			},
 		},
 		"channel": object{
 			"proxy":             object{"subscribe": drawProxy(d, "subscribe"), "publish": drawProxy(d, "publish")},
@@ -116,7 +123,10 @@ func drawProxy(d dice, kind string) object {
 		"http": object{
 			"static_headers": pick(d, object{}, object{"X-Static": "secret"}),
 			"status_to_code_transforms": []object{
-				{"status_code": 403, "to_error": object{"code": 1403, "message": "forbidden", "temporary": d.chance(50)}},
+				{
+					"status_code": 403,
+					"to_error":    object{"code": 1403, "message": "forbidden", "temporary": d.chance(50)},
+				},
 				{"status_code": 401, "to_disconnect": object{"code": 4501, "reason": "log in"}},
 			},
 		},

@@ -22,8 +22,9 @@ type accepted struct {
 
 var differences = []accepted{
 	{
-		behavior: "Offsets increase but are not consecutive, and an empty channel can have an offset above 0. IDs, epochs and the server's version have other formats.",
-		reason:   "The channels of a rule share one stream.",
+		behavior: "Offsets increase but are not consecutive, and an empty channel can have an offset above 0. " +
+			"IDs, epochs and the server's version have other formats.",
+		reason: "The channels of a rule share one stream.",
 		matches: func(d difference) bool {
 			isPublication := d.at(`(pub|publications\.\d+)\.offset$`)
 			return d.at(`\.(offset|epoch)$`) && (!isPublication || d.want != "" && d.got != "") ||
@@ -45,11 +46,13 @@ var differences = []accepted{
 		matches:  func(d difference) bool { return d.at(`\.(ping|ttl)$`) && d.want != "" && d.got != "" },
 	},
 	{
-		behavior: "A command with an empty channel or a rejected token has no effect and leaves the connection open. Centrifugo closes the connection.",
-		reason:   "The client's other subscriptions continue.",
+		behavior: "A command with an empty channel or a rejected token has no effect and leaves the connection open. " +
+			"Centrifugo closes the connection.",
+		reason: "The client's other subscriptions continue.",
 		matches: func(d difference) bool {
 			isRefusal := strings.HasPrefix(d.got, "error") || d.is("unsubscribe")
-			return d.isOutcome() && isRefusal && slices.Contains([]string{"close 3005", "close 3500", "close 3501"}, d.want) && !d.is("connect")
+			return d.isOutcome() && isRefusal &&
+				slices.Contains([]string{"close 3005", "close 3500", "close 3501"}, d.want) && !d.is("connect")
 		},
 	},
 	{
@@ -58,15 +61,17 @@ var differences = []accepted{
 		matches:  func(d difference) bool { return d.is("connect") && d.want == "close 3501" && d.got == "close 3500" },
 	},
 	{
-		behavior: "A refreshed token causes a reconnect with 3010 if it lists other channels than the login, or if a login without a token had server-side subscriptions.",
-		reason:   "A subscription must not outlast the login that has granted it.",
+		behavior: "A refreshed token causes a reconnect with 3010 if it lists other channels than the login, " +
+			"or if a login without a token had server-side subscriptions.",
+		reason: "A subscription must not outlast the login that has granted it.",
 		matches: func(d difference) bool {
 			return d.is("refresh") && d.got == "close 3010" && d.step.client.hasListedChannels
 		},
 	},
 	{
-		behavior: "A client that has logged in without a token is not asked for one. It reconnects when its login expires.",
-		reason:   "Such a client usually has no `getToken` function.",
+		behavior: "A client that has logged in without a token is not asked for one. " +
+			"It reconnects when its login expires.",
+		reason: "Such a client usually has no `getToken` function.",
 		matches: func(d difference) bool {
 			return d.at(`connect\.(expires|ttl)$`) && d.got == "" && d.observations["proxy.0.line"] != ""
 		},
@@ -74,7 +79,9 @@ var differences = []accepted{
 	{
 		behavior: "`disallow_anonymous_connection_tokens` also applies to a refreshed token.",
 		reason:   "All connection tokens pass the same checks.",
-		matches:  func(d difference) bool { return d.is("refresh") && d.got == "error 103" && d.step.client.user == "" },
+		matches: func(d difference) bool {
+			return d.is("refresh") && d.got == "error 103" && d.step.client.user == ""
+		},
 	},
 	{
 		behavior: "A refreshed token always replaces the connection's `info`.",
@@ -82,16 +89,19 @@ var differences = []accepted{
 		matches:  func(d difference) bool { return d.at(`\.conn_info$`) && d.refreshed[d.sibling("client")] },
 	},
 	{
-		behavior: "The API's `subscribe` and `unsubscribe` cause no push and no join if the client's subscriptions do not change.",
-		reason:   "A backend can repeat these calls safely.",
+		behavior: "The API's `subscribe` and `unsubscribe` cause no push and no join if the client's subscriptions " +
+			"do not change.",
+		reason: "A backend can repeat these calls safely.",
 		matches: func(d difference) bool {
 			c := d.observer()
-			return d.is("api.subscribe", "api.unsubscribe") && d.at(`\.push\.0\.`) && d.got == "" && c.channels[d.step.channel] == d.is("api.subscribe")
+			return d.is("api.subscribe", "api.unsubscribe") && d.at(`\.push\.0\.`) && d.got == "" &&
+				c.channels[d.step.channel] == d.is("api.subscribe")
 		},
 	},
 	{
-		behavior: "A command that is refused for several reasons can get the code of another reason. For example, reading a history that does not exist can fail with 103 instead of 108.",
-		reason:   "The checks run in a different order.",
+		behavior: "A command that is refused for several reasons can get the code of another reason. " +
+			"For example, reading a history that does not exist can fail with 103 instead of 108.",
+		reason: "The checks run in a different order.",
 		matches: func(d difference) bool {
 			refusals := []string{"error 103", "error 105", "error 107", "error 108", "error 109"}
 			if d.is("connect") {
@@ -101,29 +111,36 @@ var differences = []accepted{
 		},
 	},
 	{
-		behavior: "An RPC that no proxy serves goes to [hawser's own services](#rpc), and so does `send`. Without such a service, the RPC fails with 107 or 108 instead of 104.",
-		reason:   "A backend can move from proxies to services one method at a time.",
+		behavior: "An RPC that no proxy serves goes to [hawser's own services](#rpc), and so does `send`. " +
+			"Without such a service, the RPC fails with 107 or 108 instead of 104.",
+		reason: "A backend can move from proxies to services one method at a time.",
 		matches: func(d difference) bool {
-			isUnserved := d.want == "error 104" && d.got == "error 108" || d.at(`temporary$`) && d.sibling("code") == "108"
+			isUnserved := d.want == "error 104" && d.got == "error 108" ||
+				d.at(`temporary$`) && d.sibling("code") == "108"
 			return d.is("rpc") && isUnserved
 		},
 	},
 	{
-		behavior: "A client must subscribe before it reads history or presence, even with `allow_history_for_client` or `allow_presence_for_client`.",
-		reason:   "A subscription is what grants access to a channel.",
+		behavior: "A client must subscribe before it reads history or presence, " +
+			"even with `allow_history_for_client` or `allow_presence_for_client`.",
+		reason: "A subscription is what grants access to a channel.",
 		matches: func(d difference) bool {
-			return d.is("history", "presence", "presence_stats") && d.got == "error 103" && !d.step.client.channels[d.step.channel]
+			return d.is("history", "presence", "presence_stats") && d.got == "error 103" &&
+				!d.step.client.channels[d.step.channel]
 		},
 	},
 	{
-		behavior: "A subscription with history is always positioned. It is recoverable whenever its namespace permits recovery, even if the client has not asked for it.",
-		reason:   "hawser tracks the position of every such subscription.",
+		behavior: "A subscription with history is always positioned. " +
+			"It is recoverable whenever its namespace permits recovery, even if the client has not asked for it.",
+		reason: "hawser tracks the position of every such subscription.",
 		matches: func(d difference) bool {
-			return d.at(`\.positioned$`) && d.got == "true" || d.at(`\.(recoverable|was_recovering)$`) && d.got == "true" && d.mayRecover()
+			return d.at(`\.positioned$`) && d.got == "true" ||
+				d.at(`\.(recoverable|was_recovering)$`) && d.got == "true" && d.mayRecover()
 		},
 	},
 	{
-		behavior: "A subscription that a proxy or the server has made recovers without `force_recovery`, if its namespace permits recovery.",
+		behavior: "A subscription that a proxy or the server has made recovers without `force_recovery`, " +
+			"if its namespace permits recovery.",
 		reason:   "The namespace already lets the client read these publications.",
 		diverges: true,
 		matches: func(d difference) bool {
@@ -134,13 +151,15 @@ var differences = []accepted{
 		behavior: "A client that has missed more than `history_size` publications can still recover all of them.",
 		reason:   "The node has the latest publications of its active channels in memory.",
 		diverges: true,
-		matches:  func(d difference) bool { return d.at(`\.recovered$`) && d.got == "true" && d.mayRecover() }, // see checkRecovery
+		// See checkRecovery.
+		matches: func(d difference) bool { return d.at(`\.recovered$`) && d.got == "true" && d.mayRecover() },
 	},
 	{
 		behavior: "A subscription without history is never positioned or recoverable.",
 		reason:   "It has nothing to recover from.",
 		matches: func(d difference) bool {
-			return d.at(`\.(positioned|recoverable|was_recovering|recovered)$`) && d.got == "" && historySize(d.namespace()) == 0
+			return d.at(`\.(positioned|recoverable|was_recovering|recovered)$`) && d.got == "" &&
+				historySize(d.namespace()) == 0
 		},
 	},
 	{
@@ -148,12 +167,15 @@ var differences = []accepted{
 		reason:   "A node confirms such a publication before it has delivered it.",
 		matches: func(d difference) bool {
 			isSurplus := d.at(`\.push\.\d+\.(pub\.|channel$)`) && d.want == ""
-			return isSurplus && d.hasJustPublished && d.is("connect", "subscribe", "api.subscribe") && historySize(d.namespace()) == 0
+			return isSurplus && d.hasJustPublished && d.is("connect", "subscribe", "api.subscribe") &&
+				historySize(d.namespace()) == 0
 		},
 	},
 	{
-		behavior: "After `history_remove`, no earlier position recovers, and offset 0 recovers while the channel is empty.",
-		reason:   "The call is a [purge](../apps/history.md#delete-a-channels-history), which ends the channel's history. It requires a history rule, so use hawser's own `purge` after you have removed the rule.",
+		behavior: "After `history_remove`, no earlier position recovers, " +
+			"and offset 0 recovers while the channel is empty.",
+		reason: "The call is a [purge](../apps/history.md#delete-a-channels-history), which ends the channel's " +
+			"history. It requires a history rule, so use hawser's own `purge` after you have removed the rule.",
 		diverges: true,
 		matches:  func(d difference) bool { return d.at(`\.recovered$`) && d.purged[d.channel()] },
 	},
@@ -165,17 +187,21 @@ var differences = []accepted{
 		},
 	},
 	{
-		behavior: "A client that may read a channel's presence and asks for joins and leaves receives them, even without `join_leave`. A client can miss its own join or receive that of a member who has just subscribed, and [short visits and lost connections](#presence) are reported later or not at all.",
-		reason:   "The events are derived from the list of members.",
+		behavior: "A client that may read a channel's presence and asks for joins and leaves receives them, " +
+			"even without `join_leave`. A client can miss its own join or receive that of a member who has just " +
+			"subscribed, and [short visits and lost connections](#presence) are reported later or not at all.",
+		reason: "The events are derived from the list of members.",
 		matches: func(d difference) bool {
 			n := d.namespace()
 			isForced := n.has("join_leave") && n.has("force_push_join_leave")
-			return d.is("event") && (isForced || n.has("presence") && letsSubscriberRead(n, "presence", d.step.client.user))
+			return d.is("event") &&
+				(isForced || n.has("presence") && letsSubscriberRead(n, "presence", d.step.client.user))
 		},
 	},
 	{
-		behavior: "In a namespace without `presence`, clients receive joins and leaves only with `force_push_join_leave`.",
-		reason:   "The permission to ask for these events would also reveal the list of members.",
+		behavior: "In a namespace without `presence`, clients receive joins and leaves only with " +
+			"`force_push_join_leave`.",
+		reason: "The permission to ask for these events would also reveal the list of members.",
 	},
 	{
 		behavior: "A subscription that the API has made receives no joins and leaves.",
@@ -186,14 +212,18 @@ var differences = []accepted{
 		reason:      "The events are derived from the list of members.",
 		isForAPIKey: true,
 		matches: func(d difference) bool {
-			return d.is("api.presence", "api.presence_stats") && d.want == "error 108" && d.got == "success" && d.namespace().has("join_leave")
+			return d.is("api.presence", "api.presence_stats") && d.want == "error 108" && d.got == "success" &&
+				d.namespace().has("join_leave")
 		},
 	},
 	{
 		behavior: "`presence_stats` counts each anonymous client as one user.",
 		reason:   "Guests are not the same person.",
 		matches: func(d difference) bool {
-			return d.at(`\.num_users$`) && slices.ContainsFunc(d.clients, func(c *client) bool { return c.user == "" && c.channels[d.step.channel] })
+			return d.at(`\.num_users$`) &&
+				slices.ContainsFunc(d.clients, func(c *client) bool {
+					return c.user == "" && c.channels[d.step.channel]
+				})
 		},
 	},
 	{
@@ -202,8 +232,9 @@ var differences = []accepted{
 		matches:  func(d difference) bool { return d.at(`header\.(User-Agent|Accept-Encoding|Connection)$`) },
 	},
 	{
-		behavior: "After a redirect to another host, a proxy request has no forwarded or static headers. A redirect from HTTPS to HTTP fails.",
-		reason:   "Any of these headers can be a credential.",
+		behavior: "After a redirect to another host, a proxy request has no forwarded or static headers. " +
+			"A redirect from HTTPS to HTTP fails.",
+		reason: "Any of these headers can be a credential.",
 		matches: func(d difference) bool {
 			return d.at(`^proxy\.\d*[13579]\.header\.`) && d.step.response.ToOtherHost && d.got == ""
 		},
@@ -217,24 +248,30 @@ var differences = []accepted{
 		reason:   "The clocks of your servers can differ.",
 	},
 	{
-		behavior: "A client that exceeds `edge.rate_messages` or `edge.rate_bytes` gets error 111, and is closed if it continues.",
-		reason:   "One client must not overload a node.",
+		behavior: "A client that exceeds `edge.rate_messages` or `edge.rate_bytes` gets error 111, " +
+			"and is closed if it continues.",
+		reason: "One client must not overload a node.",
 	},
 	{
-		behavior: "By default, a node accepts 100,000 connections (`edge.max_connections`), 2,000 new connections per second (`edge.accept_rate`) and 24 KiB of request headers (`edge.max_header_bytes`). Its send queues share 256 MiB (`edge.outbox_total_bytes`).",
-		reason:   "A node must not run out of memory. You can raise these limits.",
+		behavior: "By default, a node accepts 100,000 connections (`edge.max_connections`), " +
+			"2,000 new connections per second (`edge.accept_rate`) and 24 KiB of request headers " +
+			"(`edge.max_header_bytes`). Its send queues share 256 MiB (`edge.outbox_total_bytes`).",
+		reason: "A node must not run out of memory. You can raise these limits.",
 	},
 	{
-		behavior: "A token is rejected if it exceeds `auth.max_token_bytes` (16 KiB by default), if `sub` exceeds 255 bytes, or if `expire_at` is in milliseconds.",
-		reason:   "Tokens, user IDs and expiry times have the same limits in every protocol.",
+		behavior: "A token is rejected if it exceeds `auth.max_token_bytes` (16 KiB by default), " +
+			"if `sub` exceeds 255 bytes, or if `expire_at` is in milliseconds.",
+		reason: "Tokens, user IDs and expiry times have the same limits in every protocol.",
 	},
 	{
-		behavior: "A correctly signed token can have a number as its `sub` or `jti`, and an empty list as its `subs`. Centrifugo rejects such a token.",
-		reason:   "The meaning of these values is unambiguous.",
+		behavior: "A correctly signed token can have a number as its `sub` or `jti`, " +
+			"and an empty list as its `subs`. Centrifugo rejects such a token.",
+		reason: "The meaning of these values is unambiguous.",
 	},
 	{
-		behavior: "A proxy response fails with error 100 if it is `null`, or if it has only unknown fields, as in `{\"status\":\"ok\"}`. To approve a subscription, respond with `{\"result\":{}}`.",
-		reason:   "A framework's error, such as `{\"detail\":\"forbidden\"}`, must not grant access.",
+		behavior: "A proxy response fails with error 100 if it is `null`, or if it has only unknown fields, " +
+			"as in `{\"status\":\"ok\"}`. To approve a subscription, respond with `{\"result\":{}}`.",
+		reason: "A framework's error, such as `{\"detail\":\"forbidden\"}`, must not grant access.",
 	},
 }
 

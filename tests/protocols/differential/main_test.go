@@ -45,7 +45,14 @@ func TestSeedsOnCentrifugo(t *testing.T) {
 			theirs, ours := startCentrifugo(t, program, c), startHawser(t, c)
 			for seed := max(*firstSeed, number*seedsPerConfig); seed < min(end, (number+1)*seedsPerConfig); seed++ {
 				t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-					newScript(&comparison{t: t, seed: seed, config: c, theirs: newSide(t, theirs), ours: newSide(t, ours), totals: totals}).run()
+					newScript(&comparison{
+						t:      t,
+						seed:   seed,
+						config: c,
+						theirs: newSide(t, theirs),
+						ours:   newSide(t, ours),
+						totals: totals,
+					}).run()
 				})
 			}
 		})

@@ -45,8 +45,10 @@ func (s *script) run() {
 			s.connect(slot)
 			continue
 		}
-		pick(s.dice, s.subscribe, s.subscribe, s.subscribe, s.subscribe, s.unsubscribe, s.publish, s.publish, s.read, s.read, s.call, s.burst,
-			s.refresh, s.missPublications, s.missPublications, s.reconnect, s.publishByAPI, s.readByAPI, s.readByAPI, s.manageByAPI)(s.clients[i])
+		pick(s.dice, s.subscribe, s.subscribe, s.subscribe, s.subscribe, s.unsubscribe, s.publish, s.publish, s.read,
+			s.read, s.call, s.burst,
+			s.refresh, s.missPublications, s.missPublications, s.reconnect, s.publishByAPI, s.readByAPI, s.readByAPI,
+			s.manageByAPI)(s.clients[i])
 	}
 	s.finish()
 }
@@ -58,7 +60,8 @@ func (s *script) drawChannel() string {
 	if s.chance(80) {
 		return usual
 	}
-	return pick(s.dice, "$"+usual, usual+"#"+s.tag+"ann", usual+"#"+s.tag+"eve,"+s.tag+"bob", usual+"é", usual+"A.b:c", "unknown:"+s.tag, "unknown:"+s.tag, "")
+	return pick(s.dice, "$"+usual, usual+"#"+s.tag+"ann", usual+"#"+s.tag+"eve,"+s.tag+"bob", usual+"é", usual+"A.b:c",
+		"unknown:"+s.tag, "unknown:"+s.tag, "")
 }
 
 // drawOwnChannel prefers the channels to which the client is subscribed.
@@ -70,7 +73,8 @@ func (s *script) drawOwnChannel(c *client) string {
 }
 
 func (s *script) drawData() any {
-	return pick[any](s.dice, object{"n": s.IntN(1000)}, object{"n": s.IntN(1000)}, "<é>", "", 0, false, object{}, []int{})
+	return pick[any](s.dice, object{"n": s.IntN(1000)}, object{"n": s.IntN(1000)}, "<é>", "", 0,
+		false, object{}, []int{})
 }
 
 // maybe sets a field with the given probability.
@@ -112,7 +116,8 @@ func (s *script) drawResponse(result object) response {
 			response{Status: http.StatusCreated, Body: r.Body}, response{Status: http.StatusInternalServerError})
 	}
 	if s.chance(15) {
-		r.Redirect, r.ToOtherHost = pick(s.dice, http.StatusTemporaryRedirect, http.StatusPermanentRedirect, http.StatusFound), s.chance(40)
+		r.Redirect = pick(s.dice, http.StatusTemporaryRedirect, http.StatusPermanentRedirect, http.StatusFound)
+		r.ToOtherHost = s.chance(40)
 	}
 	return r
 }
@@ -122,7 +127,13 @@ func fixed(params ...object) func(*side) []object { return func(*side) []object 
 
 func (s *script) connect(slot int) {
 	s.connections++
-	c := &client{name: fmt.Sprint("conn", s.connections), slot: slot, user: s.drawUser(), channels: map[string]bool{}, byAPI: map[string]bool{}}
+	c := &client{
+		name:     fmt.Sprint("conn", s.connections),
+		slot:     slot,
+		user:     s.drawUser(),
+		channels: map[string]bool{},
+		byAPI:    map[string]bool{},
+	}
 	params, login := object{}, object{}
 	s.maybe(50, params, "name", "js")
 	s.maybe(30, params, "version", "1.0")
@@ -180,14 +191,20 @@ func (s *script) subscribeTo(c *client, channel string, recovers bool) {
 	s.maybe(30, result, "info", object{"seat": 1})
 	s.maybe(30, result, "data", s.drawData())
 	s.maybe(20, result, "expire_at", inOneHour())
-	s.do(&step{client: c, method: "subscribe", channel: channel, response: s.drawResponse(result), params: func(side *side) []object {
-		if !recovers {
-			return []object{params}
-		}
-		withPosition := side.recovering(c.slot, channel)
-		maps.Copy(withPosition, params)
-		return []object{withPosition}
-	}})
+	s.do(&step{
+		client:   c,
+		method:   "subscribe",
+		channel:  channel,
+		response: s.drawResponse(result),
+		params: func(side *side) []object {
+			if !recovers {
+				return []object{params}
+			}
+			withPosition := side.recovering(c.slot, channel)
+			maps.Copy(withPosition, params)
+			return []object{withPosition}
+		},
+	})
 }
 
 func (s *script) unsubscribe(c *client) { s.unsubscribeFrom(c, s.drawOwnChannel(c)) }
@@ -238,7 +255,12 @@ func (s *script) drawHistoryQuery(slot int, channel string) func(*side) []object
 
 func (s *script) read(c *client) {
 	channel := s.drawOwnChannel(c)
-	st := &step{client: c, method: pick(s.dice, "history", "history", "presence", "presence_stats"), channel: channel, params: fixed(object{"channel": channel})}
+	st := &step{
+		client:  c,
+		method:  pick(s.dice, "history", "history", "presence", "presence_stats"),
+		channel: channel,
+		params:  fixed(object{"channel": channel}),
+	}
 	if st.method == "history" {
 		st.params = s.drawHistoryQuery(c.slot, channel)
 	}
@@ -246,14 +268,20 @@ func (s *script) read(c *client) {
 }
 
 func (s *script) call(c *client) {
-	params, result := object{"method": pick(s.dice, "load", "", "cart:add", "cart:a/b", "shut:x", "unknown:x")}, object{}
+	params := object{"method": pick(s.dice, "load", "", "cart:add", "cart:a/b", "shut:x", "unknown:x")}
+	result := object{}
 	s.maybe(80, params, "data", s.drawData())
 	s.maybe(70, result, "data", s.drawData())
 	s.do(&step{client: c, method: "rpc", params: fixed(params), response: s.drawResponse(result)})
 }
 
 func (s *script) burst(c *client) {
-	st := &step{client: c, method: pick(s.dice, "rpc", "history", "publish"), channel: pick(s.dice, s.channels...), response: response{Body: `{"result":{}}`}}
+	st := &step{
+		client:   c,
+		method:   pick(s.dice, "rpc", "history", "publish"),
+		channel:  pick(s.dice, s.channels...),
+		response: response{Body: `{"result":{}}`},
+	}
 	var all []object
 	for i := range burstSize {
 		all = append(all, map[string]object{
@@ -312,7 +340,10 @@ func (s *script) readByAPI(c *client) {
 }
 
 func (s *script) manageByAPI(c *client) {
-	st := &step{method: pick(s.dice, "subscribe", "subscribe", "unsubscribe", "disconnect", "history_remove"), channel: s.drawChannel()}
+	st := &step{
+		method:  pick(s.dice, "subscribe", "subscribe", "unsubscribe", "disconnect", "history_remove"),
+		channel: s.drawChannel(),
+	}
 	params := object{"user": c.user, "channel": st.channel}
 	switch st.method {
 	case "subscribe":

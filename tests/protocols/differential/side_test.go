@@ -30,7 +30,14 @@ type side struct {
 }
 
 func newSide(t *testing.T, s *server) *side {
-	return &side{server: s, t: t, sockets: map[string]*socket{}, names: map[string]string{}, positions: map[string]object{}, published: map[string][]float64{}}
+	return &side{
+		server:    s,
+		t:         t,
+		sockets:   map[string]*socket{},
+		names:     map[string]string{},
+		positions: map[string]object{},
+		published: map[string][]float64{},
+	}
 }
 
 // A socket is a client's connection. It is read only while the script waits for something.
@@ -163,7 +170,9 @@ func (s *socket) takePushes() (pushes []object) {
 			p["offset"] = push.at("pub")["offset"]
 		}
 	}
-	slices.SortStableFunc(pushes, func(a, b object) int { return strings.Compare(fmt.Sprint(a["channel"]), fmt.Sprint(b["channel"])) })
+	slices.SortStableFunc(pushes, func(a, b object) int {
+		return strings.Compare(fmt.Sprint(a["channel"]), fmt.Sprint(b["channel"]))
+	})
 	return pushes
 }
 
@@ -198,7 +207,8 @@ func (s *side) perform(st *step) []object {
 }
 
 func (s *side) post(method string, params object) object {
-	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.address+"/api/"+method, strings.NewReader(encode(params)))
+	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.address+"/api/"+method,
+		strings.NewReader(encode(params)))
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -9,7 +9,8 @@ import (
 var leaked bool
 
 func TestMain(m *testing.M) {
-	if m.Run(); leaked {
+	m.Run()
+	if leaked {
 		fmt.Println("after the tests: a leak")
 		os.Exit(1)
 	}
