@@ -235,9 +235,10 @@ func (c *call) forwardRequest(target string) (*http.Request, error) {
 	if c.r.ContentLength == 0 {
 		request.Body = http.NoBody
 	}
-	for _, name := range []string{
+	forwarded := []string{
 		"Authorization", "Content-Type", "Accept", "If-Match", "Idempotency-Key", headerCluster,
-	} {
+	}
+	for _, name := range forwarded {
 		if value := c.r.Header.Get(name); value != "" {
 			request.Header.Set(name, value)
 		}

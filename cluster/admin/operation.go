@@ -93,12 +93,13 @@ func (o *operation) allParameters() []parameter {
 // operationTable returns the route table in documentation order.
 func operationTable() []operation {
 	var all []operation
-	for _, part := range [][]operation{
+	parts := [][]operation{
 		clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, retiredOperations,
 		settingsOperations, tenantOperations, regionOperations, webhookOperations,
 		outboxOperations, rebalanceOperations, backupOperations, raftOperations, tokenOperations,
 		enrollOperations, otherOperations,
-	} {
+	}
+	for _, part := range parts {
 		all = append(all, part...)
 	}
 	return all

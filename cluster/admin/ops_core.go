@@ -103,9 +103,8 @@ func (c *call) recordVoterChoice(id string, isVoter bool) (note string, err erro
 	const kept = "the leader keeps this choice until you run hawser cluster core with arguments"
 	switch {
 	case isVoter && !ring.IsCore(n):
-		core.Voters, note =
-			append(core.Voters, id),
-			"the node is not a core node, and takes the vote of one if there are enough voters; "+kept
+		core.Voters = append(core.Voters, id)
+		note = "the node is not a core node, and takes the vote of one if there are enough voters; " + kept
 	case !isVoter && ring.IsCore(n):
 		core.NonVoters, note = append(core.NonVoters, id), "the node is a core node; "+kept
 	case !wasChosen:

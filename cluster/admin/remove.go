@@ -139,8 +139,8 @@ func (s *Server) removeLeader(c *call, input api.RemoveNode) (relayed bool, err 
 // explainNoSuccessor explains why no node can replace the leader and how to fix the
 // problem.
 func explainNoSuccessor(view *ring.View, leader string) string {
-	if slices.ContainsFunc(view.State.GetNodes(),
-		func(n *clusterv1.Node) bool { return n.GetId() != leader && n.GetVoterEligible() }) {
+	isSuccessor := func(n *clusterv1.Node) bool { return n.GetId() != leader && n.GetVoterEligible() }
+	if slices.ContainsFunc(view.State.GetNodes(), isSuccessor) {
 		return "all other eligible voters are stopped, leaving or unreachable; " +
 			"start one of them, and run hawser raft servers to check its health"
 	}

@@ -152,8 +152,9 @@ func (r *restore) plan(ctx context.Context) error {
 func (r *restore) planData(ctx context.Context) (err error) {
 	b := r.backup
 	r.closeStore() // it has the channel rules of the time at which it was opened
-	r.plans, r.journal, r.result.Replaced, r.result.Warnings =
-		nil, nil, []string{}, r.result.Warnings[:r.firstDataWarning]
+	r.plans, r.journal = nil, nil
+	r.result.Replaced = []string{}
+	r.result.Warnings = r.result.Warnings[:r.firstDataWarning]
 	isChannelStream := func(s *snapshots.Stream) bool { return s.Kind() != snapshots.KindJournal }
 	willUseJetStream := r.change != nil && slices.ContainsFunc(b.Streams, isChannelStream)
 	if r.usesJetStream() || willUseJetStream {
@@ -181,8 +182,8 @@ func (r *restore) planData(ctx context.Context) (err error) {
 	if n := countChangedTenants(now, merged); n > 0 {
 		r.result.Replaced = append(r.result.Replaced, "the settings of "+countOf(uint64(n), "tenant"))
 	}
+	// A new cluster has only defaults.
 	if now.GetClusterId() == b.settings.GetClusterId() && changesPlacement(now, merged) {
-		// A new cluster has only defaults.
 		r.result.Replaced = append(r.result.Replaced, "the placement settings")
 	}
 	if len(absent) > 0 {

@@ -69,7 +69,7 @@ func (s *Service) save(ctx context.Context, c *contents, out io.Writer, withSecr
 		err = s.saveConfiguration(c, withSecrets)
 	}
 	if err == nil {
-		// After the streams, so that every stream has its tenant.
+		// The settings are read after the streams, so that every stream has its tenant.
 		c.settings, c.lists = s.Group.StateForBackup(), s.Access.Export()
 		err = c.finish(w)
 	}

@@ -148,7 +148,7 @@ func (s *Service) liveNodes() (all []string) {
 }
 
 func (r *restore) encodeStep(name, node string) []byte {
-	// Cannot fail.
+	// Encoding a step cannot fail.
 	data, _ := json.Marshal(step{
 		Name:        name,
 		Restore:     r.id,
@@ -175,7 +175,9 @@ func (r *restore) runStep(ctx context.Context, name string) error {
 
 func (r *restore) askNode(ctx context.Context, name, node string) error {
 	response, err := nodecall.OverNATS(r.Fabric)(ctx, node, stepCall, r.encodeStep(name, node))
-	if record := r.View().Node(node); err != nil && node != r.Node && (record == nil || membership.HasGone(record)) {
+	record := r.View().Node(node)
+	hasGone := record == nil || membership.HasGone(record)
+	if err != nil && node != r.Node && hasGone {
 		return nil
 	}
 	switch {
@@ -201,7 +203,10 @@ func retry(ctx context.Context, try func(context.Context) error) (last error) {
 		if err == nil || last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if err == nil || !ticks.Sleep(ctx, stepPause) {
+		if err == nil {
+			return last
+		}
+		if !ticks.Sleep(ctx, stepPause) {
 			return last
 		}
 	}
@@ -232,7 +237,7 @@ func (r *restore) holdStreams(ctx context.Context) (release func() error, err er
 			return r.runStep(ctx, stepRelease)
 		}
 		for node := range hold { // waiting for the node that refused would delay the error
-			// Otherwise the hold expires.
+			// If this message is lost, the hold expires.
 			_ = r.Fabric.Tell(nodecall.Subject(stepCall, node), r.encodeStep(stepRelease, node))
 		}
 		return nil

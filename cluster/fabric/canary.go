@@ -87,8 +87,8 @@ func (f *Fabric) Ready() error {
 		return status.ErrStopping
 	}
 	now := time.Now()
+	// While the role is changing, the server is joining or leaving.
 	if err := core.ServerOf(f.role).Ready(now); err != nil && !f.role.IsChanging() {
-		// The server is then joining or leaving.
 		return err
 	}
 	for _, l := range f.allLinks() {

@@ -95,7 +95,8 @@ func (f *Fabric) serveLoop(
 func (f *Fabric) sendReply(subject string, response []byte) {
 	err := f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: response})
 	if err != nil && err.Code == status.CodeTooLarge {
-		text := fmt.Appendf(nil, `{"error":"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead","code":%d}`,
+		text := fmt.Appendf(nil,
+			`{"error":"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead","code":%d}`,
 			len(response), err.Code)
 		_ = f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: text}) // fails only if NATS is unavailable
 	}

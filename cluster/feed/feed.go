@@ -134,7 +134,10 @@ func (f *Feed) HasCaughtUp() bool { return f.caughtUp.Load() }
 
 // IsLoading reports whether the node has no copy, or has just started with an outdated one. It does not block.
 func (f *Feed) IsLoading() bool {
-	return f.copy.Load() == nil || !f.caughtUp.Load() && f.Outdated() && time.Since(f.opened) < startupWait
+	if f.copy.Load() == nil {
+		return true
+	}
+	return !f.caughtUp.Load() && f.Outdated() && time.Since(f.opened) < startupWait
 }
 
 // Run applies each change that the ring announces, until ctx is done.
@@ -181,9 +184,13 @@ func isNewer(a, b *clusterv1.TenantsCopy) bool {
 // covers reports whether the copy has the records of the target or later ones.
 func (f *Feed) covers(target *clusterv1.TenantsCopy) bool {
 	have := f.copy.Load()
-	return have != nil &&
-		(have.GetTenantsHash() == target.GetTenantsHash() ||
-			have.GetClusterId() == target.GetClusterId() && isNewer(have, target))
+	if have == nil {
+		return false
+	}
+	if have.GetTenantsHash() == target.GetTenantsHash() {
+		return true
+	}
+	return have.GetClusterId() == target.GetClusterId() && isNewer(have, target)
 }
 
 // ReadLocal updates the copy from the sources that need no network: the node's Raft member,

@@ -152,7 +152,8 @@ func (c *cluster) wantCurrent(n *node) {
 	for _, r := range want {
 		set := n.registry.Current()
 		got := set.Get(r.GetName())
-		if set.Removed(r.GetName()) != r.GetRemoved() || !r.GetRemoved() && got.Pool != tenants.FromRecord(r).Pool {
+		hasWrongPool := !r.GetRemoved() && got.Pool != tenants.FromRecord(r).Pool
+		if set.Removed(r.GetName()) != r.GetRemoved() || hasWrongPool {
 			c.t.Fatalf("the registry of %s has %+v for %v", n.deps.Self, got, r)
 		}
 	}

@@ -147,7 +147,8 @@ func (e *Evacuation[C]) Step(now time.Time, delivers bool, s Survey, conns func(
 		return p
 	}
 	e.countDepartures(now)
-	proven := e.outlook == BetterNode || !e.evidence.IsZero() && now.Sub(e.evidence) < evidenceLasts
+	hasEvidence := !e.evidence.IsZero() && now.Sub(e.evidence) < evidenceLasts
+	proven := e.outlook == BetterNode || hasEvidence
 	round := now.Truncate(roundLength)
 	switch phase := now.Sub(round); {
 	case proven || now.Sub(e.since) < evacuateAfter+searchFor:
@@ -169,7 +170,8 @@ func (e *Evacuation[C]) Active() bool { return e.active && e.outlook != NoBetter
 // issued the resume token. The "connected" parameter is true if the session has a
 // connection to this node.
 func (e *Evacuation[C]) RejectsResume(now time.Time, session string, issuedHere, connected bool) bool {
-	if e.outlook == NoBetterNode || now.Sub(e.began) < rejectAfter || issuedHere && !connected {
+	isReturning := issuedHere && !connected
+	if e.outlook == NoBetterNode || now.Sub(e.began) < rejectAfter || isReturning {
 		return false
 	}
 	if connected && e.returned != nil {
@@ -194,7 +196,9 @@ func (e *Evacuation[C]) countDepartures(now time.Time) {
 		delete(e.clients, c)
 		delete(e.returned, state.session)
 	}
-	if e.left > 0 && 2*e.left >= e.invited || e.left >= 3 && 4*e.left >= e.invited {
+	halfLeft := e.left > 0 && 2*e.left >= e.invited
+	severalLeft := e.left >= 3 && 4*e.left >= e.invited
+	if halfLeft || severalLeft {
 		e.evidence = now
 		e.resetCounts()
 	}
@@ -296,7 +300,9 @@ func (e *Evacuation[C]) nextTarget(s Survey) Target {
 // releaseDue reports whether backend NATS clients should be disconnected now. Unlike a
 // WebSocket client, a NATS client cannot try another server while it stays connected.
 func (e *Evacuation[C]) releaseDue(now time.Time, s Survey, proven bool) bool {
-	if now.Before(e.nextRelease) || !proven && (!s.Partitioned || e.releases >= blindReleases) {
+	mayTryBlindly := s.Partitioned && e.releases < blindReleases
+	isJustified := proven || mayTryBlindly
+	if now.Before(e.nextRelease) || !isJustified {
 		return false
 	}
 	e.releases++

@@ -114,14 +114,17 @@ func (g *Guide[C]) Step(
 		if _, known := helps[guest.Entry]; !known {
 			helps[guest.Entry] = must || otherPool || hasRoom(v.PoolOf(self), guest.Entry, loads)
 		}
-		if helps[guest.Entry] || !keepsURL(guest.Conn) && url != "" && v.Node(guest.Entry).GetPublicUrl() != url {
+		canRedirect := func() bool {
+			return !keepsURL(guest.Conn) && url != "" && v.Node(guest.Entry).GetPublicUrl() != url
+		}
+		if helps[guest.Entry] || canRedirect() {
 			due = append(due, Due[C]{guest.Conn, must})
 			a.next, a.pause = now.Add(a.pause), policy.Next(a.pause)
 		}
 	}
 	for key, a := range g.backoffs {
+		// Keep the backoff state for a while, because the client may be reconnecting.
 		if !a.seen && now.Sub(a.next) > initialGuideDelay {
-			// Keep the backoff state for a while, because the client may be reconnecting.
 			delete(g.backoffs, key)
 		}
 	}

@@ -49,7 +49,10 @@ func unknown(string) (int, int) { return 0, 0 }
 func none(string) int           { return 0 }
 
 func TestPlaceOfSessions(t *testing.T) {
-	const running, finished = clusterv1.RebalanceState_REBALANCE_STATE_RUNNING, clusterv1.RebalanceState_REBALANCE_STATE_DONE
+	const (
+		running  = clusterv1.RebalanceState_REBALANCE_STATE_RUNNING
+		finished = clusterv1.RebalanceState_REBALANCE_STATE_DONE
+	)
 	three := []int{100, 100, 100}
 	pinned := func(s *clusterv1.State) { s.Pins = []*clusterv1.Pin{{Key: "t/s", Node: "n3"}} }
 	ahead := func(node string) (int, int) { return map[string]int{"n1": 2000, "n2": 1000, "n3": 0}[node], 0 }

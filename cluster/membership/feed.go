@@ -115,8 +115,10 @@ func (m *Member) offerUpdate(update *clusterv1.RingUpdate) {
 
 func (m *Member) serveRingGet(data []byte, reply func([]byte)) {
 	get := new(clusterv1.RingGet)
-	if proto.Unmarshal(data, get) != nil ||
-		get.GetClusterId() != "" && get.GetClusterId() != m.Follower.Update(0).GetClusterId() {
+	if proto.Unmarshal(data, get) != nil {
+		return
+	}
+	if get.GetClusterId() != "" && get.GetClusterId() != m.Follower.Update(0).GetClusterId() {
 		return // the request is for another cluster that shares this NATS deployment
 	}
 	if answer, err := proto.Marshal(m.Follower.Update(get.GetModifyIndex())); err == nil {
@@ -146,8 +148,8 @@ func (m *Member) FollowRing(ctx context.Context) {
 		case <-m.behind:
 			m.fetchRing(ctx)
 		case <-ticker.C:
+			// The Ready method detects a hung connection sooner than the Connected method does.
 			if m.Group == nil && m.fabric.Ready() != nil {
-				// The Ready method detects a hung connection sooner than the Connected method does.
 				m.pollRing(ctx)
 			}
 		}

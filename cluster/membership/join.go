@@ -343,8 +343,8 @@ func (m *Member) joinServerOf(ctx context.Context, seed hello) error {
 	if route == "" {
 		return m.fabric.Role().Admit(ctx)
 	}
+	// A seed without JetStream may be waiting for a node with routes to form the JetStream cluster.
 	if seed.HasJetStream || !m.cfg.HasNATSRoutes {
-		// Otherwise the seed may be waiting for this node to form the JetStream cluster.
 		if err := m.fabric.Role().Follow(member); err != nil {
 			return err
 		}

@@ -75,8 +75,8 @@ func NewNATSGroup(m *Member, streams func() []Stream) *NATSGroup {
 		orphans: make(map[string]*orphanServer),
 	}
 	var former []string
+	// If the file is unreadable, an operator must repeat the removal of each node in it.
 	if text, err := os.ReadFile(g.file); err == nil && json.Unmarshal(text, &former) == nil {
-		// If the file is unreadable, an operator must repeat the removal of each node in it.
 		for _, id := range former {
 			g.former[id] = true
 		}

@@ -129,10 +129,11 @@ func (c AutopilotConfig) nextChange(members []member) decision {
 	if !p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
 		return decision{} // without a quorum, no change can be committed
 	}
-	for _, rule := range []func() decision{
+	rules := []func() decision{
 		p.transferIfLeaderLeft, p.removeLeft, p.promote, p.removeDead, p.demote, p.preferRank,
 		p.spreadZones, p.addStandby,
-	} {
+	}
+	for _, rule := range rules {
 		if d := rule(); d.Change != "" {
 			return d
 		}

@@ -132,7 +132,8 @@ func (f *Follower) install(next *ring.View) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	id := next.State.GetClusterId()
-	if f.closed || !isNewer(next.State, f.view.Load().State) || f.cluster != "" && f.cluster != id {
+	isOtherCluster := f.cluster != "" && f.cluster != id
+	if f.closed || !isNewer(next.State, f.view.Load().State) || isOtherCluster {
 		return false
 	}
 	f.cluster = id

@@ -189,8 +189,8 @@ func (s *Service) inherit(state *pausev1.Presence) {
 		if m.GetByUser() {
 			r.byUser = &userList{index: map[string]int{}}
 			for _, u := range m.GetUsers() {
+				// The origin of other sessions' data cannot be learned.
 				if _, present := r.members[u.GetSession()]; present {
-					// The origin of other sessions' data cannot be learned.
 					r.byUser.add(u)
 				}
 			}

@@ -81,8 +81,8 @@ func checkTenants(records []*clusterv1.TenantRecord) outcome {
 			return invalidOutcome("the record of tenant %s is malformed", r.GetName())
 		}
 	}
-	if !isStrictlyAscending(records,
-		func(a, b *clusterv1.TenantRecord) int { return cmp.Compare(a.GetName(), b.GetName()) }) {
+	byName := func(a, b *clusterv1.TenantRecord) int { return cmp.Compare(a.GetName(), b.GetName()) }
+	if !isStrictlyAscending(records, byName) {
 		return invalidOutcome("the tenants are not sorted by name, or a name appears twice")
 	}
 	return done

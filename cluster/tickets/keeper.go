@@ -123,7 +123,8 @@ func (k *Keeper) Run(ctx context.Context) {
 // be decrypted, the current keys remain in use.
 func (k *Keeper) installKeys() {
 	state, v := k.deps.View().State, k.vault.Load()
-	if !v.isShared || state.GetTicketKeys() == k.used && v == k.usedVault {
+	isInstalled := state.GetTicketKeys() == k.used && v == k.usedVault
+	if !v.isShared || isInstalled {
 		return
 	}
 	k.used, k.usedVault = state.GetTicketKeys(), v
@@ -177,12 +178,13 @@ func (k *Keeper) raiseCommandSet(ctx context.Context, state *clusterv1.State) {
 		}
 	}
 	k.upgradeNeeded.Report(nil)
-	if k.propose(ctx, &clusterv1.Command{
+	enable := &clusterv1.Command{
 		CommandSet: 1,
 		Body: &clusterv1.Command_SetCommandSet{
 			SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TicketSet},
 		},
-	}) {
+	}
+	if k.propose(ctx, enable) {
 		k.deps.Log.Info("shared TLS session tickets enabled; nodes can no longer be downgraded to a release without this feature",
 			"command_set", ring.TicketSet)
 	}

@@ -228,6 +228,7 @@ func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time
 	m := s.current
 	p, err := s.Replicas.Placement(ctx, m.stream)
 	settled := err == nil && !p.Changing
+	isDownTarget := func(server api.NATSServer) bool { return server.Node == m.to && !server.Up }
 	switch {
 	case settled && slices.Contains(p.Servers, m.to) && !slices.Contains(p.Servers, m.from):
 		s.moved.Add(1)
@@ -237,9 +238,7 @@ func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time
 	case settled && now.Sub(m.began) >= stableFor:
 		// Wait for stableFor, because the request may not have reached the stream's leader yet.
 		s.recordFailure(m.move, errors.New("NATS did not finish moving the replica"), now)
-	case nats != nil &&
-		slices.ContainsFunc(nats.Servers,
-			func(server api.NATSServer) bool { return server.Node == m.to && !server.Up }):
+	case nats != nil && slices.ContainsFunc(nats.Servers, isDownTarget):
 		s.recordFailure(m.move,
 			errors.Join(errors.New("the target node is down"), s.Replicas.CancelMove(ctx, m.stream)), now)
 	case now.Sub(m.began) >= moveTimeout:

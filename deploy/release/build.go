@@ -153,9 +153,10 @@ func (b *build) checkVersion() error {
 // those used in deploy/cloud-init/user-data.yml.
 func (b *build) files() ([]file, error) {
 	all := append([]file{{name: "hawser", mode: 0o755, body: b.binary}}, b.licences...)
-	for _, name := range []string{
+	documents := []string{
 		"README.md", "CHANGELOG.md", "proto/PROTOCOL.md", "edge/client/js/README.md", "edge/client/python/README.md",
-	} {
+	}
+	for _, name := range documents {
 		f, err := b.file(name)
 		if err != nil {
 			return nil, err

@@ -105,7 +105,9 @@ func (c *Client) do(ctx context.Context, r *request) (*http.Response, error) {
 		switch {
 		case errors.Is(err, ErrUnknownOutcome):
 			return nil, err
-		case ctx.Err() != nil || !isTemporary(err) || len(c.urls) == 1 && isUntrustedCertificate(err):
+		case ctx.Err() != nil || !isTemporary(err):
+			return nil, last
+		case len(c.urls) == 1 && isUntrustedCertificate(err):
 			return nil, last
 		case try == attempts && r.attempts > 0:
 			return nil, last

@@ -60,15 +60,10 @@ func (s State) findFailedNodes() (all []cause) {
 		isMember := func(n api.Node) bool { return slices.Contains(group.members, n.ID) }
 		down := filter(failed, isMember)
 		if len(down) > 0 && 2*len(down) >= len(group.members) {
-			all = append(all, s.newCause(idsOf(down), group.runbook,
-				fmt.Sprintf(
-					"%d of %d %s are down, so %s: %s; start or reconnect them, because the cluster cannot replace them",
-					len(down),
-					len(group.members),
-					group.name,
-					group.effect,
-					s.describeFailures(down),
-				)))
+			what := fmt.Sprintf(
+				"%d of %d %s are down, so %s: %s; start or reconnect them, because the cluster cannot replace them",
+				len(down), len(group.members), group.name, group.effect, s.describeFailures(down))
+			all = append(all, s.newCause(idsOf(down), group.runbook, what))
 			failed = slices.DeleteFunc(failed, isMember)
 		}
 	}
@@ -117,12 +112,9 @@ func (s State) describeOtherFailures(nodes []api.Node) cause {
 		runbook = "a-node-does-not-answer"
 	}
 	if len(nodes) > 1 {
-		return s.newCause(idsOf(nodes), runbook,
-			fmt.Sprintf(
-				"%d nodes are down: %s; start or reconnect them, or run hawser node remove for those that are lost",
-				len(nodes),
-				s.describeFailures(nodes),
-			))
+		return s.newCause(idsOf(nodes), runbook, fmt.Sprintf(
+			"%d nodes are down: %s; start or reconnect them, or run hawser node remove for those that are lost",
+			len(nodes), s.describeFailures(nodes)))
 	}
 	return s.newCause(idsOf(nodes), runbook,
 		fmt.Sprintf("node %s; %s, or run hawser node remove %s if it is no longer needed",

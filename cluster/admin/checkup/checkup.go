@@ -325,7 +325,7 @@ func (s State) checkNode(n api.Node, all *findings) {
 
 // checkRaftMember reports a voter that is unhealthy, and any member that does not catch up.
 func (s State) checkRaftMember(id string, all *findings) {
-	// Only a leader knows, after its first check.
+	// Only a leader knows the health of the members, after its first check.
 	isKnown := slices.ContainsFunc(s.Voters.Servers, func(v api.RaftServer) bool { return v.Healthy })
 	for _, v := range s.Voters.Servers {
 		switch {

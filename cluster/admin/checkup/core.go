@@ -17,7 +17,7 @@ const maxMeshNodes = 5
 
 // CoreNodes returns the nodes that run a clustered NATS server, including those that are down.
 func (s State) CoreNodes() (cores []api.Node) {
-	// Older releases do not.
+	// Older releases do not report roles.
 	reportsRoles := slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.NATSRole != "" })
 	for _, n := range s.Nodes.Nodes {
 		isImplicitCore := !reportsRoles && s.Server(n.ID) != nil
@@ -143,8 +143,8 @@ func (s State) checkVoters(cores []api.Node, all *findings) {
 		slices.ContainsFunc(cores, s.HasFailed) {
 		return
 	}
+	// An even number of core nodes has one voter less.
 	if len(voters) < len(cores)-1 || slices.ContainsFunc(voters, s.isClientNode) {
-		// An even number of core nodes has one voter less.
 		all.add(wholeCluster, CoreRunbook,
 			"the Raft voters (%s) differ from the core nodes (%s), so the cluster needs a majority of both sets, "+
 				"and cannot start with only one of them",

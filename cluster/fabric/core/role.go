@@ -309,8 +309,11 @@ func (m *Manager) BecomeCore(ctx context.Context, member string, routes []string
 	m.cfg.Peers.Wake()
 	// All other nodes must wait for this server to know their subscriptions before anything is published through it.
 	announced := time.Now().Add(m.cfg.Timeout)
-	if ticks.Await(ctx, rolePoll,
-		func() bool { err = ServerOf(m).Ready(time.Now()); return err == nil && time.Now().After(announced) }) != nil {
+	isAnnounced := func() bool {
+		err = ServerOf(m).Ready(time.Now())
+		return err == nil && time.Now().After(announced)
+	}
+	if ticks.Await(ctx, rolePoll, isAnnounced) != nil {
 		return errors.Join(err, context.Cause(ctx))
 	}
 	if !m.isDirect.Load() {

@@ -51,12 +51,15 @@ func (e *Server) Readmit(r *Readmitter, nodes []string, now time.Time) {
 		}
 	}
 	for peer, former := range r.seen {
+		isRunningPeer := func(id string) bool {
+			up, _ := e.servers.IsUp(id)
+			return up && PeerID(id) == peer
+		}
 		switch {
 		case slices.Contains(members, peer):
 		case now.Sub(former.lastMember) > removalMemory:
 			delete(r.seen, peer)
-		case !slices.ContainsFunc(nodes,
-			func(id string) bool { up, _ := e.servers.IsUp(id); return up && PeerID(id) == peer }):
+		case !slices.ContainsFunc(nodes, isRunningPeer):
 			former.backSince = time.Time{}
 		case former.backSince.IsZero():
 			former.backSince = now

@@ -249,8 +249,8 @@ func (r *Router) HandOver(ctx context.Context) (hasSubstitute bool, err error) {
 	defer cancel()
 	s.stopOffer()
 	s.isPausing.Store(true)
+	// A later announcement of this node would stop the substitute.
 	if err := r.awaitUpdate(ctx); err != nil || !s.isActive.Load() {
-		// A later announcement of this node would stop the substitute.
 		return false, err
 	}
 	_, err = r.endpoint.Nodes.Ask(ctx, subjectSubstitute, nil)

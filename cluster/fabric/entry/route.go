@@ -147,8 +147,8 @@ func (r *Router) route(p publication) {
 	case p.isRegular(stream):
 		return // the forwarding node's subscriptions cannot exclude all regular traffic
 	}
+	// Without a response, delivery to some subscribers is better than none.
 	if bus.IsInbox(p.Reply) || book.IsOutdated() {
-		// Without a response, delivery to some subscribers is better than none.
 		if err := book.Check(p.channel); err != nil {
 			r.refuse(p.tenant, p.Reply, err)
 			return
@@ -257,8 +257,8 @@ func (r *Router) deliver(p publication, header nats.Header) {
 	if duplicate != nil {
 		_ = r.endpoint.Publisher.Write(duplicate) // the publisher counts a failure
 	}
+	// In the other cases, the stream of a later class has responded.
 	if p.isMapped || p.wasHeld || !r.cfg.History.HasDirectStream(p.channel) {
-		// Otherwise, the stream of a later class has responded.
 		r.respond(p, writes.AckNotStored)
 	}
 }
@@ -309,7 +309,7 @@ func (r *Router) divert(p publication) bool {
 // respond writes the response behind the publication, so the server has received both or neither.
 func (r *Router) respond(p publication, response string) {
 	if bus.IsInbox(p.Reply) {
-		// Otherwise the backend retries.
+		// If the write fails, the backend retries.
 		_ = r.endpoint.Publisher.Write(&nats.Msg{Subject: p.Reply, Data: []byte(response)})
 	}
 }

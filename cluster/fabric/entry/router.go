@@ -115,8 +115,8 @@ func (r *Router) refuse(tenant, reply string, err *status.Error) {
 	if bus.IsInbox(reply) && r.refusals.Allow() {
 		r.endpoint.Respond(reply, refusalOf(err))
 	}
+	// Even a suppressed log message is too slow for a flood.
 	if now := time.Since(r.endpoint.Start); now >= time.Duration(r.warnFrom.Load()) {
-		// Even a suppressed log message is too slow for a flood.
 		r.warnFrom.Store(int64(now + time.Second))
 		r.droppedFor.Store(new(tenant))
 		r.endpoint.Log.Warn("dropping publications of a backend", "tenant", tenant, "err", err)
@@ -129,7 +129,7 @@ func refusalOf(err *status.Error) string {
 	if err == status.ErrOutboxFull {
 		code = http.StatusTooManyRequests
 	}
-	// Cannot fail.
+	// Encoding strings and numbers cannot fail.
 	text, _ := json.Marshal(map[string]any{"error": map[string]any{"code": code, "description": err.Message}})
 	return string(text)
 }

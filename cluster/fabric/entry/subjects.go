@@ -19,7 +19,7 @@ func (r *Router) straySubjects() (subjects []string) {
 	if r.cfg.Rules.IsChanging() { // another node may install its new mappings first
 		subjects = append(subjects, r.straySubjectsOf(r.cfg.Rules.Target().Classes)...)
 	}
-	// On the server of any node.
+	// The mapping may be missing on the server of any node.
 	mayLackMapping := r.cfg.History.HasTenants() || r.cfg.Rules.Differ() || r.cfg.Rules.IsHolding()
 	for _, s := range r.cfg.History.All() {
 		// A direct stream would store a forwarded publication a second time.
@@ -48,8 +48,8 @@ func (r *Router) straySubjectsOf(classes history.Classes) (subjects []string) {
 			subjects = append(subjects, fire) // for live.Delivery.PassToRegions
 		}
 		if class.PubOnly {
+			// On embedded servers, these publications arrive as the strays of a plain catch-all class, if any.
 			if !embedded || !slices.ContainsFunc(classes, isPlainCatchAll) {
-				// Otherwise, these publications arrive as that class's strays.
 				subjects = append(subjects, pub)
 			}
 			continue

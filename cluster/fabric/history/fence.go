@@ -65,7 +65,10 @@ func (f *fence) find(tenant string) (since time.Time, fenced bool) {
 // applyFence adds the registered tenants to the fenced names of a shared stream, and deletes the
 // removed tenants. It keeps unknown names, because this node's registry may be outdated.
 func (s *Stream) applyFence(want jetstream.StreamConfig) jetstream.StreamConfig {
-	if s.registry == nil || !s.keeper.IsLeader() || s.Class().IsHistory() && want.Metadata[metadataTenants] == "" {
+	if s.registry == nil || !s.keeper.IsLeader() {
+		return want
+	}
+	if s.Class().IsHistory() && want.Metadata[metadataTenants] == "" {
 		return want
 	}
 	set, keys := s.registry.Current(), splitFenceKeys(want.Metadata[metadataFenced])
@@ -133,8 +136,10 @@ func (s *Stream) ConfirmWrite(tenant string, done func(*status.Error)) {
 		s.AfterCheck(func(_ CheckResult, err *status.Error) { decide(s.fence.Load(), err) })
 		return
 	}
-	if time.Since(f.asked) >= fenceLease/2 && s.renewing.Swap(f) != f {
-		s.wake()
+	if time.Since(f.asked) >= fenceLease/2 {
+		if previous := s.renewing.Swap(f); previous != f {
+			s.wake()
+		}
 	}
 	decide(f, nil)
 }

@@ -326,7 +326,8 @@ func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, s
 	}
 	a.Pubs, a.Messages = pubs[i:], f.messages[i:]
 	point := max(q.Since, q.Through)
-	if len(a.Pubs) > 0 && a.Pubs[0].Seq <= point || len(a.Pubs) > f.limit.messages {
+	reachesPoint := len(a.Pubs) > 0 && a.Pubs[0].Seq <= point
+	if reachesPoint || len(a.Pubs) > f.limit.messages {
 		q.finish(a)
 		return
 	}

@@ -253,9 +253,12 @@ func (x *indexer) indexLoop(ctx context.Context) {
 			continue
 		}
 		ledAt = time.Now()
-		if !reviewing && (x.reviewDue.Swap(false) || !time.Now().Before(reviewAt)) {
-			reviewing = true
-			work.Go(func() { reviewed <- x.store.review(ctx) })
+		if !reviewing {
+			isRequested := x.reviewDue.Swap(false)
+			if isRequested || !time.Now().Before(reviewAt) {
+				reviewing = true
+				work.Go(func() { reviewed <- x.store.review(ctx) })
+			}
 		}
 		timer.Reset(x.startUpdates(ctx, &work))
 	}
@@ -324,12 +327,14 @@ func (e *indexedStream) isDue(now time.Time, large int) bool {
 	info, epoch, usable, capacity := s.info, s.epoch, s.epoch != "" && s.problem == nil, s.capacity()
 	s.mu.Unlock()
 	current := epoch == e.epoch
+	isIndexed := current && info.LastSeq <= e.through
+	isUpToDate := info.LastSeq == 0 || isIndexed
 	switch {
 	case len(e.requests) > 0:
 		return true
 	case !usable:
 		return false
-	case e.tally.Last() == 0 && !e.unfinished && (info.LastSeq == 0 || current && info.LastSeq <= e.through):
+	case e.tally.Last() == 0 && !e.unfinished && isUpToDate:
 		e.behindSince = time.Time{}
 		return false
 	case e.behindSince.IsZero():
@@ -339,8 +344,8 @@ func (e *indexedStream) isDue(now time.Time, large int) bool {
 	if s.Class().MaxAge() > 0 {
 		every = min(every, s.Class().MaxAge()/4)
 	}
-	if !current && info.LastSeq > 0 && (len(e.tally.Runs) == 0 || e.tally.Runs[0].First > 1) &&
-		now.Sub(e.since) >= takeoverDelay {
+	missedStart := len(e.tally.Runs) == 0 || e.tally.Runs[0].First > 1
+	if !current && info.LastSeq > 0 && missedStart && now.Sub(e.since) >= takeoverDelay {
 		// The stream has messages that this node has not seen, and that may not be in the index.
 		if info.Msgs < info.LastSeq || now.Sub(info.FirstTime) >= every || int64(info.Bytes) >= capacity/4 {
 			return true
@@ -349,7 +354,8 @@ func (e *indexedStream) isDue(now time.Time, large int) bool {
 	if e.tally.Crowded {
 		every = min(every, max(crowdedEvery, time.Duration(e.written)*time.Second/crowdedRate))
 	}
-	missed := len(e.tally.Runs) > 1 || current && len(e.tally.Runs) == 1 && e.tally.Runs[0].First > e.through+1
+	startsAfterGap := current && len(e.tally.Runs) == 1 && e.tally.Runs[0].First > e.through+1
+	missed := len(e.tally.Runs) > 1 || startsAfterGap
 	filling := e.tally.Bytes >= max(capacity/4, writeRatio*int64(e.written))
 	return e.unfinished || missed || filling || now.Sub(e.behindSince) >= every || e.tally.Size() >= large
 }
@@ -405,7 +411,8 @@ func (x *indexer) resign(ctx context.Context) {
 	x.mu.Lock()
 	subscriptions := x.subscriptions
 	for _, e := range x.streams {
-		if e.tally.Last() > 0 && (state.Stream != "" || e.tally.Crowded) && x.history.Link.IsConnected() {
+		isWorthWriting := state.Stream != "" || e.tally.Crowded
+		if e.tally.Last() > 0 && isWorthWriting && x.history.Link.IsConnected() {
 			updates = append(updates, x.beginUpdate(ctx, e))
 		}
 	}

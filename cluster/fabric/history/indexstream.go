@@ -282,7 +282,8 @@ func (x *indexStream) deleteIfEnded(ctx context.Context, stream jetstream.Stream
 		return err
 	}
 	info, err := x.history.fetchInfo(ctx, head.Stream)
-	if isMissing(err) || err == nil && Epoch(info) != epoch {
+	isRecreated := err == nil && Epoch(info) != epoch
+	if isMissing(err) || isRecreated {
 		return stream.Purge(ctx, jetstream.WithPurgeSubject(x.root+"*."+epoch+".*"))
 	}
 	return err

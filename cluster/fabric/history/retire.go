@@ -152,8 +152,8 @@ func (r *Retirer) shrinkOne(ctx context.Context, api jetstream.JetStream, name s
 	if hasDerivedSizeLimit(have) {
 		want = withSizeLimit(have, want)
 	}
+	// The rule may have returned during the request.
 	if r.isLeader() && r.isObsolete(name) && slices.Equal(classes, r.classes()) {
-		// The rule may have returned during the request.
 		_, _ = api.UpdateStream(ctx, want)
 	}
 }

@@ -231,7 +231,8 @@ func TestStreamWithoutLeaderIsNotBelieved(t *testing.T) {
 				return good, nil
 			})
 			_, err := s.fetchState(t.Context())
-			if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			isWrongError := err != nil && !strings.Contains(err.Error(), c.want)
+			if (err != nil) != (c.want != "") || isWrongError {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
 		})

@@ -148,8 +148,8 @@ func (s *Stream) reconcileTenant(ctx context.Context) (info *jetstream.StreamInf
 			info = s.raiseReservation(ctx, info, wanted)
 		}
 	} else if info, err = s.keeper.Reconcile(ctx, s.now()); err != nil || suspect || info.Config.MaxBytes < wanted {
-		if s.own.history.askLeader(ctx,
-			streamRequest{Tenant: s.own.tenant, Stream: s.Name, Bytes: wanted, Suspect: suspect}) {
+		request := streamRequest{Tenant: s.own.tenant, Stream: s.Name, Bytes: wanted, Suspect: suspect}
+		if s.own.history.askLeader(ctx, request) {
 			info, err = s.keeper.Reconcile(ctx, s.now())
 		}
 	}

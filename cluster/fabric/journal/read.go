@@ -175,8 +175,8 @@ func (j *Journal) getPage(
 	defer cancel()
 	var m *nats.Msg
 	for sent := 1; m == nil; sent++ {
-		if err := j.link.Connection.PublishRequest(j.prefix+"DIRECT.GET."+j.stream, reply+"-"+strconv.Itoa(sent),
-			question); err != nil {
+		inbox := reply + "-" + strconv.Itoa(sent)
+		if err := j.link.Connection.PublishRequest(j.prefix+"DIRECT.GET."+j.stream, inbox, question); err != nil {
 			return streams.Response{Err: status.OfPublish(err)}
 		}
 		wait := hedgeDelay
@@ -186,7 +186,8 @@ func (j *Journal) getPage(
 		waiting, stop := context.WithTimeout(ctx, wait)
 		m, err = nextMessage(waiting, sub, func(subject string) bool { return strings.HasPrefix(subject, reply+"-") })
 		stop()
-		if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
+		mayRetry := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+		if err != nil && !mayRetry {
 			return failedPage(err)
 		}
 	}

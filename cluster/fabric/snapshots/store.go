@@ -188,8 +188,11 @@ func (s *Store) request(ctx context.Context, subject string, body []byte, respon
 	m, err := s.connection.RequestWithContext(ctx, subject, body)
 	// JetStream can return a subject before the subscription to it has propagated to this node's
 	// server. A request that had no responders was not delivered, so it is safe to retry.
-	for end := time.Now().Add(briefTimeout); errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) &&
-		ticks.Sleep(ctx, streams.Backoff.First); {
+	end := time.Now().Add(briefTimeout)
+	for errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) {
+		if !ticks.Sleep(ctx, streams.Backoff.First) {
+			break
+		}
 		m, err = s.connection.RequestWithContext(ctx, subject, body)
 	}
 	if err != nil || len(m.Data) == 0 {

@@ -101,7 +101,8 @@ func (c *channel) step() {
 	}
 	now := time.Now()
 	c.failRequests(func(r *request) bool { return now.Sub(r.arrived) >= requestTimeout }, errUnavailable)
-	if !now.Before(c.retryAt) && (c.log != nil || len(c.reads)+len(c.writes) > 0) {
+	isActive := c.log != nil || len(c.reads)+len(c.writes) > 0
+	if !now.Before(c.retryAt) && isActive {
 		c.holdUntil = time.Time{}
 		c.recordOutcome(c.advance(now))
 	}
@@ -144,7 +145,8 @@ func (c *channel) advance(now time.Time) error {
 	if len(c.writes) > 0 && c.writes[0].kind == kindPurge {
 		return c.purge()
 	}
-	if c.stale || !now.Before(c.checkAt) || len(c.reads) > 0 && !c.reads[len(c.reads)-1].verified {
+	hasUnverifiedRead := len(c.reads) > 0 && !c.reads[len(c.reads)-1].verified
+	if c.stale || !now.Before(c.checkAt) || hasUnverifiedRead {
 		if err := c.sync(); err != nil {
 			return err
 		}
@@ -327,7 +329,8 @@ func (c *channel) nextStep(now time.Time) time.Time {
 
 // earliest returns the earlier of two times. The zero time stands for never.
 func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	isEarlier := !b.IsZero() && b.Before(a)
+	if a.IsZero() || isEarlier {
 		return b
 	}
 	return a
@@ -358,7 +361,7 @@ func (c *channel) handleLive(m *nats.Msg) {
 	switch r, err := decodeMessage(&stored); {
 	case err != nil || r.StreamCreated != c.created:
 		c.stale = true
-	case c.log.isFollowedBy(r) || r.Purge && r.seq > c.log.seq:
+	case c.log.isFollowedBy(r), r.Purge && r.seq > c.log.seq:
 		c.apply(r)
 	case !c.log.includes(r):
 		c.stale = true

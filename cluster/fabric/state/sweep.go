@@ -66,8 +66,8 @@ func (s *Store) reclaimExpired(g *group, w *sweeper, now time.Time) error {
 		return nil
 	}
 	err := s.sweep(g, w, now.Add(-age))
+	// A shorter stream has never been relocated.
 	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) {
-		// A shorter stream has never been relocated.
 		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {
 			w.scanAt = now.Add(age / scansPerAge)
 		}

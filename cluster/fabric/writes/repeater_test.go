@@ -124,7 +124,8 @@ func TestWritesOutlastAnElection(t *testing.T) {
 			var all []int
 			writeFor := func(f fate, length time.Duration) {
 				b.set(f)
-				for end := time.Now().Add(length); time.Now().Before(end); advance(time.Duration(1+rng.IntN(40)) * time.Millisecond) {
+				end := time.Now().Add(length)
+				for ; time.Now().Before(end); advance(time.Duration(1+rng.IntN(40)) * time.Millisecond) {
 					b.store(len(all))
 					all = append(all, len(all))
 				}

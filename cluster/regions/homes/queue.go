@@ -61,9 +61,13 @@ func (q *queue) push(tenant string, f frame, p priority) bool {
 	if p == bulk {
 		share.Min, share.Max = share.Min/2, share.Max/2
 	}
-	if q.closed ||
-		p != essential && (used > fullBytes || !share.Admits(q.frames.Held(tenant), busyBytes-used, f.Cost())) {
+	if q.closed {
 		return false
+	}
+	if p != essential {
+		if used > fullBytes || !share.Admits(q.frames.Held(tenant), busyBytes-used, f.Cost()) {
+			return false
+		}
 	}
 	q.closed = used > fatalBytes
 	if !q.closed {

@@ -111,8 +111,12 @@ func (l *link) sender(f *clusterv1.LinkFrame) *remote {
 	if r := l.remotes[instance]; r != nil {
 		return r
 	}
-	if l.server.Load() == nil || len(l.remotes) >= maxRemotes || len(instance) != instanceBytes ||
-		!names.IsToken(instance) || len(node) > maxNodeIDBytes || !names.IsToken(node) {
+	if l.server.Load() == nil || len(l.remotes) >= maxRemotes {
+		return nil
+	}
+	isValidInstance := len(instance) == instanceBytes && names.IsToken(instance)
+	isValidNode := len(node) <= maxNodeIDBytes && names.IsToken(node)
+	if !isValidInstance || !isValidNode {
 		return nil
 	}
 	start := l.maxOffset + 2 // a remote that was forgotten must see a gap
@@ -171,8 +175,8 @@ func (r *remote) send(f *clusterv1.LinkFrame) {
 
 // hasRoom reports whether a message of the given size may be sent now. It counts a refusal.
 func (r *remote) hasRoom(size int) bool {
+	// Half of the queue is reserved for streams and pongs.
 	if r.sent-r.acked+uint64(size) > maxUnacked || len(r.link.queue) >= maxQueuedFrames/2 {
-		// The rest is for streams and pongs.
 		r.link.stats.Refused++
 		return false
 	}

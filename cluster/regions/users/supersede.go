@@ -107,7 +107,9 @@ func (s *Service) expireSuperseded(now time.Time) {
 	defer q.mu.Unlock()
 	for node, tokens := range q.byNode {
 		lifetime := supersededLifetime
-		if p := s.deps.Links.Peer(node.Region); !p.Linked || p.Up && now.Sub(p.Since) > missingNodeLifetime {
+		p := s.deps.Links.Peer(node.Region)
+		isLinkStable := p.Up && now.Sub(p.Since) > missingNodeLifetime
+		if !p.Linked || isLinkStable {
 			lifetime = missingNodeLifetime
 		}
 		expired := slices.IndexFunc(tokens, func(t supersededToken) bool { return now.Sub(t.added) < lifetime })

@@ -96,8 +96,8 @@ func run(root string) error {
 // addFile adds f to the code generator request. It adds the files that f imports first,
 // because the generator requires that order.
 func addFile(request *pluginpb.CodeGeneratorRequest, f protoreflect.FileDescriptor) {
-	if slices.ContainsFunc(request.ProtoFile,
-		func(d *descriptorpb.FileDescriptorProto) bool { return d.GetName() == f.Path() }) {
+	isSameFile := func(d *descriptorpb.FileDescriptorProto) bool { return d.GetName() == f.Path() }
+	if slices.ContainsFunc(request.ProtoFile, isSameFile) {
 		return
 	}
 	for i := range f.Imports().Len() {

@@ -233,7 +233,7 @@ func (s *Sender) expire(now time.Time) {
 func (s *Sender) receive(m *nats.Msg, now time.Time) {
 	if st, isResponse := s.cfg.Subjects.parse(m.Subject); isResponse {
 		if bus.IsInbox(st.inbox) {
-			// Otherwise the request times out.
+			// If publishing fails, the request times out.
 			_ = s.conn.PublishMsg(&nats.Msg{Subject: st.inbox, Header: m.Header, Data: m.Data})
 		}
 		return

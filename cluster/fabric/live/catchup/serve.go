@@ -45,7 +45,7 @@ func (s *Sender) serve(q *livev1.Request, now time.Time) {
 	}
 	for i := range page {
 		age := r.number - page[i].number
-		// Otherwise the lane asks again.
+		// If the write fails, the lane asks again.
 		_ = s.write(q.GetInbox()+strconv.FormatUint(age, 10)+"."+page[i].subject, &page[i])
 	}
 	s.cfg.Counters.Resent.Add(uint64(len(page)))
