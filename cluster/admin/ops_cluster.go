@@ -14,8 +14,17 @@ import (
 )
 
 var clusterOperations = []operation{
-	{id: "getCluster", method: http.MethodGet, path: "/v1/cluster", role: access.Viewer, place: reading, tag: "cluster",
-		summary: "Get a summary of the cluster.", output: api.Cluster{}, serve: (*Server).getCluster},
+	{
+		id:      "getCluster",
+		method:  http.MethodGet,
+		path:    "/v1/cluster",
+		role:    access.Viewer,
+		place:   reading,
+		tag:     "cluster",
+		summary: "Get a summary of the cluster.",
+		output:  api.Cluster{},
+		serve:   (*Server).getCluster,
+	},
 	{
 		id:      "getCheckup",
 		method:  http.MethodGet,
@@ -39,7 +48,13 @@ var clusterOperations = []operation{
 		output: api.Reachability{},
 		serve:  (*Server).getReachability,
 	},
-	{id: "getTraffic", method: http.MethodGet, path: "/v1/traffic", role: access.Viewer, place: here, tag: "cluster",
+	{
+		id:     "getTraffic",
+		method: http.MethodGet,
+		path:   "/v1/traffic",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "cluster",
 		summary: "Get cluster-wide time series of connections, messages, bytes, close causes and latency. " +
 			"Nodes keep this data in memory.",
 		query: []parameter{
@@ -57,19 +72,47 @@ var clusterOperations = []operation{
 					"By default, all samples are returned.",
 			},
 		},
-		output: api.Traffic{}, serve: (*Server).getTraffic},
-	{id: "getForecast", method: http.MethodGet, path: "/v1/forecast", role: access.Viewer, place: here, tag: "cluster",
+		output: api.Traffic{},
+		serve:  (*Server).getTraffic,
+	},
+	{
+		id:     "getForecast",
+		method: http.MethodGet,
+		path:   "/v1/forecast",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "cluster",
 		summary: "Get the expected connections and traffic, the time at which the cluster without one node will be " +
 			"full, and the past error of the forecast.",
-		output: api.Forecast{}, serve: (*Server).getForecast},
-	{id: "getTopology", method: http.MethodGet, path: "/v1/topology", role: access.Viewer, place: here, tag: "cluster",
+		output: api.Forecast{},
+		serve:  (*Server).getForecast,
+	},
+	{
+		id:     "getTopology",
+		method: http.MethodGet,
+		path:   "/v1/topology",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "cluster",
 		summary: "Get a map of the connections between clients, load balancers, nodes, NATS and backends. " +
 			"Queries every node.",
-		output: api.Topology{}, serve: (*Server).getTopology},
-	{id: "freeze", method: http.MethodPost, path: "/v1/freeze", role: access.Operator, place: onLeader, tag: "cluster",
+		output: api.Topology{},
+		serve:  (*Server).getTopology,
+	},
+	{
+		id:     "freeze",
+		method: http.MethodPost,
+		path:   "/v1/freeze",
+		role:   access.Operator,
+		place:  onLeader,
+		tag:    "cluster",
 		summary: "Freeze the ring. While the ring is frozen, the cluster does not evict nodes or adjust their health " +
 			"automatically, but operators can still make changes.",
-		input: api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).freeze},
+		input:   api.Note{},
+		output:  api.Outcome{},
+		command: true,
+		serve:   (*Server).freeze,
+	},
 	{
 		id:      "unfreeze",
 		method:  http.MethodPost,

@@ -34,9 +34,17 @@ type SettingsChange struct {
 const maxSettingsBodyBytes = (settings.MaxFileBytes + settings.MaxTextBytes) * 3 / 2
 
 var settingsOperations = []operation{
-	{id: "getSettings", method: http.MethodGet, path: "/v1/settings", role: access.Viewer, place: here, tag: "settings",
+	{
+		id:      "getSettings",
+		method:  http.MethodGet,
+		path:    "/v1/settings",
+		role:    access.Viewer,
+		place:   here,
+		tag:     "settings",
 		summary: "List the recent versions of the shared settings, and the version that each node uses.",
-		output:  api.Settings{}, serve: (*Server).getSettings},
+		output:  api.Settings{},
+		serve:   (*Server).getSettings,
+	},
 	{
 		id:     "changeSettings",
 		method: http.MethodPost,

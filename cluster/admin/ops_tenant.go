@@ -71,10 +71,20 @@ var tenantOperations = []operation{
 		output: api.Tenants{},
 		serve:  (*Server).listTenants,
 	},
-	{id: "addTenant", method: http.MethodPost, path: "/v1/tenants", role: access.Admin, place: onLeader, tag: "tenants",
+	{
+		id:     "addTenant",
+		method: http.MethodPost,
+		path:   "/v1/tenants",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "tenants",
 		summary: "Register a tenant. The request fails if the tenant exists. " +
 			"The first tenant enables Raft command set 3, which releases before 0.3.0 do not support.",
-		input: api.AddTenant{}, output: api.TenantOutcome{}, command: true, serve: (*Server).addTenant},
+		input:   api.AddTenant{},
+		output:  api.TenantOutcome{},
+		command: true,
+		serve:   (*Server).addTenant,
+	},
 	{
 		id:      "getTenant",
 		method:  http.MethodGet,

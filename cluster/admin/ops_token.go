@@ -25,12 +25,31 @@ const (
 )
 
 var tokenOperations = []operation{
-	{id: "join", method: http.MethodPost, path: "/v1/raft/join", role: access.None, place: onLeader, tag: "join",
+	{
+		id:     "join",
+		method: http.MethodPost,
+		path:   "/v1/raft/join",
+		role:   access.None,
+		place:  onLeader,
+		tag:    "join",
 		summary: "Add a node to the cluster. Requires a join token, the node's own certificate or the operator role. " +
 			"It is safe to repeat the request with the same incarnation number, which identifies one run of the node.",
-		input: api.Join{}, output: api.Joined{}, command: true, serve: (*Server).join},
-	{id: "listTokens", method: http.MethodGet, path: "/v1/tokens", role: access.Admin, place: onLeader, tag: "join",
-		summary: "List the join tokens. Secrets are not included.", output: api.Tokens{}, serve: (*Server).listTokens},
+		input:   api.Join{},
+		output:  api.Joined{},
+		command: true,
+		serve:   (*Server).join,
+	},
+	{
+		id:      "listTokens",
+		method:  http.MethodGet,
+		path:    "/v1/tokens",
+		role:    access.Admin,
+		place:   onLeader,
+		tag:     "join",
+		summary: "List the join tokens. Secrets are not included.",
+		output:  api.Tokens{},
+		serve:   (*Server).listTokens,
+	},
 	{
 		id:      "createToken",
 		method:  http.MethodPost,

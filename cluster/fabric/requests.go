@@ -45,9 +45,9 @@ func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session stri
 	})
 	f.endpoint.Requests.Deliver(o, time.Now(), func(err error) {
 		if err == status.ErrNoSubscriber {
-			f.endpoint.Log.Warn("rejecting client publications because no backend is subscribed to their "+
-				"NATS subject; "+
-				"start the backend, or set the channel rule's publish_to to \"channel\" or \"hook\"",
+			f.endpoint.Log.Warn(
+				"rejecting client publications because no backend is subscribed to their NATS subject; "+
+					"start the backend, or set the channel rule's publish_to to \"channel\" or \"hook\"",
 				conditions.Detail("subject", subject))
 		}
 		done(err)

@@ -60,9 +60,8 @@ func (g *NATSGroup) adjustCore(ctx context.Context, now time.Time) error {
 // checkCoresJoined returns an error unless the server of every running core node is a working member of JetStream.
 func checkCoresJoined(view *ring.View, group *embedded.Group) error {
 	for _, n := range ring.CoreNodes(view.State) {
-		if ring.IsUp(n) &&
-			!slices.ContainsFunc(group.Servers,
-				func(s embedded.GroupServer) bool { return s.Node == n.GetId() && s.Up }) {
+		isRunningServer := func(s embedded.GroupServer) bool { return s.Node == n.GetId() && s.Up }
+		if ring.IsUp(n) && !slices.ContainsFunc(group.Servers, isRunningServer) {
 			return fmt.Errorf("the NATS server of core node %s has not joined JetStream", n.GetId())
 		}
 	}

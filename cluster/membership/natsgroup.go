@@ -152,9 +152,8 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 			return
 		}
 		for _, id := range gone {
-			if group.Leader == "" ||
-				slices.ContainsFunc(group.Servers,
-					func(s embedded.GroupServer) bool { return s.Peer == embedded.PeerID(id) }) {
+			isNodeServer := func(s embedded.GroupServer) bool { return s.Peer == embedded.PeerID(id) }
+			if group.Leader == "" || slices.ContainsFunc(group.Servers, isNodeServer) {
 				former[id] = true
 			}
 		}

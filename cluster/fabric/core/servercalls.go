@@ -125,9 +125,10 @@ func (c serverCall[Q, A]) call(ctx context.Context, m *Manager, request Q, avoid
 	if len(candidates) == 0 {
 		return value, errors.New("fabric: no core node is reachable")
 	}
-	core := candidates[max(0, slices.IndexFunc(candidates, func(node string) bool {
+	isPreferred := func(node string) bool {
 		return node != avoided && !linked[node].TurnsAway
-	}))]
+	}
+	core := candidates[max(0, slices.IndexFunc(candidates, isPreferred))]
 	r, err := c.method().Call(ctx, (*cluster).CallPeer, core, request)
 	switch {
 	case err != nil:

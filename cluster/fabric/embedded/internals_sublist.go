@@ -46,9 +46,8 @@ func (e *Server) HasSubscribers(subject, exceptGroup string) bool {
 	if e == nil || !e.running.Load() {
 		return false
 	}
-	list := (*server.Sublist)(
-		reflect.ValueOf(e.server.GlobalAccount()).Elem().FieldByIndex(sublistFields.list).UnsafePointer(),
-	)
+	listField := reflect.ValueOf(e.server.GlobalAccount()).Elem().FieldByIndex(sublistFields.list)
+	list := (*server.Sublist)(listField.UnsafePointer())
 	result := reflect.ValueOf(list.Match(subject)).Elem() // nats-server never modifies a result
 	if result.FieldByIndex(sublistFields.plain).Len() > 0 {
 		return true

@@ -119,9 +119,10 @@ func (r *Reader) startRound(f *fetch) {
 // collectRound moves the pending requests into a new round.
 func (f *fetch) collectRound() {
 	f.round, f.waiting = f.waiting, nil
-	f.queuedAt = slices.MinFunc(f.round, func(a, b *FetchRequest) int {
+	oldest := slices.MinFunc(f.round, func(a, b *FetchRequest) int {
 		return a.queuedAt.Compare(b.queuedAt)
-	}).queuedAt
+	})
+	f.queuedAt = oldest.queuedAt
 	slices.SortStableFunc(f.round, func(a, b *FetchRequest) int { return cmp.Compare(a.Since, b.Since) })
 }
 

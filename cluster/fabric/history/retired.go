@@ -72,8 +72,8 @@ func (h *History) RetiredStreams(ctx context.Context) ([]RetiredStream, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*streams.CheckTimeout) // NATS waits 4s for a stream that does not respond
 	defer cancel()
-	for info := range h.api.ListStreams(ctx,
-		jetstream.WithStreamListSubject(RetiredSubject(h.cfg.Prefix, ">"))).Info() {
+	onlyRetired := jetstream.WithStreamListSubject(RetiredSubject(h.cfg.Prefix, ">"))
+	for info := range h.api.ListStreams(ctx, onlyRetired).Info() {
 		if i, found := slices.BinarySearch(retired, info.Config.Name); found {
 			s := &all[i]
 			s.Pattern = strings.TrimSuffix(strings.TrimPrefix(info.Config.Description, descriptionPrefix),

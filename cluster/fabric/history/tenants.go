@@ -195,9 +195,8 @@ func tenantStreamID(c Class, tenant string, created int64) string {
 // TenantStreamName returns the name of a registered tenant's JetStream stream for the class.
 func (c Class) TenantStreamName(prefix string, t *tenants.Tenant) string {
 	token := c.streamToken()
-	return streams.Prefix(prefix) +
-		strings.Join([]string{token[:min(len(token), 64)], t.Name, tenantStreamID(c, t.Name, t.Created)},
-			tenantSeparator)
+	parts := []string{token[:min(len(token), 64)], t.Name, tenantStreamID(c, t.Name, t.Created)}
+	return streams.Prefix(prefix) + strings.Join(parts, tenantSeparator)
 }
 
 // TenantOfStream returns the tenant in a result of TenantStreamName, or "" for any other name.

@@ -164,7 +164,7 @@ func (j *Journal) Continue(state *pausev1.Journal) {
 	}
 	for _, m := range state.GetMembers() {
 		key := keyOfMember(m.GetLatest())
-		j.members.all[key] = (membership{m.GetLatest(), m.GetWritten()})
+		j.members.all[key] = membership{m.GetLatest(), m.GetWritten()}
 		if m.GetDue() {
 			j.members.due[key] = struct{}{}
 		}

@@ -95,9 +95,10 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 func (u *Uplink) FailOver(ctx context.Context) error {
 	u.dialMu.Lock()
 	defer u.dialMu.Unlock()
-	l, err := u.dialFirst(ctx, slices.DeleteFunc(slices.Clone(u.cfg.Cores()), func(core string) bool {
+	others := slices.DeleteFunc(slices.Clone(u.cfg.Cores()), func(core string) bool {
 		return core == u.core
-	}))
+	})
+	l, err := u.dialFirst(ctx, others)
 	if err != nil {
 		return err
 	}
