@@ -66,8 +66,8 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 				continue
 			}
 			failed[conn] = true
+			// A session that has just ended is not a failure.
 			if c.Subscribe != nil && err != session.ErrSessionGone && len(failures) < maxChangeFailures {
-				// A session that has just ended is not a failure.
 				_, id, _, _ := conn.Session()
 				failures = append(failures, ChangeFailure{id, channel, err})
 			}

@@ -99,7 +99,7 @@ type shard struct {
 	lastSweep      uint32        // value of System.millis at the last timeout sweep
 	// Used by probeRTT: accumulated budget for sending probes, and the table slot probed last.
 	probeCredit, lastProbed int
-	// number and total size of the publications queued since the last flush.
+	// Number and total size of the publications queued since the last flush.
 	burst, burstBytes int
 	fanouts           map[*topic]*fanout           // unfinished fan-outs that serve their subscribers in groups
 	recoveries        map[*Conn][]*recovery        // subscriptions that are waiting for history from the broker
@@ -591,7 +591,8 @@ func (s *shard) probeRTT(now uint32) {
 		return
 	}
 	limit := probeRate * interval / 1000 / len(s.system.shards)
-	for s.probeCredit += min(len(s.table), limit) * min(passed, interval); s.probeCredit >= interval; s.probeCredit -= interval {
+	s.probeCredit += min(len(s.table), limit) * min(passed, interval)
+	for ; s.probeCredit >= interval; s.probeCredit -= interval {
 		s.lastProbed = (s.lastProbed + 1) % len(s.table)
 		c := s.table[s.lastProbed]
 		if seen := c.seen.Load(); c.established.Load() && seen != now && c.pinged.Load() != seen {

@@ -123,7 +123,7 @@ type System struct {
 	hot           *recent.Cache
 	directory     *directory
 	fence         ports.Fence // nil if there are no other nodes
-	// session takeovers that other nodes have not yet confirmed.
+	// Session takeovers that other nodes have not yet confirmed.
 	unconfirmed    unconfirmedTakeovers
 	isHome         func(tenant, session string) bool                     // if nil, every session id is accepted
 	rejectsResume  func(session string, issuedHere, connected bool) bool // if nil, all clients may resume

@@ -313,7 +313,7 @@ func (ts *topics) close() {
 // removeAndUnlock removes unused topics from the table, releases ts.mu, and then ends their
 // broker subscriptions. The caller must hold ts.mu.
 func (ts *topics) removeAndUnlock(gone []*topic) {
-	// It has stayed in the linger queue.
+	// A topic whose source has ended has stayed in the linger queue.
 	gone = slices.DeleteFunc(gone, func(t *topic) bool { return t.source == sourceEnded })
 	for _, t := range gone {
 		t.source = sourceEnded

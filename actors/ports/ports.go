@@ -253,7 +253,7 @@ type Resumer interface {
 // ResumeState is the content of a resume token.
 type ResumeState struct {
 	Session, Tenant, User string
-	// generation of the connection that received the token; the session's next connection gets a higher one.
+	// Generation of the connection that received the token; the session's next connection gets a higher one.
 	Generation uint64
 	// The node that issued the token, which is notified when the session is resumed; empty if unknown.
 	Node string

@@ -213,9 +213,8 @@ func (r *Resumer) Open(text string) (ResumeClaims, error) {
 	}
 	c, region, err := parseResume(body)
 	if r.findSigner(r.bindToTenant(body, c.Tenant), sum) == nil {
-		return ResumeClaims{},
-			permanentError(ReasonBadSignature,
-				"resume token was issued by another cluster or for an earlier tenant, or the resume secret has changed")
+		return ResumeClaims{}, permanentError(ReasonBadSignature,
+			"resume token was issued by another cluster or for an earlier tenant, or the resume secret has changed")
 	}
 	if err != nil {
 		return ResumeClaims{}, permanentError(ReasonMalformed, "invalid resume token: %v", err)

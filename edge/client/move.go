@@ -168,10 +168,11 @@ func (c *Client) catchUp(ctx context.Context, s *socket) *DisconnectError {
 	rate := stoppedTimer()
 	defer rate.Stop()
 	before := c.inUse()
+	isReady := func() bool { return before == nil || c.caughtUp(s) }
 	for {
 		// An error means that s or ctx has ended, which the select below detects.
 		pause, _, err := c.syncSubscriptions(ctx, s, false)
-		if err == nil && (before == nil || c.caughtUp(s)) {
+		if err == nil && isReady() {
 			return nil
 		}
 		if pause > 0 {
@@ -208,8 +209,9 @@ func (c *Client) caughtUp(s *socket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sub := range c.subs {
-		if p := s.phases[sub]; (p == idle || p.isPending()) && !sub.past.isLongOn(s) {
-			// Do not delay commands while a subscription loads several pages of history.
+		isWaiting := s.phases[sub] == idle || s.phases[sub].isPending()
+		// Do not delay commands while a subscription loads several pages of history.
+		if isWaiting && !sub.past.isLongOn(s) {
 			return false
 		}
 	}
@@ -254,7 +256,8 @@ func (c *Client) explainEnd(s *socket) *DisconnectError {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	hungUp := s.hungUp.Load() && s.disconnect == nil
-	replaced := s.err.Cause.Code == cause.Replaced && (c.held || c.socket != s)
+	expectsReplacement := c.held || c.socket != s
+	replaced := s.err.Cause.Code == cause.Replaced && expectsReplacement
 	switch {
 	case c.closeCalled || !s.greeted:
 	case hungUp || replaced:

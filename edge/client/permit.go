@@ -29,13 +29,17 @@ type permit struct {
 }
 
 // needsFetch reports whether a token has to be fetched before the next subscribe command.
-func (p *permit) needsFetch() bool { return p.fetch != nil && !p.fetched || p.denial != nil }
+func (p *permit) needsFetch() bool { return (p.fetch != nil && !p.fetched) || p.denial != nil }
 
 // discard drops a token that caused err, and reports whether a new token may succeed. Error 403
 // is final for a new token. A reused token may merely be outdated, for example because its
 // signing key was rotated.
 func (p *permit) discard(err *Error, maxRejections int) bool {
-	if p.fetch == nil || err.Code != http.StatusUnauthorized && (err.Code != http.StatusForbidden || !p.accepted) {
+	if p.fetch == nil {
+		return false
+	}
+	mayBeOutdated := err.Code == http.StatusForbidden && p.accepted
+	if err.Code != http.StatusUnauthorized && !mayBeOutdated {
 		return false
 	}
 	p.token, p.fetched, p.accepted = "", false, false

@@ -82,7 +82,8 @@ func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []reques
 	subs, resting := c.pendingSubscriptions(s, wake)
 	for _, sub := range subs {
 		kind := s.nextKind(sub)
-		if len(due) == room || kind != ownChannel && s.own[kind] == maxLookups {
+		atLookupLimit := kind != ownChannel && s.own[kind] == maxLookups
+		if len(due) == room || atLookupLimit {
 			left = true
 			continue
 		}
@@ -113,9 +114,10 @@ func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscriptio
 			}
 		}
 		resting = resting || s.phases[sub] == rests || s.presencePhases[sub] == rests
-		if s.phases[sub] == idle ||
-			s.phases[sub] == live &&
-				(sub.needsMemberCommand(s) || sub.wantsPresence() && s.presencePhases[sub] == idle) {
+		isLive := s.phases[sub] == live
+		needsMember := isLive && sub.needsMemberCommand(s)
+		needsPresence := isLive && sub.wantsPresence() && s.presencePhases[sub] == idle
+		if s.phases[sub] == idle || needsMember || needsPresence {
 			subs = append(subs, sub)
 		}
 	}

@@ -163,8 +163,9 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 		}
 		c.queue.push(func() func() { return c.handleSkip(s, body.Subscribed) }, s.quit)
 	case *clientv1.ServerMessage_Join:
-		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Join.GetChannel(), body.Join.GetMember(), true) },
-			s.quit)
+		c.queue.push(func() func() {
+			return c.handleJoinLeave(s, body.Join.GetChannel(), body.Join.GetMember(), true)
+		}, s.quit)
 	case *clientv1.ServerMessage_Leave:
 		c.queue.push(func() func() {
 			return c.handleJoinLeave(s, body.Leave.GetChannel(), body.Leave.GetMember(), false)

@@ -45,7 +45,8 @@ func (c *Client) endSubscription(s *Subscription, err error) {
 	if told == nil {
 		told = c.socket
 	}
-	if told != nil && (told.phases[s] == asked || told.phases[s] == live || s.past.isSubscribedOn(told)) {
+	isKnownOn := func(k *socket) bool { return k.phases[s] == asked || k.phases[s] == live || s.past.isSubscribedOn(k) }
+	if told != nil && isKnownOn(told) {
 		c.leaving = append(c.leaving, s)
 		c.wakeSession()
 	} else {
@@ -127,7 +128,8 @@ func (c *Client) activateSubscription(
 ) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.phases[sub] != asked || sub.past != nil && sub.past.socket != s {
+	isOnOtherSocket := sub.past != nil && sub.past.socket != s
+	if s.phases[sub] != asked || isOnOtherSocket {
 		return nil // the subscription was canceled or now belongs to another socket
 	}
 	broken := sub.broken
@@ -177,7 +179,11 @@ func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 		}
 		return nil
 	}
-	if m.State && c.cfg.AcceptState == nil || !m.State && c.cfg.Accept == nil {
+	canAccept := c.cfg.Accept != nil
+	if m.State {
+		canAccept = c.cfg.AcceptState != nil
+	}
+	if !canAccept {
 		return nil
 	}
 	at := positionOf(m.Position)
@@ -233,7 +239,8 @@ func (c *Client) handleSubscribeError(s *socket, sub *Subscription, err *Error) 
 	if overRate {
 		s.recordRateLimit(time.Now())
 	}
-	if overRate || sub.granted && err.Temporary {
+	isInterrupted := sub.granted && err.Temporary
+	if overRate || isInterrupted {
 		s.phases[sub], sub.refusal = rests, err
 		delete(s.presencePhases, sub)
 		if sub.source == s {

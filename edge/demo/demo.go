@@ -17,8 +17,7 @@ import (
 // connections. Those connections may go to any host, because a session can move to any
 // node, including a node that joins while the page is open.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
-	"connect-src 'self' ws: wss:; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	"connect-src 'self' ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 //go:embed assets
 var assets embed.FS

@@ -58,8 +58,7 @@ func newGoroutineEngineOn(common *core) *goroutineEngine {
 			HeaderTimeout:  c.HeaderTimeout,
 			MaxSilence:     c.RelayStall,
 			MaxHeaderBytes: c.headerLimit,
-		},
-			multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.headerLimit), e.log)
+		}, multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.headerLimit), e.log)
 	}
 	return e
 }
@@ -121,7 +120,8 @@ func (e *goroutineEngine) placeConn(nc net.Conn, s *pendingConn, buf []byte) boo
 	s.handshakeAt = time.Now()
 	nc.SetReadDeadline(s.handshakeAt.Add(e.config.PeekTimeout))
 	token, first, err := e.peekFirstMessage(nc, s, buf)
-	if err != nil || s.Early && len(s.early) == 0 {
+	isReplay := s.Early && len(s.early) == 0
+	if err != nil || isReplay {
 		return false // the client disconnected, or the request was a replay of TLS early data
 	}
 	nc.SetReadDeadline(time.Time{})

@@ -33,7 +33,8 @@ func TestHeaderTimeout_HTTP2(t *testing.T) {
 	})
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(patience))
-	const settings, unfinishedHeaders = "\x00\x00\x00\x04\x00\x00\x00\x00\x00", "\x00\x00\x01\x01\x00\x00\x00\x00\x01\x82"
+	const settings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+	const unfinishedHeaders = "\x00\x00\x01\x01\x00\x00\x00\x00\x01\x82"
 	io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"+settings+unfinishedHeaders)
 	got, err := io.ReadAll(conn)
 	const goAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" // sent by the idle timeout, which is much longer

@@ -39,8 +39,8 @@ func (s *Server) addHealth() {
 	s.routes[check] = route{handler: connect.NewUnaryHandlerSimple(check, s.checkHealth, options)}
 	stream := connect.NewServerStreamHandlerSimple(watch, s.watchHealth, options)
 	s.routes[watch] = route{streaming: true, handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		stream.ServeHTTP(w,
-			r.WithContext(context.WithValue(r.Context(), controllerKey{}, http.NewResponseController(w))))
+		ctx := context.WithValue(r.Context(), controllerKey{}, http.NewResponseController(w))
+		stream.ServeHTTP(w, r.WithContext(ctx))
 	})}
 }
 

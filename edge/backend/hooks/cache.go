@@ -166,8 +166,8 @@ func (c *cache) store(slot cacheSlot, r *request, d decision, now time.Time) {
 
 // newEntry returns a cache entry for a decision, or nil if the decision must not be cached.
 func newEntry(key cacheKey, r *request, d decision, now time.Time) *entry {
-	life := time.Duration(min(d.(interface{ GetCacheMs() uint64 }).GetCacheMs(),
-		uint64(maxCacheTime.Milliseconds()))) * time.Millisecond
+	cacheMs := d.(interface{ GetCacheMs() uint64 }).GetCacheMs()
+	life := time.Duration(min(cacheMs, uint64(maxCacheTime.Milliseconds()))) * time.Millisecond
 	connect, _ := d.(*appv1.ConnectDecision)
 	if connect.GetExpiresMs() > 0 {
 		life = min(life, LifetimeOf(connect.ExpiresMs))

@@ -46,8 +46,8 @@ func (b *batch) run(ctx context.Context) {
 	if slices.ContainsFunc(b.rows, func(r row) bool { return r.isCopied }) {
 		b.channel.isScanned = false // this lane may have run the row since its last scan
 	}
-	for began := time.Now(); b.done < min(len(b.rows), b.rowLimit()) && b.term.mayAct() &&
-		time.Since(began) < batchTime; {
+	began := time.Now()
+	for b.done < min(len(b.rows), b.rowLimit()) && b.term.mayAct() && time.Since(began) < batchTime {
 		r := &b.rows[b.done]
 		// A purge erases the stamps of earlier rows, and its repeat would erase later rows, so it is settled alone.
 		isPurge := r.method == "purge"

@@ -62,8 +62,8 @@ func dial(ctx context.Context, c *pgx.ConnConfig) (*database, error) {
 	}
 	d := &database{conn: conn, leaseTID: "(0,1)"}
 	err = d.sendBatch(ctx, func(b *pgx.Batch) {
-		const sql = "SELECT current_setting('server_encoding'), current_setting('default_transaction_isolation') = " +
-			"'read committed'"
+		const sql = "SELECT current_setting('server_encoding'), " +
+			"current_setting('default_transaction_isolation') = 'read committed'"
 		b.Queue(sql).QueryRow(scanInto(&d.encoding, &d.isReadCommitted))
 	})
 	if err != nil {

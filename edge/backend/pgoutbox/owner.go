@@ -21,7 +21,8 @@ const (
 // ErrInUse is the error of TakeOver while another cluster holds the lease.
 var ErrInUse = errors.New("another cluster is running the outbox")
 
-const takeOverAdvice = `if it should belong to this cluster, run "hawser outbox take-over", and otherwise remove outbox.url`
+const takeOverAdvice = `if it should belong to this cluster, run "hawser outbox take-over", ` +
+	`and otherwise remove outbox.url`
 
 // owner identifies the cluster that an outbox belongs to. The name is the one in that cluster's leases.
 type owner struct{ id, name string }

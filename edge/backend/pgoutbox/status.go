@@ -91,8 +91,7 @@ func (w *Worker) Problems() (all []string) {
 	}
 	if time.Since(s.intruderAt) < doubtTime {
 		all = append(all, shorten(fmt.Sprintf("the outbox may have lost rows to node %q of another cluster, "+
-			"which runs release 0.4.0; "+
-			"remove outbox.url from that cluster", s.intruder)))
+			"which runs release 0.4.0; remove outbox.url from that cluster", s.intruder)))
 	}
 	return all
 }

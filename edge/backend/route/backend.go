@@ -194,8 +194,9 @@ func (b *backend) schema(ctx context.Context, service protoreflect.FullName, out
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if r.connections == b.transport.Connections() &&
-		(time.Since(r.at) < minReflectionInterval || r.schema != nil && r.schema != outdated) {
+	hasCurrentSchema := r.schema != nil && r.schema != outdated
+	isReusable := hasCurrentSchema || time.Since(r.at) < minReflectionInterval
+	if r.connections == b.transport.Connections() && isReusable {
 		return r.schema, r.err
 	}
 	s, err := loadByReflection(ctx, b, b.transport.Origin(), b.token, service)

@@ -91,7 +91,7 @@ func jitteredDelay(p backoff.Policy, tries int) time.Duration {
 // earlierOf returns the earlier of two times. The zero time is treated as later than any
 // other time.
 func earlierOf(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a

@@ -48,7 +48,7 @@ type checkpoint struct {
 	DownSince time.Time `json:"down_since,omitzero"`
 	// Describes the users whose events are failing, unless the receiver is down.
 	Failing string `json:"failing,omitempty"`
-	// number of sessions, channels, users and tenants whose events were left in the journal.
+	// Number of sessions, channels, users and tenants whose events were left in the journal.
 	Deferred int `json:"deferred,omitempty"`
 }
 
@@ -58,7 +58,7 @@ type checkpoint struct {
 type progress struct {
 	Next storedPosition   `json:"next"`
 	Owed []storedPosition `json:"owed,omitempty"`
-	// position of each backlog's first undelivered event, keyed by the result of origin.idOf.
+	// Position of each backlog's first undelivered event, keyed by the result of origin.idOf.
 	Backlogs map[string]storedPosition `json:"backlogs"`
 }
 

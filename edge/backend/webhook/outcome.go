@@ -51,8 +51,9 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 	u, t := r.users[0], r.users[0].tenant
 	// The failure is isolated if the receiver has accepted other events since this user or
 	// tenant started failing.
-	isolated := len(r.users) == 1 && u.failedLanes > 0 && q.succeeded.After(u.failedSince) ||
-		t.breaker.failures > 0 && q.succeeded.After(t.breaker.since)
+	userIsolated := len(r.users) == 1 && u.failedLanes > 0 && q.succeeded.After(u.failedSince)
+	tenantIsolated := t.breaker.failures > 0 && q.succeeded.After(t.breaker.since)
+	isolated := userIsolated || tenantIsolated
 	q.countFailure(r, f, now)
 	if f.unavailable && !isolated {
 		q.breaker.addFailures(openAfter, now)
@@ -60,8 +61,10 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 	q.updateDown(u, f.err)
 
 	retryAfter := now.Add(min(f.wait, maxRetryAfter))
+	isOnlyTenantDown := q.down != nil && len(q.tenants) == 1
+	isReceiverFailing := q.breaker.isOpen() || isOnlyTenantDown
 	switch {
-	case !isolated && (q.breaker.isOpen() || q.down != nil && len(q.tenants) == 1):
+	case !isolated && isReceiverFailing:
 		q.hold = laterOf(q.hold, retryAfter)
 	case t.breaker.isOpen():
 		t.hold = laterOf(t.hold, retryAfter)
@@ -144,7 +147,8 @@ func (q *queue) setDown(err error, since time.Time) {
 func (q *queue) failingError() error {
 	var worst *user
 	for u := range q.failing {
-		if worst == nil || u.size > worst.size || u.size == worst.size && u.failedSince.Before(worst.failedSince) {
+		winsTie := worst != nil && u.size == worst.size && u.failedSince.Before(worst.failedSince)
+		if worst == nil || u.size > worst.size || winsTie {
 			worst = u
 		}
 	}

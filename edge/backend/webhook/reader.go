@@ -52,15 +52,18 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 				continue // the ledger does not need the sessions of other tenants
 			}
 			kind, at := r.ledger.add(b, record), position{batch, i}
-			if r.receiver.isEventAccepted(kind, record.GetTenant()) &&
-				!yield(candidate{
-					origin: originOfSession(record),
-					at:     at,
-					build:  func() *event { return newEvent(kind, b, record, at) },
-					kind:   kind,
-					cause:  cause.Code(record.GetCause()),
-					timeMs: record.GetTimeMs(),
-				}) {
+			if !r.receiver.isEventAccepted(kind, record.GetTenant()) {
+				continue
+			}
+			next := candidate{
+				origin: originOfSession(record),
+				at:     at,
+				build:  func() *event { return newEvent(kind, b, record, at) },
+				kind:   kind,
+				cause:  cause.Code(record.GetCause()),
+				timeMs: record.GetTimeMs(),
+			}
+			if !yield(next) {
 				return
 			}
 		}
@@ -112,15 +115,18 @@ func (r *eventReader) readStateChanges(batch uint64, b *clusterv1.JournalBatch, 
 		c := change{channelKey{s.GetTenant(), s.GetChannel()}, StateChanged, firstStateIndex + i}
 		at := position{batch, c.index}
 		build := func() *event { return newChannelEvent(c, &statePosition{s.GetIncarnation(), s.GetSeq()}, b, at) }
-		if r.receiver.WatchesState(c.tenant, c.channel) &&
-			!yield(candidate{
-				origin:  originOfChannel(c),
-				at:      at,
-				build:   build,
-				kind:    c.kind,
-				channel: c.channel,
-				timeMs:  b.GetTimeMs(),
-			}) {
+		if !r.receiver.WatchesState(c.tenant, c.channel) {
+			continue
+		}
+		next := candidate{
+			origin:  originOfChannel(c),
+			at:      at,
+			build:   build,
+			kind:    c.kind,
+			channel: c.channel,
+			timeMs:  b.GetTimeMs(),
+		}
+		if !yield(next) {
 			return
 		}
 	}

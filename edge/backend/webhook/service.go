@@ -358,7 +358,7 @@ type Status struct {
 	Down      string    // why the receiver is not accepting any events; empty if it is healthy
 	DownSince time.Time
 	Failing   string // describes the users whose events are failing, unless the receiver is down
-	// number of sessions, users or tenants whose events were left in the journal because delivery is failing.
+	// Number of sessions, users or tenants whose events were left in the journal because delivery is failing.
 	Backlogs  int
 	Dead      int // number of dead letters
 	Replaying int // number of dead letters that are being replayed

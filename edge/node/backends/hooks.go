@@ -151,8 +151,7 @@ func (hk *Hooks) newClient(c hooks.Config, outage string) (*hooks.Client, error)
 		Began: "hook requests are failing",
 		Over:  "hook requests are no longer failing",
 		Quiet: time.Minute,
-	},
-		"url", names.RedactURLs(c.URL), "outage", outage)
+	}, "url", names.RedactURLs(c.URL), "outage", outage)
 	return hooks.New(c, hk.env.Metrics, func(err error) { failing.Report(err) })
 }
 

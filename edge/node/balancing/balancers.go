@@ -77,11 +77,12 @@ func New(env component.Env, deps Deps) *Balancers {
 	}, []string{"reason"})
 	env.Registry.MustRegister(b.dropped)
 	b.drops = make(map[balancer.Limit]*host.Failures)
-	for limit, message := range map[balancer.Limit]string{
+	messages := map[balancer.Limit]string{
 		balancer.LimitConnections: "closing health check connections because edge.balancer_listen has reached its " +
 			"connection limit",
 		balancer.LimitXDS: "rejecting xDS clients because edge.balancer_listen has reached one of its limits",
-	} {
+	}
+	for limit, message := range messages {
 		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook},
 			b.env.Conditions, "node", cfg.Node.ID)
 		b.dropped.WithLabelValues(string(limit))

@@ -33,7 +33,8 @@ func (b *Balancers) publishRing(
 			Over:  "all node host names can be resolved again",
 		}, "node", b.env.Node),
 	}
-	if applications != nil && (!config.IsLocal(cfg.Applications.Listen) || config.IsLocal(b.deps.Addrs.Peer)) {
+	isAPIReachable := !config.IsLocal(cfg.Applications.Listen) || config.IsLocal(b.deps.Addrs.Peer)
+	if applications != nil && isAPIReachable {
 		t.Ports.Applications = portOf(applications)
 	}
 	if t.LocalNodes == nil && config.IsLocal(b.deps.Addrs.Peer) { // there is no NAT on loopback

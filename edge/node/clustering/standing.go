@@ -101,8 +101,8 @@ func NATSRoutes(c config.Config, last *ring.View) []string {
 		return routes
 	}
 	for _, route := range membership.NATSRoutes(last, c.Node.ID) {
-		if !slices.ContainsFunc(routes,
-			func(r string) bool { return strings.HasSuffix(r, strings.TrimPrefix(route, "nats:")) }) {
+		isSameRoute := func(r string) bool { return strings.HasSuffix(r, strings.TrimPrefix(route, "nats:")) }
+		if !slices.ContainsFunc(routes, isSameRoute) {
 			routes = append(routes, route)
 		}
 	}

@@ -23,7 +23,9 @@ import (
 )
 
 // channelPatternSyntax is the validation error for a malformed channel pattern.
-const channelPatternSyntax = `must be a channel name or a pattern; "*" matches one dot-separated segment, a final ">" matches all remaining segments, and a prefix such as "chat:*" matches all names that start with it`
+const channelPatternSyntax = `must be a channel name or a pattern; "*" matches one dot-separated segment, ` +
+	`a final ">" matches all remaining segments, ` +
+	`and a prefix such as "chat:*" matches all names that start with it`
 
 // maxReleaseBytes limits the length of node.release, which is sent in every heartbeat.
 const maxReleaseBytes = 64
@@ -33,8 +35,8 @@ func (k *checker) checkNode(n Node) {
 	if len(n.ID) > maxNodeIDBytes || isMalformedID {
 		k.fail("node.id", n.ID, "must consist of at most %d letters, digits, underscores and hyphens", maxNodeIDBytes)
 	}
-	if len(n.Release) > maxReleaseBytes ||
-		strings.ContainsFunc(n.Release, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	isForbidden := func(r rune) bool { return r <= ' ' || r > '~' }
+	if len(n.Release) > maxReleaseBytes || strings.ContainsFunc(n.Release, isForbidden) {
 		k.fail("node.release", n.Release, "must be at most %d ASCII characters without spaces", maxReleaseBytes)
 	}
 	if n.DataDir == "" {
@@ -148,8 +150,8 @@ func (k *checker) checkAuth(a Auth) {
 // the error names the secret of that protocol, because the auth section would reject its tokens.
 func (k *checker) checkLogin(c Config) {
 	hasKey := c.Auth.HMACSecret != "" || len(c.Auth.PublicKeys) > 0 || c.Auth.JWKSURL != ""
-	if hasKey || c.Auth.AllowAnonymous || c.hasIdentifyingHook() ||
-		c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients }) {
+	admitsClients := func(s module.Summary) bool { return s.AdmitsClients }
+	if hasKey || c.Auth.AllowAnonymous || c.hasIdentifyingHook() || c.anyProtocol(admitsClients) {
 		return
 	}
 	for _, s := range c.ProtocolSummaries() {
@@ -224,7 +226,8 @@ func (k *checker) checkPaths(c Config) {
 		path := func(name string) string { return fmt.Sprintf("paths[%d].%s", i, name) }
 		if err := names.CheckPathPattern(rule.Path); err != nil {
 			k.fail(path("path"), rule.Path,
-				`must consist of slash-separated segments, such as kiosk/*; "*" matches one segment, and a final ">" matches all remaining segments`)
+				`must consist of slash-separated segments, such as kiosk/*; `+
+					`"*" matches one segment, and a final ">" matches all remaining segments`)
 		}
 		for _, pattern := range rule.Channels {
 			if err := names.CheckPattern(pattern); err != nil {

@@ -54,10 +54,11 @@ func (c Config) Credentials() map[string]string {
 			return ""
 		})
 	}
-	for path, entries := range map[string][]string{
+	keyLists := map[string][]string{
 		"auth.public_keys":  c.Auth.PublicKeys,
 		"applications.keys": c.Applications.Keys,
-	} {
+	}
+	for path, entries := range keyLists {
 		for _, entry := range entries {
 			all[entry] = path
 		}
@@ -190,7 +191,7 @@ func encodeNode(name string, v reflect.Value, redact Redactor) *yaml.Node {
 			n.Value = redact(n.Value)
 		}
 		if strings.ContainsFunc(n.Value, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			// Commands print these as escapes.
+			// Commands print unprintable characters as escapes.
 			n.Style = yaml.DoubleQuotedStyle
 		}
 		return n

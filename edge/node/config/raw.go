@@ -114,8 +114,7 @@ func (k *checker) checkFixedMessages(rule PathRule, path func(string) string) {
 		switch {
 		case r.Message == "":
 			k.fail(path(key+"message"), "", "is required")
-		case slices.ContainsFunc(rule.AutoReplies[:i],
-			func(earlier AutoReply) bool { return earlier.Message == r.Message }):
+		case slices.ContainsFunc(rule.AutoReplies[:i], func(a AutoReply) bool { return a.Message == r.Message }):
 			k.fail(path(key+"message"), r.Message, "is listed twice")
 		}
 	}

@@ -102,7 +102,7 @@ func (l *loader) applyShared(base Config) Config {
 	default:
 		return l.apply(c, storedKeys())
 	}
-	// errors must not point to these lines.
+	// Errors must not point to these lines.
 	maps.DeleteFunc(l.settings, func(path string, _ setting) bool { return isStoredKey(path) })
 	return c
 }

@@ -16,7 +16,14 @@ import (
 type Size = bytesize.Size
 
 // Units of Size.
-const Byte, KiB, MiB, GiB, TiB, PiB = bytesize.Byte, bytesize.KiB, bytesize.MiB, bytesize.GiB, bytesize.TiB, bytesize.PiB
+const (
+	Byte = bytesize.Byte
+	KiB  = bytesize.KiB
+	MiB  = bytesize.MiB
+	GiB  = bytesize.GiB
+	TiB  = bytesize.TiB
+	PiB  = bytesize.PiB
+)
 
 // Secret is a string that prints as [hidden]. Use Reveal to get its value.
 type Secret = secret.Text

@@ -54,8 +54,7 @@ func (d *Drainer) restart(dry bool) error {
 	if !d.deps.IsSupervised {
 		return api.Errorf(api.ReasonRefused,
 			"cannot restart %s: it is not running under systemd and node.supervised is off, "+
-				"so nothing would start it again; "+
-				"restart it manually", d.env.Node)
+				"so nothing would start it again; restart it manually", d.env.Node)
 	}
 	if !dry {
 		wakeup.Send(d.restarts)

@@ -107,7 +107,7 @@ func (br *Broker) standAsideLoop(ctx context.Context) {
 		broken.Report(peers.LinkError(br.env.Node, others[0]), "unreachable", others)
 		if !resigned && br.deps.Leader.IsLocal() {
 			resign, cancel := context.WithTimeout(ctx, resignWait)
-			// Otherwise the next tick tries again.
+			// If this fails, the next tick tries again.
 			resigned = br.deps.Member().ResignLeadership(resign, others...) == nil
 			cancel()
 		}

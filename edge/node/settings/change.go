@@ -164,13 +164,11 @@ func (c *change) parseRequest() (settings.Document, error) {
 		return settings.Document{}, err
 	}
 	if !config.SetsChannels(c.request.Text) && !slices.Equal(next.Rules(), c.current.Rules()) {
-		return settings.Document{},
-			errors.New("nothing was changed, because the file has no channel rules, " +
-				"and the default rule lets every client " +
-				"subscribe to every channel; the file must have all shared settings, " +
-				"so start from the output of hawser config show")
+		return settings.Document{}, errors.New("nothing was changed, because the file has no channel rules, " +
+			"and the default rule lets every client subscribe to every channel; " +
+			"the file must have all shared settings, so start from the output of hawser config show")
 	}
-	// Only the nodes need to know it.
+	// Only the nodes need to know the resume secret.
 	next.Auth.ResumeSecret = cmp.Or(next.Auth.ResumeSecret, c.current.Auth.ResumeSecret)
 	next, err = next.WithFiles(func(name string) ([]byte, bool) {
 		for _, files := range []map[string][]byte{c.request.Files, c.document.Files} {

@@ -117,9 +117,8 @@ func (s *Service) serveAwait(ctx context.Context, leader string, r request) (rep
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	isApplied := func() bool { return s.deps.Store.Current().Version >= h.Current().Number }
-	if err := ticks.Await(ctx, pollInterval, func() bool {
-		return isApplied() || s.deps.IsLeaving()
-	}); err != nil || !isApplied() {
+	isDone := func() bool { return isApplied() || s.deps.IsLeaving() }
+	if err := ticks.Await(ctx, pollInterval, isDone); err != nil || !isApplied() {
 		if failure := s.failure.Load(); failure != nil {
 			return s.reportWith(*failure), nil
 		}

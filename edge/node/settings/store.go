@@ -61,8 +61,8 @@ func newVersion(c, asked config.Config, restart []string) *version {
 func New(cfg config.Config, isSimulated bool, log *slog.Logger) (*Store, error) {
 	s := &Store{log: log, isSimulated: isSimulated, given: cfg}
 	if cfg.Version == 0 && cfg.Source == config.FromFiles {
+		// If this fails, the Service fetches the settings or reports the error.
 		if saved, err := cfg.WithSaved(); err == nil {
-			// Otherwise, the Service fetches the settings or reports the error.
 			cfg = saved
 		}
 	}
@@ -143,8 +143,7 @@ func (s *Store) Update(next config.Config, apply func(config.Config) error) erro
 }
 
 var errNoSharedSettings = errors.New("the node's configuration has no shared settings, such as the auth section, " +
-	"and the cluster stores none; " +
-	"add them and restart the node, or run hawser config apply")
+	"and the cluster stores none; add them and restart the node, or run hawser config apply")
 
 // install applies a configuration. The caller must hold s.reloading.
 func (s *Store) install(asked config.Config, apply func(config.Config) error) error {

@@ -103,7 +103,8 @@ func (tn *Tenants) checkTenant(t *tenants.Tenant) error {
 	set := tn.deps.Tenants.Current()
 	before := set.Get(t.Name)
 	if tn.hasWebhooks(t) && !tn.hasWebhooks(before) && !journaling.IsEnabled(tn.env.Config()) {
-		return errors.New(`webhooks require the session journal; set journal.mode to "prefer" or "require", and enable nats.jetstream`)
+		return errors.New(`webhooks require the session journal; ` +
+			`set journal.mode to "prefer" or "require", and enable nats.jetstream`)
 	}
 	if set.Removed(t.Name) {
 		if err := tn.env.Config().CheckNameIsFree(t.Name); err != nil {

@@ -166,7 +166,7 @@ func checkNewListeners(cfg config.Config, current []string) error {
 		if err == nil {
 			_ = l.Close()
 		} else if !errors.Is(err, syscall.EADDRINUSE) || !usesPortOf(current, address) {
-			// The node releases its own ports first.
+			// A port that the node itself uses is no obstacle, because the node releases it first.
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}

@@ -34,8 +34,8 @@ func (m *Metrics) Totals() traffic.Totals {
 		t.Closed[code] = sumCounters(c)
 	}
 	for _, reason := range ports.DropReasons {
+		// No connected client misses anything if a frame is merged or its connection is closed.
 		if reason != ports.DropClosed && reason != ports.DropMerged {
-			// No connected client misses anything in these cases.
 			t.Dropped += sumCounters(m.dropped.WithLabelValues(string(reason)))
 		}
 	}

@@ -51,7 +51,8 @@ func newCollector(t *testing.T) *collector {
 	mux.HandleFunc("POST /v1/traces", func(w http.ResponseWriter, r *http.Request) {
 		post(c, w, r, new(otlpv1.ExportTraceRequest), c.spans)
 	})
-	const metrics, traces = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export", "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
+	const metrics = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
+	const traces = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 	mux.Handle(metrics, connect.NewUnaryHandler(metrics,
 		func(
 			_ context.Context,

@@ -77,11 +77,10 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 		if t.dialect.verifier.PeekCentrifugoChannels(c.Refresh.Token) != t.listedChannels() {
 			k = kindRelist
 		}
-		t.run(&call{clientID: c.Id, kind: k, data: t.dialect.peekClaims(c.Refresh.Token)["meta"]},
-			&clientv1.ClientMessage{
-				Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: c.Refresh.Token}},
-			},
-			out)
+		meta := t.dialect.peekClaims(c.Refresh.Token)["meta"]
+		t.run(&call{clientID: c.Id, kind: k, data: meta}, &clientv1.ClientMessage{
+			Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: c.Refresh.Token}},
+		}, out)
 	case c.Ping != nil:
 		t.fail(c.Id, errorNotAvailable, "the ping command is not available; answer the server's pings instead", out)
 	default:

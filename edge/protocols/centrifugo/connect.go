@@ -46,8 +46,7 @@ func (t *translator) connect(id uint32, r *protocol.ConnectRequest, out *ports.T
 	t.hasUser = len(claims["sub"]) > len(`""`) && claims["sub"][0] == '"'
 	t.run(&call{clientID: id, kind: kindConnect}, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Connect{
 		Connect: &clientv1.Connect{Token: r.Token, ClientName: cleanName(r.Name), ClientVersion: cleanName(r.Version)},
-	}},
-		out)
+	}}, out)
 }
 
 // cleanName shortens a client's name or version and removes its control characters. The Centrifugo

@@ -209,8 +209,8 @@ func canonicalHeaders(all map[string]string) map[string]string {
 	}
 	canonical := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(all))[:min(len(all), maxClientHeaders)] {
-		canonical[http.CanonicalHeaderKey(strings.ToValidUTF8(name,
-			"\uFFFD"))] = strings.ToValidUTF8(all[name], "\uFFFD")
+		key := http.CanonicalHeaderKey(strings.ToValidUTF8(name, "\uFFFD"))
+		canonical[key] = strings.ToValidUTF8(all[name], "\uFFFD")
 	}
 	return canonical
 }

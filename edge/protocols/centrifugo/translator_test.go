@@ -328,7 +328,9 @@ func TestCloseCodes(t *testing.T) {
 }
 
 func TestFilter(t *testing.T) {
-	const a1, a2, b1 = `{"key":"a","cmp":"eq","val":"1"}`, `{"key":"a","cmp":"in","vals":["2"]}`, `{"key":"b","cmp":"neq","val":"1"}`
+	const a1 = `{"key":"a","cmp":"eq","val":"1"}`
+	const a2 = `{"key":"a","cmp":"in","vals":["2"]}`
+	const b1 = `{"key":"b","cmp":"neq","val":"1"}`
 	op := func(name string, nodes ...string) string {
 		return fmt.Sprintf(`{"op":%q,"nodes":[%s]}`, name, strings.Join(nodes, ","))
 	}

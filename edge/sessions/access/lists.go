@@ -202,13 +202,16 @@ func (a *Lists) syncWith(ctx context.Context, peers Peers, node string) bool {
 		return ok
 	}
 	ask := &clusterv1.BlocksAsk{Channels: true, Digest: a.Grants.revoked.digest()}
-	return a.syncList(ctx, peers, node, BlocksTopic, ask, func(blocks []*clusterv1.Block) {
-		a.applyMissedRevocations(ctx, blocks)
-	}) &&
-		a.syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()},
-			a.applyMissedKicks) &&
-		a.syncList(ctx, peers, node, BlocksTopic,
-			&clusterv1.BlocksAsk{Tokens: true, Digest: a.Grants.tokens.digest()}, a.applyMissedTokens)
+	applyRevocations := func(blocks []*clusterv1.Block) { a.applyMissedRevocations(ctx, blocks) }
+	if !a.syncList(ctx, peers, node, BlocksTopic, ask, applyRevocations) {
+		return false
+	}
+	ask = &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()}
+	if !a.syncList(ctx, peers, node, KicksTopic, ask, a.applyMissedKicks) {
+		return false
+	}
+	ask = &clusterv1.BlocksAsk{Tokens: true, Digest: a.Grants.tokens.digest()}
+	return a.syncList(ctx, peers, node, BlocksTopic, ask, a.applyMissedTokens)
 }
 
 // syncList fetches one list from another node, page by page. The other node does not send

@@ -88,7 +88,7 @@ func (g *Grants) DescribeLockouts(now time.Time) string {
 	if len(l.seenAt) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`token demands lock out users whose tokens have no "iat" claim (%d in the last hour), such as %q of tenant %q; `+
-		`sign "iat", or run "hawser token lift-demand TENANT USER"`,
+	return fmt.Sprintf(`token demands lock out users whose tokens have no "iat" claim (%d in the last hour), `+
+		`such as %q of tenant %q; sign "iat", or run "hawser token lift-demand TENANT USER"`,
 		len(l.seenAt), names.Clip(latest.user), latest.tenant)
 }

@@ -36,8 +36,8 @@ const (
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksCall, new(clusterv1.LinksAsk))
 	t := &topology{nodes: r.View().State.GetNodes(), answers: answers, silent: unanswered, nats: r.NATS()}
+	// Errors are ignored, because the topology view already shows unavailable JetStream streams under NATS.
 	if all, err := r.Webhooks(ctx); err == nil {
-		// Errors are ignored, because the topology view already shows unavailable JetStream streams under NATS.
 		t.webhooks = all.Webhooks
 	}
 	return t.build(), nil

@@ -198,9 +198,8 @@ func (a *Admission) readPath(r *http.Request) (tenant, path string, refusal *Ref
 		return tenant, "", nil
 	}
 	path = r.URL.EscapedPath()
-	if len(path) > names.MaxPathBytes ||
-		!slices.ContainsFunc(a.requests.Load().paths,
-			func(pattern string) bool { return names.MatchPath(pattern, more) }) {
+	matches := func(pattern string) bool { return names.MatchPath(pattern, more) }
+	if len(path) > names.MaxPathBytes || !slices.ContainsFunc(a.requests.Load().paths, matches) {
 		return "", "", RefusePath
 	}
 	return tenant, path, nil

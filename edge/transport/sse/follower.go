@@ -174,7 +174,8 @@ func (f *follower) eventType(messages []*clientv1.ServerMessage) string {
 func (f *follower) isGap(m *clientv1.ServerMessage, opened bool) bool {
 	s := m.GetSubscribed()
 	lostOnTheWay, late := m.GetId() == 0 && s.GetGrant() == "", m.GetId() != 0 && opened
-	return s != nil && !s.GetRecovered() && !s.GetState() && (f.resumed || lostOnTheWay || late)
+	mayHaveMissed := f.resumed || lostOnTheWay || late
+	return s != nil && !s.GetRecovered() && !s.GetState() && mayHaveMissed
 }
 
 func (f *follower) count(state subscriptionState) (n int) {
@@ -229,7 +230,8 @@ func (c *followedChannel) recordState(m *clientv1.State) {
 // recordError handles a failed subscribe command for the channel with index i. A negative i
 // means that the connect command failed.
 func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
-	temporary := e.GetTemporary() || e.GetCode() >= 500 && e.GetCode() < 600
+	isServerError := e.GetCode() >= 500 && e.GetCode() < 600
+	temporary := e.GetTemporary() || isServerError
 	switch {
 	case i >= len(f.channels), i < 0 && f.connected:
 	case i < 0 && temporary:

@@ -98,8 +98,8 @@ func TestFollowerChoosesStatus(t *testing.T) {
 		if s.out.isHolding() && body == "" {
 			got = 0
 		}
-		if got != tt.want || (got == 200) != strings.Contains(body, "data: ") ||
-			got == 200 && tt.close != 0 && !strings.Contains(body, "retry: ") {
+		lacksRetry := got == 200 && tt.close != 0 && !strings.Contains(body, "retry: ")
+		if got != tt.want || (got == 200) != strings.Contains(body, "data: ") || lacksRetry {
 			t.Errorf("%s: got %d and %.200q, want %d", tt.name, got, body, tt.want)
 		}
 	}

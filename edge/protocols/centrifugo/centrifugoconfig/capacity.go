@@ -33,7 +33,8 @@ func (t *translation) fitRules() {
 		rules = append(rules, fields{{"pattern", strconv.Quote("$*")}, last[1]})
 		t.block(t.path("channel.", "")+"namespaces",
 			fmt.Sprintf(`a cluster can have only %d rules, so the channels that start with "$" share one rule `+
-				`without history, presence or publishing; if you use such channels, add a rule such as "$chat:*" before it`,
+				`without history, presence or publishing; `+
+				`if you use such channels, add a rule such as "$chat:*" before it`,
 				maxRules))
 	}
 	t.rules = append(rules, last)

@@ -160,13 +160,16 @@ func originRemedy(origin string) string {
 	if loopbackOrigin.MatchString(origin) {
 		return `add "loopback" to edge.origins, which allows every port of the visitor's own machine`
 	}
-	return `add each origin to edge.origins, in lower case and without a path, as in "https://app.example.org" or "https://*.example.org"`
+	return `add each origin to edge.origins, in lower case and without a path, ` +
+		`as in "https://app.example.org" or "https://*.example.org"`
 }
 
 // blockTokenKeys reports whether the token keys must be left out. If so, it adds the notes.
 func (t *translation) blockTokenKeys(token string) bool {
-	usesJWKS := t.blockIfSet(`not translated, so clients cannot log in with tokens; set auth.jwks_url to this URL, auth.audience to the tokens' "aud" claim, `+
-		`auth.issuer to their "iss" claim, and auth.tenant to "app". The tokens then need "sub" and "exp", their "channels", "subs" and "info" claims are ignored, `+
+	usesJWKS := t.blockIfSet(`not translated, so clients cannot log in with tokens; `+
+		`set auth.jwks_url to this URL, auth.audience to the tokens' "aud" claim, `+
+		`auth.issuer to their "iss" claim, and auth.tenant to "app". `+
+		`The tokens then need "sub" and "exp", their "channels", "subs" and "info" claims are ignored, `+
 		`and subscription tokens in Centrifugo's format fail, so use a subscribe proxy instead`,
 		token+"jwks_public_endpoint")
 	remedy := "use the auth section"
@@ -262,7 +265,8 @@ func (t *translation) translateLogin() {
 		t.centrifugo.add("anonymous", word("allow"))
 	case allows:
 		t.block(client+"allow_anonymous_connect_without_token",
-			`not translated, so clients need a token; set "centrifugo.anonymous: allow" to admit more clients than the original`)
+			`not translated, so clients need a token; `+
+				`set "centrifugo.anonymous: allow" to admit more clients than the original`)
 	}
 	if refuses {
 		t.centrifugo.add("anonymous", word("refuse"))
@@ -278,7 +282,8 @@ func (t *translation) translateLogin() {
 }
 
 func (t *translation) noteInsecureMode(admitsGuests bool) {
-	remedy := `add "subscribe_for_client", "subscribe_for_anonymous" and the other permissions that clients need to "allow" in centrifugo.namespaces`
+	remedy := `add "subscribe_for_client", "subscribe_for_anonymous" and the other permissions that clients need ` +
+		`to "allow" in centrifugo.namespaces`
 	if !admitsGuests {
 		remedy = `set "centrifugo.anonymous: allow" for clients without a token, and ` + remedy
 	}

@@ -11,8 +11,10 @@ import (
 
 // These expressions match names that only one version knows. Centrifugo ignores unknown names, so
 // files and environments often contain those of another version.
-const version5Names = `token_(hmac_secret_key|(rsa|ecdsa)_public_key|jwks_public_endpoint|audience|issuer)|api_(key|insecure)|allowed_origins|namespaces|` +
-	`allow_\w+|proxy_(\w+_endpoint|http_headers|subscribe|publish)|granular_proxy_mode|user_subscribe_to_personal|history_(size|ttl)|presence|` +
+const version5Names = `token_(hmac_secret_key|(rsa|ecdsa)_public_key|jwks_public_endpoint|audience|issuer)|` +
+	`api_(key|insecure)|allowed_origins|namespaces|` +
+	`allow_\w+|proxy_(\w+_endpoint|http_headers|subscribe|publish)|granular_proxy_mode|` +
+	`user_subscribe_to_personal|history_(size|ttl)|presence|` +
 	`join_leave|force_recovery|admin|engine|health|prometheus|redis_address|tls|internal_port`
 
 var (
@@ -26,7 +28,8 @@ var (
 		`HTTP_(API|SERVER)_|ENGINE_(TYPE|REDIS_)|(ADMIN|HEALTH|PROMETHEUS)_ENABLED)`)
 
 	// version3Key matches the options that Centrifugo 4 or an earlier version has removed.
-	version3Key = regexp.MustCompile(`^(namespaces\[\d+\]\.)?(publish|anonymous|recover|position|protected|subscribe_to_publish|server_side|` +
+	version3Key = regexp.MustCompile(`^(namespaces\[\d+\]\.)?` +
+		`(publish|anonymous|recover|position|protected|subscribe_to_publish|server_side|` +
 		`(history|presence)_disable_for_client|history_(lifetime|recover)|client_anonymous|secret|v3_use_offset)$`)
 )
 
@@ -94,7 +97,8 @@ func (t *translation) noteOtherVersions(in *input) {
 	if old := matchingNames(t.values, version3Key); len(old) > 0 && !t.isV6 {
 		t.addBlocker(summarize(old) + ": these keys belong to Centrifugo 3 or earlier, which is not supported. " +
 			"They were ignored, as version 5 ignores them. " +
-			`If you run the old version, update your client libraries, and add "subscribe_for_client" and the other permissions to centrifugo.namespaces`)
+			`If you run the old version, update your client libraries, ` +
+			`and add "subscribe_for_client" and the other permissions to centrifugo.namespaces`)
 	}
 	keys, keys6 := in.keysByVersion()
 	names, names6 := in.variablesByVersion()

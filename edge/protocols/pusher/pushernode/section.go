@@ -155,8 +155,7 @@ func (s *Section) Warnings(n module.Surroundings) (all []string) {
 	for i, app := range s.Apps {
 		if j := slices.IndexFunc(n.Rules, isTokenCatchAll); j >= 0 && !app.PublicChannels && !app.IsDev() {
 			all = append(all, fmt.Sprintf("pusher.apps[%d].public_channels: channels[%d] (\">\") requires a token, "+
-				"so Pusher clients "+
-				"can subscribe only to public channels that an earlier rule allows; "+
+				"so Pusher clients can subscribe only to public channels that an earlier rule allows; "+
 				"set public_channels to open the other public channels of the tenant %s", i, j, app.resolve().Tenant))
 		}
 		if n.MaxPayload > 0 && app.MaxEventBytes > n.MaxPayload {

@@ -45,12 +45,12 @@ func newConfigStarter(p command.Process) *cobra.Command {
 			if cmd.Flags().Changed("centrifugo-version") && from.Version != 5 && from.Version != 6 {
 				return command.Usage(errors.New("--centrifugo-version must be 5 or 6"))
 			}
-			if slices.ContainsFunc([]string{"from-centrifugo", "centrifugo-env", "centrifugo-version"},
-				cmd.Flags().Changed) {
+			centrifugoFlags := []string{"from-centrifugo", "centrifugo-env", "centrifugo-version"}
+			if slices.ContainsFunc(centrifugoFlags, cmd.Flags().Changed) {
 				return translateCentrifugo(cmd.OutOrStdout(), cmd.ErrOrStderr(), from, out)
 			}
-			if slices.ContainsFunc(p.Environ,
-				func(entry string) bool { return strings.HasPrefix(entry, "CENTRIFUGO_") }) {
+			isCentrifugoVariable := func(entry string) bool { return strings.HasPrefix(entry, "CENTRIFUGO_") }
+			if slices.ContainsFunc(p.Environ, isCentrifugoVariable) {
 				fmt.Fprintln(cmd.ErrOrStderr(),
 					"The CENTRIFUGO_* variables were not translated. "+
 						"To translate them, add --centrifugo-version 5 or 6.")

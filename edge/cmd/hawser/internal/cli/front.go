@@ -103,7 +103,8 @@ func newFront(p command.Process) *cobra.Command {
 			return command.Usagef("unknown load balancer %q: must be one of %s",
 				b.kind, strings.Join(front.Kinds, ", "))
 		}
-		if (b.follow || b.run != "") && b.out == "" {
+		needsFile := b.follow || b.run != ""
+		if needsFile && b.out == "" {
 			return command.Usage(errors.New("--follow and --run require --out"))
 		}
 		if b.follow && len(b.nodeFlags) > 0 {
@@ -115,8 +116,8 @@ func newFront(p command.Process) *cobra.Command {
 		}
 		if b.configured.ServesTLS() {
 			if b.check == "" {
-				return command.Usage(errors.New("cannot generate a configuration that connects to the nodes without " +
-					"TLS, because " + frontTLSAdvice))
+				const refusal = "cannot generate a configuration that connects to the nodes without TLS, because "
+				return command.Usage(errors.New(refusal + frontTLSAdvice))
 			}
 			fmt.Fprintln(b.stderr, "hawser: --check does not verify that the load balancer reaches the nodes "+
 				"with TLS, but "+frontTLSAdvice)
@@ -357,7 +358,8 @@ func (b *balancerFile) followRing(ctx context.Context) error {
 	}
 	for {
 		next, err := b.writeRing(ctx, from, wait)
-		if checks && (err == nil || !b.runPending) { // run the health checks even if the admin API is unavailable
+		hasRunFailed := err != nil && b.runPending
+		if checks && !hasRunFailed { // run the health checks even if the admin API is unavailable
 			err = errors.Join(err, b.checkNodes(ctx))
 		}
 		if ctx.Err() != nil {

@@ -26,8 +26,7 @@ func newToken(p command.Process) *cobra.Command {
 		Use:   "token",
 		Short: "Create and inspect tokens, API keys and secrets",
 	}, newTokenGen(p), newTokenTenant(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p),
-		newTokenList(p), newTokenRevoke(p),
-		newTokenLiftDemand(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
+		newTokenList(p), newTokenRevoke(p), newTokenLiftDemand(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
 }
 
 // keySources returns the configuration sources for the "hawser token" commands. Unlike a
@@ -314,7 +313,8 @@ func inspectionTable(w io.Writer, in auth.Inspection) {
 	if in.Channel != "" {
 		command.Row(w, "channel", in.Channel+" (subscription token)")
 	} else if isUsable(in) && len(in.Subscribe)+len(in.Publish) == 0 {
-		command.Row(w, "grants", `none; to grant access to channels, list them under "sub" or "pub" in the permissions claim ("hw" by default)`)
+		command.Row(w, "grants", `none; to grant access to channels, `+
+			`list them under "sub" or "pub" in the permissions claim ("hw" by default)`)
 	}
 	for _, c := range in.Checks {
 		command.Row(w, "check "+c.Name, checkText(c))

@@ -56,9 +56,8 @@ func newDoctor(p command.Process) *cobra.Command {
 			c.Advice = append(c.Advice, fetchRetiredAdvice(cmd.Context(), r)...)
 		}
 		report := doctorReport{Checkup: c, Regions: fetchRegions(cmd.Context(), r, state)}
-		if err := r.Out.Write(cmd.OutOrStdout(), report, func(w io.Writer) {
-			report.table(w, state)
-		}); err != nil || c.OK {
+		table := func(w io.Writer) { report.table(w, state) }
+		if err := r.Out.Write(cmd.OutOrStdout(), report, table); err != nil || c.OK {
 			return err
 		}
 		return command.ExitCode(command.ExitFailed)

@@ -148,8 +148,8 @@ func awaitNodeUpgrade(
 func upgradeTable(w io.Writer, u *api.Upgrade) {
 	outcome, carried, closed := u.State, "carried", "closed"
 	if u.State == api.UpgradeChecked {
-		outcome, carried, closed =
-			"dry run: the new binary can take over; nothing was changed", "can be carried", "cannot be carried"
+		outcome = "dry run: the new binary can take over; nothing was changed"
+		carried, closed = "can be carried", "cannot be carried"
 	}
 	command.Row(w, "outcome", outcome)
 	command.Row(w, "node", u.Node)

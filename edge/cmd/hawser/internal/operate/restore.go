@@ -77,9 +77,8 @@ func newRestore(p command.Process) *cobra.Command {
 			case err != nil:
 				return err
 			}
-			if err := r.Out.Write(cmd.OutOrStdout(), done, func(w io.Writer) {
-				restoredTable(w, done)
-			}); err != nil || len(done.Unreplicated) == 0 {
+			table := func(w io.Writer) { restoredTable(w, done) }
+			if err := r.Out.Write(cmd.OutOrStdout(), done, table); err != nil || len(done.Unreplicated) == 0 {
 				return err
 			}
 			return command.ExitCode(command.ExitFailed)

@@ -134,8 +134,7 @@ func newTenantAdd(p command.Process) *cobra.Command {
 		Use:   "add NAME",
 		Short: "Register a tenant and generate its signing secret and API key",
 		Long: "Register a tenant. Unless the settings contain them, the command generates a secret for signing the " +
-			"tokens of the tenant's clients " +
-			"and a key for the application API, and prints them once. " +
+			"tokens of the tenant's clients and a key for the application API, and prints them once. " +
 			"From then on, the node-wide keys are not valid for the tenant's clients, " +
 			"and clients that are already connected under this name are disconnected.",
 		Example: "  hawser tenant add acme\n" +

@@ -44,8 +44,7 @@ func newTenantNATSAdd(p command.Process) *cobra.Command {
 				func(all []tenants.NATSCredential, found int) ([]tenants.NATSCredential, error) {
 					if found >= 0 {
 						return nil, fmt.Errorf("tenant %s already has a NATS credential named %q; "+
-							"choose another name, "+
-							"or remove that credential first", tenant, credential.Name)
+							"choose another name, or remove that credential first", tenant, credential.Name)
 					}
 					return append(all, credential), nil
 				})
@@ -96,9 +95,8 @@ func editNATSCredentials(
 	}
 	all := typedSettings(tenant.Settings).NATS.Credentials // the hashes are placeholders, which the cluster resolves
 	before := len(all)
-	all, err = edit(all, slices.IndexFunc(all, func(c tenants.NATSCredential) bool {
-		return c.Name == cmd.Flags().Arg(1)
-	}))
+	found := slices.IndexFunc(all, func(c tenants.NATSCredential) bool { return c.Name == cmd.Flags().Arg(1) })
+	all, err = edit(all, found)
 	if err != nil {
 		return nil, err
 	}

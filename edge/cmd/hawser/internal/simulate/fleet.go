@@ -233,8 +233,8 @@ func clientsOf(name string) (fleet.Population, error) {
 	}
 	var p fleet.Population
 	if err := json.Unmarshal([]byte(text), &p); err != nil {
-		return p, fmt.Errorf("--clients %s: %w; the file must have the form {\"name\": …, \"kinds\": "+
-			"[…]}, as shown in the \"config\" field of the -o json output", name, err)
+		return p, fmt.Errorf("--clients %s: %w; the file must have the form {\"name\": …, \"kinds\": […]}, "+
+			"as shown in the \"config\" field of the -o json output", name, err)
 	}
 	return p, nil
 }
