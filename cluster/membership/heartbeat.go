@@ -137,7 +137,7 @@ func (m *Member) StartDetector(
 	deps.Self = func() *clusterv1.Heartbeat { return m.heartbeat(figures) }
 	deps.Placement = func() detector.Placement {
 		if m.Group == nil || m.Group.IsReserve() {
-			// Otherwise the heartbeats' cost would grow with the square of the cluster's size.
+			// If every node received the heartbeats, their cost would grow with the square of the cluster's size.
 			return nil
 		}
 		return raftPlacement{m.Group}

@@ -41,7 +41,7 @@ func TestEventStreamLimits(t *testing.T) {
 					t.Errorf("an EventSource: got %s %v %q, want 200 and retry", response.Status, response.Header, body)
 				}
 				if way != overHTTP2 || refusal != admission.RefuseFull {
-					// Otherwise the node has asked the bridge to use a new connection.
+					// In the excluded case, the node has asked the bridge to use a new connection.
 					response, _ := r.fetch(t, "POST", "/ws/demo")
 					if response.StatusCode != refusal.Status || response.Header.Get("Retry-After") == "" {
 						t.Errorf("an SDK: got %s %v, want %d with Retry-After",

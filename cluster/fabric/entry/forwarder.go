@@ -299,7 +299,7 @@ type exporterState struct {
 func (r *Router) checkExport(now time.Time) {
 	s := &r.forwarder
 	before := s.exporting
-	s.exporting = (exporterState{})
+	s.exporting = exporterState{}
 	if len(s.subs) == 0 {
 		return
 	}

@@ -339,8 +339,8 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 	if a.Err != nil && !lacksIndex {
 		r.Failures.Add(1)
 	}
-	isUnanswered := a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout
-	if g.subject == "" && isUnanswered {
+	suggestsStreamFault := a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout
+	if g.subject == "" && suggestsStreamFault {
 		g.stream.ScheduleCheck()
 	}
 	g.done(a)

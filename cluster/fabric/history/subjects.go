@@ -56,8 +56,8 @@ func indirectRoot(prefix string) string { return "_" + prefix + ".store." }
 // so after a tenant has been registered.
 func (s *Stream) IsIndirect() bool {
 	found := s.layout.Load()
-	listensDirectly := found != nil && found.direct
-	listensOnlyOnIntake := s.listensOnIntake() && !listensDirectly
+	isKnownDirect := found != nil && found.direct
+	listensOnlyOnIntake := s.listensOnIntake() && !isKnownDirect
 	return listensOnlyOnIntake || s.separated.Load()
 }
 

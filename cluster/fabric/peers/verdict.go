@@ -247,8 +247,8 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	// The peer may have found the link broken first, and may already have stopped accepting.
 	isLosing := broken && p.hasAccepted
 	p.hasAccepted = p.hasAccepted && !broken
-	isLossDue := !isLosing || !now.Before(p.lossDue)
-	if !p.lossDue.IsZero() && isLossDue {
+	hasWaitEnded := !isLosing || !now.Before(p.lossDue)
+	if !p.lossDue.IsZero() && hasWaitEnded {
 		p.lossDue = time.Time{}
 		t.recordLoss(now)
 		if t.state.Started && t.isOutOfReach(p) {

@@ -76,7 +76,7 @@ func (c *channel) write(now time.Time) error {
 func (c *channel) needsCompaction(now time.Time) bool {
 	long := c.log.isLong(slackBytes)
 	if c.group.stream.BytesUsed() > clientShare {
-		// Otherwise the logs of clients could grow into the share of the backends.
+		// The logs of clients must not grow into the share of the backends.
 		long = c.log.isLong(0) || c.log.exceedsBase()
 	}
 	if now.Before(c.compactFrom) {

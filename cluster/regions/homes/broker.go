@@ -73,9 +73,8 @@ func (s *Service) PublishChannel(tenant string, p *clientv1.Publication, done fu
 	case r == nil:
 		s.fabric.PublishChannel(tenant, p, done)
 	default:
-		r.uplink.call(r,
-			&clusterv1.HomeRequest{Method: methodPublishClient, Tenant: tenant, Channel: p.Channel, Publication: p},
-			withPosition(done))
+		q := &clusterv1.HomeRequest{Method: methodPublishClient, Tenant: tenant, Channel: p.Channel, Publication: p}
+		r.uplink.call(r, q, withPosition(done))
 	}
 }
 

@@ -63,7 +63,7 @@ func (c *Client) Send(p Post, done func(error)) {
 		tenant:  p.Tenant,
 		session: p.Session,
 	}
-	r.requester = (requester{tenant: p.Tenant, user: p.User})
+	r.requester = requester{tenant: p.Tenant, user: p.User}
 	if p.Remote != "" {
 		r.requester = requesterAt(p.Remote)
 	}

@@ -47,8 +47,8 @@ func leavesResultUnknown(err error) bool {
 	e := statusOf(err)
 	isRefusal := strings.HasPrefix(e.Message, "the channel's rule or stream leader is changing") ||
 		strings.HasPrefix(e.Message, "the nodes have different rules")
-	isServerFailure := e.Code == 0 || e.Code >= http.StatusInternalServerError
-	return err != nil && isServerFailure && !isRefusal
+	isInconclusive := e.Code == 0 || e.Code >= http.StatusInternalServerError
+	return err != nil && isInconclusive && !isRefusal
 }
 
 // reportUnverified reports a row that has run although its channel could not rule out a repeat. Such a
