@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"hawser/proto/support/wakeup"
 )
 
 // Opcodes, the FIN bit and the mask bit, RFC 6455 §5.2.
@@ -174,10 +176,7 @@ func (p *peer) add(e event, err error) {
 		p.ended = true
 	}
 	p.mu.Unlock()
-	select {
-	case p.news <- struct{}{}:
-	default:
-	}
+	wakeup.Send(p.news)
 }
 
 // messageReader reads frames from the server and reassembles messages.
