@@ -24,7 +24,7 @@ import (
 
 // trafficClient is one client under traffic. It must receive the numbers 1, 2, 3 and so on.
 type trafficClient struct {
-	last  atomic.Uint64
+	tally Tally
 	fault atomic.Pointer[error] // the first thing that went wrong
 
 	plain        *PlainClient // nil if the client uses the SDK
@@ -34,9 +34,9 @@ type trafficClient struct {
 func (s *trafficClient) fail(err error) { s.fault.CompareAndSwap(nil, &err) }
 
 func (s *trafficClient) receive(data []byte) {
-	got, err := strconv.ParseUint(string(data), 10, 64)
-	if want := s.last.Swap(got) + 1; err != nil || got != want {
-		s.fail(fmt.Errorf("received publication %q, want %d", data, want))
+	s.tally.Record(data)
+	if err := s.tally.Err(); err != nil {
+		s.fail(fmt.Errorf("after publication %q: %w", data, err))
 	}
 }
 
@@ -152,7 +152,8 @@ type UpgradeTarget struct {
 //
 // HAWSER_TEST_UPGRADE_CLIENTS and HAWSER_TEST_UPGRADES set the number of clients and upgrades.
 func UpgradeUnderTraffic(t *testing.T, n UpgradeTarget) (upgrades int) {
-	clients, upgrades := sizeFromEnviron(t, "HAWSER_TEST_UPGRADE_CLIENTS", 200), sizeFromEnviron(t, "HAWSER_TEST_UPGRADES", 3)
+	clients := sizeFromEnviron(t, "HAWSER_TEST_UPGRADE_CLIENTS", 200)
+	upgrades = sizeFromEnviron(t, "HAWSER_TEST_UPGRADES", 3)
 	NeedFiles(t, clients+1100)
 	channels := ChannelNames(max(clients/100, 5))
 	all := make([]*trafficClient, clients)
@@ -189,7 +190,10 @@ func UpgradeUnderTraffic(t *testing.T, n UpgradeTarget) (upgrades int) {
 		}
 		behind := func(i int) bool {
 			s := all[i]
-			return s.last.Load() < want[i%len(want)] || beyond == 0 && s.pongs.Load() != s.pings.Load()
+			if s.tally.Last() < want[i%len(want)] {
+				return true
+			}
+			return beyond == 0 && s.pongs.Load() != s.pings.Load()
 		}
 		next := 0
 		testkit.PollFor(DrainTime, func() bool {
@@ -203,10 +207,12 @@ func UpgradeUnderTraffic(t *testing.T, n UpgradeTarget) (upgrades int) {
 			if err := s.fault.Load(); err != nil {
 				few.Errorf("client %d: %v", i, *err)
 			} else if behind(i) {
-				few.Errorf("client %d has %d of %d publications and %d of %d pongs", i, s.last.Load(), want[i%len(want)], s.pongs.Load(), s.pings.Load())
+				few.Errorf("client %d has %d of %d publications and %d of %d pongs",
+					i, s.tally.Last(), want[i%len(want)], s.pongs.Load(), s.pings.Load())
 			}
 		}
-		if few.Done(); t.Failed() {
+		few.Done()
+		if t.Failed() {
 			t.FailNow()
 		}
 	}
