@@ -4,9 +4,9 @@
 //
 // # Main types
 //
-//   - Process is a running hawser. The binary is built once per test run. It uses the race
-//     detector if the test binary does, except in load tests. The log and exit code of each
-//     Process are checked when the test ends.
+//   - Process is one run of a testbed.Node. The testbed starts, awaits, measures and stops it,
+//     while the harness checks its log and exit code when the test ends. The binary is built
+//     once per test run. It uses the race detector if the test binary does, except in load tests.
 //   - Cluster is a group of nodes named n1, n2 and so on, behind a load balancer.
 //     Each node has its own loopback address.
 //   - Machines is a three-node cluster in separate network namespaces, which can be
