@@ -173,9 +173,9 @@ func TestBroken(t *testing.T) {
 func breakMetrics(node *harness.Process) (all map[string]float64) {
 	all = node.Metrics()
 	maps.DeleteFunc(all, func(name string, value float64) bool {
-		return value == 0 ||
-			!strings.Contains(name, "_breaks_") && !strings.Contains(name, "_unexplained_") &&
-				!strings.Contains(name, "_ended_")
+		isRelevant := strings.Contains(name, "_breaks_") || strings.Contains(name, "_unexplained_") ||
+			strings.Contains(name, "_ended_")
+		return value == 0 || !isRelevant
 	})
 	return all
 }

@@ -74,7 +74,8 @@ func awaitAccounts(c *harness.Cluster, limit time.Duration, open int) *api.Audit
 	var last *api.Audit
 	if !testkit.PollFor(limit, func() bool {
 		last = auditAccounts(c)
-		return last.Exact && last.Opened == last.Closed+last.Open && (open < 0 || last.Open == uint64(open))
+		hasWantedOpen := open < 0 || last.Open == uint64(open)
+		return last.Exact && last.Opened == last.Closed+last.Open && hasWantedOpen
 	}) {
 		c.T.Fatalf("the accounts do not add up %v after the kill (want %d open): %+v", limit, open, last)
 	}

@@ -76,7 +76,7 @@ var linear = (&porcupine.NondeterministicModel{
 func (r register) step(q question, a outcome) []any {
 	switch {
 	case q.verb == reads:
-		if r.value != a.value || r.known && r.index != a.index || !r.known && r.index > a.index {
+		if r.value != a.value || !r.mayHaveIndex(a.index) {
 			return nil
 		}
 		return []any{register{a.value, a.index, true}}
@@ -88,10 +88,18 @@ func (r register) step(q question, a outcome) []any {
 			return nil
 		}
 		return []any{r}
-	case q.verb == swaps && (r.known && r.index != q.match || !r.known && r.index > q.match):
+	case q.verb == swaps && !r.mayHaveIndex(q.match):
 		return nil
 	}
 	return r.written(q.value, a.index)
+}
+
+// mayHaveIndex reports whether the register can be at index. An unknown index has only a lower bound.
+func (r register) mayHaveIndex(index uint64) bool {
+	if r.known {
+		return r.index == index
+	}
+	return r.index <= index
 }
 
 // written returns the possible states after a successful write. A write that does not

@@ -261,7 +261,8 @@ func TestHalfOpen(t *testing.T) {
 		if err != nil {
 			t.Fatalf("read: %v, want a close frame", err)
 		}
-		if r.Disconnect != nil && (r.Disconnect.Code != int(cause.PongTimeout) || !r.Disconnect.Reconnect) {
+		isExpected := r.Disconnect != nil && r.Disconnect.Code == int(cause.PongTimeout) && r.Disconnect.Reconnect
+		if r.Disconnect != nil && !isExpected {
 			t.Errorf("got %s, want %d with reconnect", r.Text, cause.PongTimeout)
 		}
 		if code != 0 {

@@ -203,7 +203,8 @@ func loseLeaderMidCommand(t *testing.T, c *harness.Cluster) {
 	key := adminclient.IdempotencyKey(fmt.Sprintf("mid-%s", leader.ID))
 	_, err = others[0].AdminClient().SetWeight(testkit.Context(t), "n1", 70, key)
 	var refused *api.Error
-	if err != nil && (!errors.As(err, &refused) || !refused.Temporary) {
+	isTemporary := errors.As(err, &refused) && refused.Temporary
+	if err != nil && !isTemporary {
 		t.Errorf("got %v; want a temporary error, or the answer of the next leader", err)
 	}
 	t.Logf("the first try got %v", err)

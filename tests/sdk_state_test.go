@@ -238,7 +238,8 @@ func sdkAnswerStory(r sdkRig) {
 		r.must(nil, say(channel, text))
 		r.must(nil, say(channel, text)) // a repeated call is harmless
 		var rejected *app.Error
-		if err := say(channel, "Other"); !errors.As(err, &rejected) || rejected.Code != 409 && rejected.Code != 410 {
+		isConflict := func() bool { return rejected.Code == 409 || rejected.Code == 410 }
+		if err := say(channel, "Other"); !errors.As(err, &rejected) || !isConflict() {
 			t.Errorf("different text: got %v, want code 409 or 410", err)
 		}
 		r.awaitText(r.watch(reader, channel), text, client.StatusDone)
@@ -394,7 +395,8 @@ func TestGoSDKMoveInMidStream(t *testing.T) {
 			seen := ""
 			for change, err := range state.Changes(ctx) {
 				e, written := change.Entries["text"]
-				if err != nil || len(change.Deleted) > 0 || written && !strings.HasPrefix(e.Text(), seen) {
+				isRewritten := written && !strings.HasPrefix(e.Text(), seen)
+				if err != nil || len(change.Deleted) > 0 || isRewritten {
 					t.Errorf("got %+v and error %v after %q", change, err, seen)
 					return
 				}

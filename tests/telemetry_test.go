@@ -72,9 +72,9 @@ func (c *collector) span(t *testing.T, name, text string) *otlpv1.Span {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		i := slices.IndexFunc(c.spans, func(s *otlpv1.Span) bool {
-			return s.Name == name &&
-				(text == "" ||
-					string(s.ParentSpanId) == string(above.Span[:]) && string(s.TraceId) == string(above.Trace[:]))
+			isChild := string(s.ParentSpanId) == string(above.Span[:]) && string(s.TraceId) == string(above.Trace[:])
+			matchesParent := text == "" || isChild
+			return s.Name == name && matchesParent
 		})
 		if i >= 0 {
 			found = c.spans[i]
@@ -94,8 +94,12 @@ func TestTelemetry(t *testing.T) {
 		Environ: []string{endpoint, "OTEL_BSP_SCHEDULE_DELAY=10", "OTEL_METRIC_EXPORT_INTERVAL=100"},
 	})
 	nc := harness.ConnectApp(t, h.NATS)
-	const connected, application, published, asked = "00-0af7651916cd43dd8448eb211c80319c-000000000000000a-01", "00-0af7651916cd43dd8448eb211c80319c-000000000000000b-01",
-		"00-0af7651916cd43dd8448eb211c80319c-000000000000000c-01", "00-0af7651916cd43dd8448eb211c80319c-000000000000000d-01"
+	const (
+		connected   = "00-0af7651916cd43dd8448eb211c80319c-000000000000000a-01"
+		application = "00-0af7651916cd43dd8448eb211c80319c-000000000000000b-01"
+		published   = "00-0af7651916cd43dd8448eb211c80319c-000000000000000c-01"
+		asked       = "00-0af7651916cd43dd8448eb211c80319c-000000000000000d-01"
+	)
 
 	client, _ := harness.ConnectRaw(t, h, "", "Traceparent: "+connected)
 	client.Subscribe("read.news")

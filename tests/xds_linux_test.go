@@ -60,7 +60,10 @@ func (c *xdsClient) exchange() (answer *xdsv1.DiscoveryResponse) {
 	testkit.Poll(func() bool {
 		_ = c.stream.Send(c.next) // Receive returns the cause of a failure
 		answer, err = c.stream.Receive()
-		if err == nil || c.next.GetResponseNonce() != "" && connect.CodeOf(err) != connect.CodeUnavailable {
+		if err == nil {
+			return true
+		}
+		if c.next.GetResponseNonce() != "" && connect.CodeOf(err) != connect.CodeUnavailable {
 			return true
 		}
 		c.open()

@@ -105,7 +105,9 @@ func startAppend(c *cell, k credential) (finish func()) {
 		io.WriteString(parts, "forbidden")
 		parts.Close()
 		sending.Wait()
-		if got := state(); status != 0 && status != http.StatusUnauthorized || strings.Contains(got, "forbidden") {
+		got := state()
+		isWrongStatus := status != 0 && status != http.StatusUnauthorized
+		if isWrongStatus || strings.Contains(got, "forbidden") {
 			c.t.Errorf("the open append ended with status %d and the state %s, want 401 and only the first part",
 				status, got)
 		}

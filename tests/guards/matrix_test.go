@@ -293,7 +293,8 @@ func TestMatrix(t *testing.T) {
 	for _, r := range rounds {
 		t.Run(r.name, func(t *testing.T) {
 			upgrades := r.entrances[0].upgraded
-			if upgrades && (runtime.GOOS != "linux" || testkit.RaceEnabled) {
+			canUpgrade := runtime.GOOS == "linux" && !testkit.RaceEnabled
+			if upgrades && !canUpgrade {
 				t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race " +
 					"detector can miss")
 			}

@@ -93,7 +93,9 @@ func (s *site) restartBatch(isAbsent func(*clusterv1.Node) bool, flags ...string
 	overlapped := false
 	supervise := func() {
 		view := s.Nodes[0].MustView()
-		overlapped = overlapped || isAbsent(view.Node("n4")) && isAbsent(view.Node("n5"))
+		if !overlapped {
+			overlapped = isAbsent(view.Node("n4")) && isAbsent(view.Node("n5"))
+		}
 		for _, n := range s.Nodes[3:] {
 			if n.Gone() {
 				if code := n.Exit(); code != 75 {

@@ -142,7 +142,10 @@ func TestEventStreams(t *testing.T) {
 				w.Header().Set("Content-Type", "application/json")
 				if strings.Contains(string(body), "app.retried") && upgraded.Err() == nil {
 					io.WriteString(w, `{"error":{"code":503,"message":"later","temporary":true}}`)
-				} else if <-upgraded.Done(); strings.Contains(string(body), "app.refused") {
+					return
+				}
+				<-upgraded.Done()
+				if strings.Contains(string(body), "app.refused") {
 					io.WriteString(w, `{"error":{"code":403,"message":"never"}}`)
 				} else {
 					io.WriteString(w, `{}`)

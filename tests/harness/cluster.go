@@ -33,8 +33,7 @@ channels:
 var EvictionErrors = []string{
 	"cluster event",
 	"evicted while running; the node keeps its connections and registers again",
-	"other nodes recorded this node's connections as lost; " +
-		"the journal will be corrected after this node rejoins the cluster",
+	"other nodes recorded this node's connections as lost; the journal will be corrected after this node rejoins the cluster",
 }
 
 // FrontAddress is the placeholder address of a cluster's load balancer.
@@ -178,8 +177,8 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 func (c *Cluster) Serve(n *Node) {
 	c.T.Helper()
 	n.AwaitServing()
+	// A single embedded NATS server cannot serve JetStream until the other servers join.
 	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil {
-		// A single embedded NATS server cannot serve JetStream until the other servers join.
 		n.awaitReady()
 	}
 	n.Up = true
@@ -316,10 +315,11 @@ func (c *Cluster) AwaitRing() {
 	c.T.Helper()
 	for _, n := range c.Live() {
 		var err error
-		if !testkit.Poll(func() bool {
+		hasRing := func() bool {
 			err = testbed.CheckRing(c.T.Context(), n.AdminClient(), IDs(c.Live()))
 			return err == nil
-		}) {
+		}
+		if !testkit.Poll(hasRing) {
 			c.T.Fatalf("%s: %v", n.ID, err)
 		}
 	}

@@ -36,11 +36,10 @@ type Setup struct {
 	Environ []string // extra environment variables, as NAME=value
 	DataDir string   // the node's data directory; the default is a new temporary directory
 	Plain   bool     // if true, run the hawser binary built without the race detector
-	// If this or Plain is true, edge.ebpf keeps its default; otherwise eBPF is off for a faster startup.
-	Kernel bool
-	Binary string   // path of the hawser binary to run; the default is the binary under test
-	Errors []string // ERROR log messages that the test expects
-	name   string   // identifies the node in failure messages
+	Kernel  bool     // if this or Plain is true, edge.ebpf keeps its default; otherwise it is off to start faster
+	Binary  string   // path of the hawser binary to run; the default is the binary under test
+	Errors  []string // ERROR log messages that the test expects
+	name    string   // identifies the node in failure messages
 }
 
 // Process is a running hawser command. It adapts one run of a testbed.Node to a test.
@@ -294,14 +293,15 @@ func ClosedBy(name string) string { return `hawser_actors_closed_total{cause="` 
 func (h *Process) CheckAccounts() {
 	h.T.Helper()
 	var opened, closed, up float64
-	if !testkit.Poll(func() bool {
-		// A scrape does not read the three metrics at the same instant, and clients may still be moving.
+	isBalanced := func() bool {
 		all := testbed.Metrics(h.Metrics())
 		opened = all["hawser_actors_opened_total"]
 		closed = all.Sum("hawser_actors_closed_total")
 		up = all["hawser_actors_connections"]
 		return opened == closed+up
-	}) {
+	}
+	// A scrape does not read the three metrics at the same instant, and clients may still be moving.
+	if !testkit.Poll(isBalanced) {
 		h.T.Errorf("opened %v connections, want the sum of %v closed and %v connected", opened, closed, up)
 	}
 }
@@ -383,6 +383,7 @@ func (j *Log) Complaints(allowed []string) (all []string) {
 		var fields map[string]any
 		isJSON := json.Unmarshal([]byte(line), &fields) == nil
 		message, _ := fields["msg"].(string)
+		isCrash := strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:")
 		switch {
 		case !isJSON && strings.Contains(line, "DATA RACE"):
 			// The report may be older than the part that String returns.
@@ -390,7 +391,7 @@ func (j *Log) Complaints(allowed []string) (all []string) {
 			all = append(all, report)
 		case isJSON && fields["level"] == "ERROR" && !slices.Contains(allowed, message):
 			all = append(all, line)
-		case !isJSON && (strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:")):
+		case !isJSON && isCrash:
 			all = append(all, line)
 		}
 	}
@@ -404,7 +405,8 @@ func (h *Process) WantCleanLog(what string) {
 	for _, line := range h.Log.lines() {
 		var fields struct{ Level string }
 		err := json.Unmarshal([]byte(line), &fields)
-		if line != "" && (err != nil || fields.Level == "WARN" || fields.Level == "ERROR") {
+		isComplaint := err != nil || fields.Level == "WARN" || fields.Level == "ERROR"
+		if line != "" && isComplaint {
 			h.T.Errorf("%s: want no warnings or errors in the log, got %s", what, line)
 		}
 	}

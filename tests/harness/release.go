@@ -19,7 +19,7 @@ type Release struct {
 	HasBackend bool
 
 	isPrevious bool
-	// Return the source directory and the binary's path; each is created on first use.
+	// tree and binary return the source directory and the binary's path; each is created on first use.
 	tree, binary func() (string, error)
 }
 

@@ -27,15 +27,14 @@ type SDKApp struct {
 	Input   io.WriteCloser // the program's stdin; it starts publishing when it reads the first byte and stops at EOF
 	log     bytes.Buffer
 
-	mu   sync.Mutex
-	rest []byte // guarded by mu; incomplete line of output
-	// Guarded by mu; each client's session ID, set once it has subscribed to all channels.
-	Sessions [2]string
-	received [2]map[string]*ledger.Sequence // guarded by mu; messages that each client received, keyed by channel
-	troubles []string                       // guarded by mu; problems that the program reported
-	refused  []uint64                       // guarded by mu; numbers of the messages that could not be published
-	// Guarded by mu; number of the last message published, or 0 until Input is closed.
-	last uint64
+	mu sync.Mutex
+	// Guarded by mu.
+	rest     []byte                         // incomplete line of output
+	Sessions [2]string                      // each client's session ID, set once it has subscribed to all channels
+	received [2]map[string]*ledger.Sequence // messages that each client received, keyed by channel
+	troubles []string                       // problems that the program reported
+	refused  []uint64                       // numbers of the messages that could not be published
+	last     uint64                         // number of the last message published, or 0 until Input is closed
 }
 
 // sdkReport is one line of an SDKApp's output.
@@ -104,8 +103,8 @@ func (a *SDKApp) Write(p []byte) (int, error) {
 func (a *SDKApp) recordReport(r sdkReport) {
 	switch {
 	case r.Trouble != "":
-		a.troubles = append(a.troubles,
-			fmt.Sprintf("%s client %d: %s", time.Now().Format("15:04:05.000"), r.Client, r.Trouble))
+		now := time.Now().Format("15:04:05.000")
+		a.troubles = append(a.troubles, fmt.Sprintf("%s client %d: %s", now, r.Client, r.Trouble))
 	case r.Session != "":
 		a.Sessions[r.Client] = r.Session
 	case r.Refused > 0:

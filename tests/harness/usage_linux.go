@@ -41,8 +41,8 @@ func (h *Process) AwaitFootprint(want Footprint) {
 	}) {
 		h.T.Errorf("after all clients closed: %d goroutines and %d descriptors, want at most %d and %d; "+
 			"descriptors before: %q; after: %q",
-			got.goroutines, len(got.fds), want.goroutines, len(want.fds), h.describeSockets(want.fds),
-			h.describeSockets(got.fds))
+			got.goroutines, len(got.fds), want.goroutines, len(want.fds),
+			h.describeSockets(want.fds), h.describeSockets(got.fds))
 	}
 }
 

@@ -107,7 +107,8 @@ func auditBlocks(all []codeBlock, entries []entry) (treatments map[int]treatment
 	for _, e := range entries {
 		for _, marker := range e.markers {
 			found := selectBlocks(all, marker)
-			if len(found) == 0 || len(found) > 1 && !e.many {
+			isAmbiguous := len(found) > 1 && !e.many
+			if len(found) == 0 || isAmbiguous {
 				problems = append(problems, fmt.Sprintf("%d code blocks contain %q, want 1", len(found), marker))
 			}
 			for _, b := range found {

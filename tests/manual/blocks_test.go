@@ -36,7 +36,10 @@ func parseBlocks(text string) (all []codeBlock) {
 				indent, fence = m[1], m[2]
 				all = append(all, codeBlock{line: i + 1, language: m[3]})
 			}
-		} else if line = strings.TrimPrefix(line, indent); strings.TrimSpace(line) == fence {
+			continue
+		}
+		line = strings.TrimPrefix(line, indent)
+		if strings.TrimSpace(line) == fence {
 			fence = ""
 		} else {
 			all[len(all)-1].code += line + "\n"

@@ -396,7 +396,8 @@ func adminOf(t *testing.T, n *harness.Process) *adminclient.Client {
 func runAdmin(t *testing.T, n *harness.Process, args ...string) string {
 	t.Helper()
 	stdout, stderr, code := harness.Run(t, nil, append(args, "--admin", "http://"+n.Admin)...)
-	if code != 0 || args[0] == "restore" && strings.Contains(stdout, "not ready") {
+	isIncomplete := args[0] == "restore" && strings.Contains(stdout, "not ready")
+	if code != 0 || isIncomplete {
 		t.Fatalf("hawser %s: exit code %d\n%s%s\n%s", strings.Join(args, " "), code, stdout, stderr, n.Log)
 	}
 	return stdout
@@ -455,9 +456,15 @@ func awaitRestoredReplicas(t *testing.T, n *harness.Process, want int) {
 	testkit.Within(t, 3*testkit.Patience, "the streams have their replicas", func() bool {
 		all := listStreams(t.Context(), js)
 		for _, info := range all {
-			if c := info.Cluster; info.Config.Replicas != want || want > 1 &&
-				(c.Leader == "" || len(c.Replicas) != want-1 ||
-					slices.ContainsFunc(c.Replicas, func(r *jetstream.PeerInfo) bool { return !r.Current })) {
+			if info.Config.Replicas != want {
+				return false
+			}
+			if want <= 1 {
+				continue
+			}
+			c := info.Cluster
+			isBehind := func(r *jetstream.PeerInfo) bool { return !r.Current }
+			if c.Leader == "" || len(c.Replicas) != want-1 || slices.ContainsFunc(c.Replicas, isBehind) {
 				return false
 			}
 		}

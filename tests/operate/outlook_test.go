@@ -314,7 +314,8 @@ func (c *watchedCluster) tripleCloses() {
 	elections := func() int { return strings.Count(leader.Log.String(), "no Raft leader") }
 	before := elections()
 	if !c.watch(7*time.Minute, func() bool {
-		return (!isMissing("end") || elections() > before) && c.Leader().Metric(closesMetric) == 0
+		mayHaveEnded := !isMissing("end") || elections() > before
+		return mayHaveEnded && c.Leader().Metric(closesMetric) == 0
 	}) {
 		t.Fatal("the anomaly did not end")
 	}

@@ -241,7 +241,9 @@ func (f *orderFeed) check(nodes []*harness.Node) {
 			last, wasTold := 0, false
 			for _, number := range f.received[n.ID] {
 				isSkipped := func(x int) bool { return last < x && x < number }
-				if number != 0 && (number == last || !wasTold && slices.ContainsFunc(f.confirmed, isSkipped)) {
+				isRepeat := number != 0 && number == last
+				isSilentGap := number != 0 && !wasTold && slices.ContainsFunc(f.confirmed, isSkipped)
+				if isRepeat || isSilentGap {
 					f.t.Errorf("the subscriber on %s received order %d after %d without a notice", n.ID, number, last)
 				}
 				last, wasTold = max(last, number), number == 0

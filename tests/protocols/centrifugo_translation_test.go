@@ -33,10 +33,13 @@ func TestCentrifugoTranslationOnCentrifugo(t *testing.T) {
 				} {
 					command := fmt.Sprintf(`{"id":2,%q:{"channel":%q,"token":%q,"data":1}}`, name, channel, token)
 					want, got := theirs.succeeds(command), ours.succeeds(command)
-					if got != want && (got || isSubscriber || name == "publish" || name == "subscribe") {
+					mustAgree := got || isSubscriber || name == "publish" || name == "subscribe"
+					if got != want && mustAgree {
 						t.Errorf("user %q, %s: success is %v, but %v on Centrifugo", user, command, got, want)
 					}
-					isSubscriber = isSubscriber || name == "subscribe" && got
+					if name == "subscribe" && got {
+						isSubscriber = true
+					}
 					counts[fmt.Sprintf("Centrifugo %v, hawser %v", want, got)]++
 				}
 				theirs.Close()

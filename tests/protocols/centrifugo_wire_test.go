@@ -79,7 +79,8 @@ func (s cfSocket) want(patterns ...string) (last string) {
 	s.t.Helper()
 	for _, pattern := range patterns {
 		got, err := s.Expect(pattern, func(message string) bool {
-			return message == "{}" || s.skipsPresence && presencePush.MatchString(message)
+			isSkippedPush := s.skipsPresence && presencePush.MatchString(message)
+			return message == "{}" || isSkippedPush
 		})
 		if err != nil {
 			s.t.Fatal(err)

@@ -110,7 +110,8 @@ func TestFindViolations(t *testing.T) {
 			findViolations(map[string][]receipt{"home": test.home, "away": test.away}, [][]string{{"a", "b", "d"}}),
 			"; ",
 		)
-		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
+		isFalseAlarm := test.want == "" && got != ""
+		if !strings.Contains(got, test.want) || isFalseAlarm {
 			t.Errorf("home %v, away %v: got %q, want %q", test.home, test.away, got, test.want)
 		}
 	}

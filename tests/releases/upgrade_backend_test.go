@@ -77,7 +77,10 @@ func (b *siteBackend) startPublishing() {
 		defer pace.Stop()
 		// Each number is retried on the next node with the same idempotency key until it is
 		// acknowledged.
-		for node, acknowledged := 0, true; t.Context().Err() == nil && (ctx.Err() == nil || !acknowledged); node++ {
+		for node, acknowledged := 0, true; t.Context().Err() == nil; node++ {
+			if ctx.Err() != nil && acknowledged {
+				break
+			}
 			n := b.published.Load() + 1
 			_, acknowledged = b.call(node, "publish",
 				fmt.Sprintf(`{"channel":%q,"data":%d,"idempotency_key":"n.%d"}`, httpRoom, n, n))

@@ -162,7 +162,8 @@ func (s *site) await(nodes ...*machine) {
 		})
 		testkit.Within(s.t, harness.DrainTime, n.id+" is active", func() bool {
 			got, err := s.client().Node(s.t.Context(), n.id)
-			return n.Gone() || err == nil && got.State == "active"
+			isActive := err == nil && got.State == "active"
+			return n.Gone() || isActive
 		})
 		if n.Gone() {
 			s.t.Fatalf("%s ended with %d", n.id, n.Exit())

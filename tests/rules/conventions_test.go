@@ -38,7 +38,8 @@ func TestLeakChecks(t *testing.T) {
 		if f.test {
 			tested[f.dir] = true
 			f.visitUses(func(pkg, name string) {
-				if name == "Run" && pkg == module+"/tests/testkit" || name == "RunTests" {
+				isTestkitRun := name == "Run" && pkg == module+"/tests/testkit"
+				if isTestkitRun || name == "RunTests" {
 					checked[f.dir] = true
 				}
 			})

@@ -23,8 +23,8 @@ func brokenRule(from, to string) string {
 		}
 	case within(from, sealedGroups...):
 		group := sealedGroups[slices.IndexFunc(sealedGroups, func(g string) bool { return within(from, g) })]
-		if !within(to, "proto", "actors", "edge/frame", group) &&
-			(group != "edge/transport" || to != "edge/protocols") {
+		isTransportToProtocols := group == "edge/transport" && to == "edge/protocols"
+		if !within(to, "proto", "actors", "edge/frame", group) && !isTransportToProtocols {
 			return "rule 2: transport, auth, backend and balancer import only actors, frame and proto; " +
 				"transport also imports protocols"
 		}
@@ -43,7 +43,8 @@ func brokenRule(from, to string) string {
 		if within(to, "actors", "cluster") && !within(from, "edge/sessions", "edge/observe", "edge/node") {
 			return "rule 4: only sessions, observe and node may import both actors and cluster"
 		}
-		if within(to, "sim", "edge/cmd") || within(to, "edge/node") && !within(from, "edge/node") {
+		entersNode := within(to, "edge/node") && !within(from, "edge/node")
+		if within(to, "sim", "edge/cmd") || entersNode {
 			return "rule 5: in edge, only cmd imports node or sim"
 		}
 	case top == "edge":

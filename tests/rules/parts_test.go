@@ -19,7 +19,8 @@ type ciCall struct {
 func (c ciCall) covers(dir string) bool {
 	return slices.ContainsFunc(c.words, func(word string) bool {
 		root, below := strings.CutSuffix(word, "/...")
-		return word == "./"+dir || below && within("./"+dir, root)
+		matchesWildcard := below && within("./"+dir, root)
+		return word == "./"+dir || matchesWildcard
 	})
 }
 
@@ -73,8 +74,8 @@ func TestEverySlowTestHasAPart(t *testing.T) {
 				}
 				switches := switchesOf(function, f, files)
 				enables := func(c ciCall) bool {
-					return c.covers(dir) && (c.run == nil || c.run.MatchString(name)) &&
-						slices.ContainsFunc(switches, c.sets)
+					selectsTest := c.run == nil || c.run.MatchString(name)
+					return c.covers(dir) && selectsTest && slices.ContainsFunc(switches, c.sets)
 				}
 				if len(switches) > 0 && !slices.ContainsFunc(calls, enables) {
 					t.Errorf("%s: %s can be skipped without %q, which no part in .ci/parts sets for it",

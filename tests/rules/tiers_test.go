@@ -79,7 +79,8 @@ func TestPlainTierIsIndependent(t *testing.T) {
 }
 
 func isTest(name string) bool {
-	return (strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz")) && name != "TestMain"
+	hasPrefix := strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz")
+	return hasPrefix && name != "TestMain"
 }
 
 func TestDependencesOf(t *testing.T) {
@@ -116,8 +117,9 @@ func dependencesOf(test *ast.FuncDecl, in *sourceFile, files []*sourceFile) []st
 			inRealTime = append(inRealTime, "has an upper limit in real time")
 		}
 		f.visitUsesIn(function, func(pkg, name string) {
-			startsProgram := pkg == "os/exec" || pkg == testkitPath && name == "Program" ||
-				pkg == module+"/tests/harness" && strings.HasPrefix(name, "Start")
+			buildsProgram := pkg == testkitPath && name == "Program"
+			startsFixture := pkg == module+"/tests/harness" && strings.HasPrefix(name, "Start")
+			startsProgram := pkg == "os/exec" || buildsProgram || startsFixture
 			switch {
 			case pkg == testkitPath && name == "Bubble":
 				virtual = true
@@ -181,7 +183,9 @@ func limitsElapsedTime(function *ast.FuncDecl) (found bool) {
 				elapsed[name.Name] = true
 			}
 		case *ast.BinaryExpr:
-			found = found || (n.Op == token.GTR || n.Op == token.GEQ) && isElapsed(n.X)
+			if n.Op == token.GTR || n.Op == token.GEQ {
+				found = found || isElapsed(n.X)
+			}
 		}
 		return true
 	})

@@ -62,8 +62,8 @@ func keepBinary(dir, path string, args []string) error {
 		return err
 	}
 	b := binary{Path: filepath.Join(own, filepath.Base(path)), Dir: packageDir, Args: args}
+	// Unlike os.Rename, mv works across file systems.
 	if output, err := exec.Command("mv", path, b.Path).CombinedOutput(); err != nil {
-		// Unlike os.Rename, mv works across file systems.
 		return fmt.Errorf("%w: %s", err, output)
 	}
 	list, err := os.OpenFile(filepath.Join(dir, listFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)

@@ -116,6 +116,6 @@ func withMessagesLast(output string) string {
 // can crash or race while a test that then passes is the current one.
 func (t *test) showsFailure() bool {
 	text := t.output.String()
-	return t.result == "fail" || t.result == "" || strings.Contains(text, "DATA RACE") ||
-		strings.Contains(text, "\ngoroutine ")
+	return t.result == "fail" || t.result == "" ||
+		strings.Contains(text, "DATA RACE") || strings.Contains(text, "\ngoroutine ")
 }

@@ -27,7 +27,8 @@ func TestCombinations(t *testing.T) {
 			defer testkit.CountNodes(t, cfg.InitialNodes()+1)() // a second region has one node
 			t.Log(cfg.Describe())
 			r, err := soak.Run(t.Context(), cfg)
-			if err == nil && (!r.OK() || r.Received() == 0) {
+			passed := err == nil && r.OK() && r.Received() != 0
+			if err == nil && !passed {
 				err = fmt.Errorf("%d deliveries with the violations %q", r.Received(), r.Violations)
 			}
 			if err != nil {

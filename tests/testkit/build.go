@@ -48,8 +48,8 @@ func (p Program) Build(path string) error {
 	defer os.RemoveAll(work)
 	// "go version FILE" prints "FILE: VERSION", which reveals the executable without another tool. A new
 	// executable is in the go command's temporary directory, which -work keeps.
-	command := exec.Command("go",
-		slices.Concat([]string{"run", "-work", "-exec=go version"}, p.Flags, []string{p.Main})...)
+	args := slices.Concat([]string{"run", "-work", "-exec=go version"}, p.Flags, []string{p.Main})
+	command := exec.Command("go", args...)
 	command.Dir = dir
 	command.Env = append(append(command.Environ(), p.Environ...), "GOTMPDIR="+work)
 	var messages bytes.Buffer

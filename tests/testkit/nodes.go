@@ -153,8 +153,11 @@ func (l *limiter) admit(t testing.TB, n int, force bool) (bool, error) {
 	}
 	defer held.Close()
 	taken, err := l.taken()
-	if err != nil || taken+n > l.limit && !force {
+	if err != nil {
 		return false, err
+	}
+	if taken+n > l.limit && !force {
+		return false, nil
 	}
 	file, err := os.CreateTemp(l.dir, l.run+"-*.share")
 	if err != nil {

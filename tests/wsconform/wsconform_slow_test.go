@@ -23,7 +23,8 @@ func TestGuardedGWSBig(t *testing.T) {
 	s := serve(t, limits, guarded)
 	suite := wsconform.Suite{Dial: s.dial, Limits: limits}
 	for _, c := range wsconform.Cases() {
-		if c.Skip == "" && (strings.HasPrefix(c.ID, "9.") || strings.HasPrefix(c.ID, "10.")) {
+		testsLimits := strings.HasPrefix(c.ID, "9.") || strings.HasPrefix(c.ID, "10.")
+		if c.Skip == "" && testsLimits {
 			if r := suite.Play(c); r.Behaviour != wsconform.OK {
 				t.Errorf("%s: %s: %s: %s", c.ID, c.What, r.Behaviour, r.Reason)
 			}

@@ -141,7 +141,8 @@ func (c *comparison) compareReplies(s *step) (first object, unexplained []string
 	if s.method == "subscribe" && got[0].at("subscribe").has("recovered") && hasDiverged {
 		c.checkRecovery(s)
 	}
-	if s.client != nil && (hasEnded || hasDiverged) {
+	mustDrop := hasEnded || hasDiverged
+	if s.client != nil && mustDrop {
 		c.drop(s.client)
 		c.forgetPositions(func(key string) bool {
 			return hasDiverged && strings.HasPrefix(key, positionKey(s.client.slot, ""))
@@ -249,8 +250,9 @@ func (c *comparison) comparePushes(s *step) (unexplained []string) {
 func (c *client) countChanges(pushes []object) (n int) {
 	for _, push := range pushes {
 		isSubscribed := c.channels[fmt.Sprint(push["channel"])]
-		isRepeat := push["subscribe"] != nil && isSubscribed || push["unsubscribe"] != nil && !isSubscribed
-		if !isRepeat {
+		repeatsSubscribe := push["subscribe"] != nil && isSubscribed
+		repeatsUnsubscribe := push["unsubscribe"] != nil && !isSubscribed
+		if !repeatsSubscribe && !repeatsUnsubscribe {
 			n++
 		}
 	}
@@ -272,7 +274,8 @@ func (c *comparison) matchEvents(cl *client) bool {
 		isSubject := func(other *client) bool { return other != cl && strings.Contains(text, `"`+other.name+`"`) }
 		channel := fmt.Sprint(e["channel"])
 		n := c.config.namespaceOf(channel)
-		isOffered := !cl.byAPI[channel] && (n.has("presence") || n.has("force_push_join_leave"))
+		hasEvents := n.has("presence") || n.has("force_push_join_leave")
+		isOffered := !cl.byAPI[channel] && hasEvents
 		return !isOffered || !slices.ContainsFunc(c.clients, isSubject)
 	})
 	return len(theirs.events) == 0

@@ -149,5 +149,7 @@ func historySize(namespace object) int {
 // letsSubscriberRead reports whether a namespace lets a subscriber read "history" or "presence".
 func letsSubscriberRead(namespace object, what, user string) bool {
 	allows := func(who string) bool { return namespace.has("allow_" + what + "_for_" + who) }
-	return (allows("client") || allows("subscriber")) && (user != "" || allows("anonymous"))
+	allowsRole := allows("client") || allows("subscriber")
+	allowsUser := user != "" || allows("anonymous")
+	return allowsRole && allowsUser
 }

@@ -27,8 +27,11 @@ var differences = []accepted{
 		reason: "The channels of a rule share one stream.",
 		matches: func(d difference) bool {
 			isPublication := d.at(`(pub|publications\.\d+)\.offset$`)
-			return d.at(`\.(offset|epoch)$`) && (!isPublication || d.want != "" && d.got != "") ||
-				d.at(`connect\.version$`) || d.at(`^proxy.*body\.client$`) && d.is("connect") && d.got != ""
+			isInBoth := d.want != "" && d.got != ""
+			mayDiffer := !isPublication || isInBoth
+			isPosition := d.at(`\.(offset|epoch)$`) && mayDiffer
+			isClientID := d.at(`^proxy.*body\.client$`) && d.is("connect") && d.got != ""
+			return isPosition || d.at(`connect\.version$`) || isClientID
 		},
 	},
 	{
@@ -115,9 +118,10 @@ var differences = []accepted{
 			"Without such a service, the RPC fails with 107 or 108 instead of 104.",
 		reason: "A backend can move from proxies to services one method at a time.",
 		matches: func(d difference) bool {
-			isUnserved := d.want == "error 104" && d.got == "error 108" ||
-				d.at(`temporary$`) && d.sibling("code") == "108"
-			return d.is("rpc") && isUnserved
+			if d.want == "error 104" && d.got == "error 108" {
+				return d.is("rpc")
+			}
+			return d.is("rpc") && d.at(`temporary$`) && d.sibling("code") == "108"
 		},
 	},
 	{
@@ -134,8 +138,10 @@ var differences = []accepted{
 			"It is recoverable whenever its namespace permits recovery, even if the client has not asked for it.",
 		reason: "hawser tracks the position of every such subscription.",
 		matches: func(d difference) bool {
-			return d.at(`\.positioned$`) && d.got == "true" ||
-				d.at(`\.(recoverable|was_recovering)$`) && d.got == "true" && d.mayRecover()
+			if d.at(`\.positioned$`) && d.got == "true" {
+				return true
+			}
+			return d.at(`\.(recoverable|was_recovering)$`) && d.got == "true" && d.mayRecover()
 		},
 	},
 	{
@@ -194,8 +200,13 @@ var differences = []accepted{
 		matches: func(d difference) bool {
 			n := d.namespace()
 			isForced := n.has("join_leave") && n.has("force_push_join_leave")
-			return d.is("event") &&
-				(isForced || n.has("presence") && letsSubscriberRead(n, "presence", d.step.client.user))
+			switch {
+			case !d.is("event"):
+				return false
+			case isForced:
+				return true
+			}
+			return n.has("presence") && letsSubscriberRead(n, "presence", d.step.client.user)
 		},
 	},
 	{
@@ -280,7 +291,8 @@ func findAccepted(d difference) *accepted {
 	// Unsubscribing from the empty channel is the only command that succeeds without granting anything.
 	isLenient := d.isOutcome() && d.got == "success" && !d.is("unsubscribe")
 	for i, a := range differences {
-		mayApply := !isLenient || a.isForAPIKey && d.step.client == nil
+		coversAPICall := a.isForAPIKey && d.step.client == nil
+		mayApply := !isLenient || coversAPICall
 		if mayApply && a.matches != nil && a.matches(d) {
 			return &differences[i]
 		}
@@ -331,5 +343,8 @@ func (d difference) observer() *client {
 // mayRecover reports whether the namespace permits recovery to the observer.
 func (d difference) mayRecover() bool {
 	c, n := d.observer(), d.namespace()
-	return n.has("force_recovery") || n.has("allow_recovery") || c != nil && letsSubscriberRead(n, "history", c.user)
+	if n.has("force_recovery") || n.has("allow_recovery") {
+		return true
+	}
+	return c != nil && letsSubscriberRead(n, "history", c.user)
 }

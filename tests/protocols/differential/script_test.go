@@ -152,7 +152,7 @@ func (s *script) connect(slot int) {
 	s.maybe(30, result, "expire_at", inOneHour())
 	answer := s.drawResponse(result)
 	switch {
-	case s.chance(55) || !s.config.hasConnectProxy && s.chance(70):
+	case s.chance(55), !s.config.hasConnectProxy && s.chance(70):
 		params["token"] = s.sign(login)
 	case !s.config.hasConnectProxy || answer.Body != encode(object{"result": result}):
 		c.user, isListed = "", false
@@ -167,7 +167,8 @@ func (s *script) connect(slot int) {
 		}
 		return []object{params}
 	}})
-	c.hasListedChannels = isListed || params["token"] == nil && len(c.channels) > 0
+	hasProxyChannels := params["token"] == nil && len(c.channels) > 0
+	c.hasListedChannels = isListed || hasProxyChannels
 }
 
 func (s *script) reconnect(c *client) {
