@@ -7,6 +7,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
 	"hawser/sim/testbed/ledger"
 )
 
@@ -132,11 +133,12 @@ func (v *visit) handleEnded(p *peer, err error) {
 	}
 }
 
-// Backoff intervals from "Reconnecting" in proto/PROTOCOL.md.
+// reconnectBackoff limits the delay after a failed attempt; see "Reconnecting" in proto/PROTOCOL.md.
+var reconnectBackoff = backoff.Policy{First: 500 * time.Millisecond, Max: 20 * time.Second}
+
 const (
+	// backoffFirst is the protocol's limit for the delay before the first attempt.
 	backoffFirst = 50 * time.Millisecond
-	backoffBase  = 500 * time.Millisecond
-	backoffMax   = 20 * time.Second
 	// attemptTimeout is the timeout for a connection attempt. Package edge/client uses the
 	// same value.
 	attemptTimeout = 10 * time.Second
@@ -158,7 +160,7 @@ func (r *roamer) reconnect(err error) {
 	}
 	most := backoffFirst
 	if r.failures > 0 {
-		most = min(backoffMax, backoffBase<<min(r.failures, 6))
+		most = reconnectBackoff.Delay(r.failures)
 	}
 	r.failures++
 	r.all.scheduleDial(r, wait+time.Duration(r.loop.masks.Int64N(int64(most))))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"hawser/proto/latency"
+	"hawser/proto/support/wakeup"
 )
 
 // roamers holds all clients of the cluster benchmark. It also simulates a load balancer
@@ -143,10 +144,7 @@ func (r *roamers) scheduleDial(client *roamer, wait time.Duration) {
 	if !first {
 		return
 	}
-	select {
-	case r.wake <- struct{}{}:
-	default: // a wakeup is already pending
-	}
+	wakeup.Send(r.wake)
 }
 
 // nextDue removes and returns the first client that is due to dial. If no client is due,

@@ -3,6 +3,8 @@ package proxy
 import (
 	"math/rand/v2"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
 // Toxic describes the impairments on one direction of a link. The fields have the same
@@ -68,6 +70,9 @@ const (
 	maxRetransmissions = 6                      // limit for each segment; use Toxic.Cut to model a longer outage
 )
 
+// retransmissionBackoff gives the delays of a segment that is lost repeatedly. Max is TCP_RTO_MAX on Linux.
+var retransmissionBackoff = backoff.Policy{First: retransmission, Max: 2 * time.Minute}
+
 // delay returns a random transit time for the given number of bytes.
 func (t Toxic) delay(size int, random *rand.Rand) time.Duration {
 	d := t.Latency
@@ -78,10 +83,8 @@ func (t Toxic) delay(size int, random *rand.Rand) time.Duration {
 		return d
 	}
 	for range (size + segmentBytes - 1) / segmentBytes {
-		wait := retransmission
 		for n := 0; n < maxRetransmissions && random.Float64() < t.Loss; n++ {
-			d += wait
-			wait *= 2
+			d += retransmissionBackoff.Delay(n)
 		}
 	}
 	return d

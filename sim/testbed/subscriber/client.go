@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"hawser/proto/codec"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
@@ -48,13 +49,10 @@ func (k Kind) Describe(name string) ledger.Client {
 	return ledger.Client{Name: name, Recovers: k != Pusher && k != Raw, Warned: k.IsNative()}
 }
 
-// A client waits for a random time before each reconnect. The upper bound starts at firstBackoff and
-// doubles after each attempt that fails, up to maxBackoff.
-const (
-	firstBackoff   = 500 * time.Millisecond
-	maxBackoff     = 4 * time.Second
-	connectTimeout = 10 * time.Second
-)
+// reconnectBackoff is the upper bound of the random time that a client waits before each reconnect.
+var reconnectBackoff = backoff.Policy{First: 500 * time.Millisecond, Max: 4 * time.Second}
+
+const connectTimeout = 10 * time.Second
 
 // Config describes a Client.
 type Config struct {
@@ -120,15 +118,15 @@ func New(cfg Config) *Client {
 // Run connects again and again until ctx is done. It returns an error only if the configuration is invalid.
 func (c *Client) Run(ctx context.Context) error {
 	attempt := c.attempter()
-	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for limit := reconnectBackoff.First; ; limit = reconnectBackoff.Next(limit) {
 		if err := attempt(ctx); err != nil {
 			return err
 		}
 		if c.IsOnline() {
-			backoff = firstBackoff
+			limit = reconnectBackoff.First
 		}
 		c.ended()
-		if !ticks.Sleep(ctx, rand.N(backoff)) {
+		if !ticks.Sleep(ctx, rand.N(limit)) {
 			return nil
 		}
 	}
