@@ -16,6 +16,7 @@
 //
 //   - proxy impairs and cuts the links between processes.
 //   - subscriber provides a client for every protocol.
+//   - wsclient provides WebSocket clients that a test drives one message at a time.
 //   - ledger compares what the clients received with what the cluster confirmed.
 //
 // # Goroutines
