@@ -156,6 +156,7 @@ func TestAgainstARunningServer(t *testing.T) {
 		"JSON publisher":      {"fanout", "--nats", "", "--protocol", "json"},
 		"goroutine echo":      {"echo", "--engine", "goroutine", "--protocol", "json"},
 		"open loop":           {"echo", "--rate", "500"},
+		"open loop, one peer": {"echo", "--rate", "500", "--conns", "1"},
 		"paced":               {"connect", "--rate", "500"},
 		"small window":        {"connect", "--window", "1"},
 		"large messages":      {"fanout", "--payload", "40000", "--bursts", "4"},

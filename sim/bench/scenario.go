@@ -419,14 +419,16 @@ func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 // the results include slow responses.
 func (s *swarm) openLoop(ctx context.Context, d, tolerance time.Duration, rate int) error {
 	begin, sent := s.now(), 0
-	next := make([]int, len(s.loops))
+	// Peers are assigned to the loops in order, so the last loops are empty if there are few peers.
+	loops := s.loops[:min(len(s.loops), s.dialed)]
+	next := make([]int, len(loops))
 	for i, over := 0, false; !over; {
 		elapsed := s.now() - begin
 		over = elapsed >= d
 		for due := int(min(elapsed, d).Seconds() * float64(rate)); i < due; i++ {
 			at := begin + time.Duration(float64(i)/float64(rate)*float64(time.Second))
-			turn := i % len(s.loops)
-			l := s.loops[turn]
+			turn := i % len(loops)
+			l := loops[turn]
 			l.mu.Lock()
 			if l.script.(*echo).send(l.peers[next[turn]%len(l.peers)], at) {
 				sent++

@@ -88,7 +88,10 @@ func (f *fanout) measureStalled(ctx context.Context, burst int, healthy Run) (Ru
 func (s *swarm) stall(n int) error {
 	var err error
 	for i, l := range s.loops {
-		share := n*(i+1)/len(s.loops) - n*i/len(s.loops)
+		share := n / len(s.loops)
+		if i < n%len(s.loops) { // the first loops have the most peers, and the last may have none
+			share++
+		}
 		l.mu.Lock()
 		for _, p := range l.peers {
 			if share > 0 && p.phase == ready {
