@@ -25,6 +25,7 @@ func (c *channelOptions) addFlags(cmd *cobra.Command) {
 }
 
 func (o options) validateChannels() error {
+	usesMinimalServer := o.other != "" || o.products.bun != ""
 	switch c := o.channels; {
 	case c.private < 0 || c.private > maxPrivateChannels:
 		return fmt.Errorf("--channels %d: must be between 0 and %d", c.private, maxPrivateChannels)
@@ -32,7 +33,7 @@ func (o options) validateChannels() error {
 		return fmt.Errorf("--history %q: must be file or memory", c.history)
 	case c.history != "" && !o.spawn:
 		return errors.New("--history requires --spawn; a running server uses its own channel rules")
-	case c != channelOptions{} && (o.other != "" || o.products.bun != ""):
+	case c != channelOptions{} && usesMinimalServer:
 		return errors.New("--channels and --history cannot be used with --compare or --bun, " +
 			"because those servers do not support them")
 	}
@@ -45,8 +46,8 @@ func (c channelOptions) hawserFlags() []string {
 		return nil
 	}
 	return []string{
-		"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel, class: " +
-			"history, storage: " + c.history + "}]",
+		"--channels=[{pattern: '>', subscribe: allow, publish: allow, publish_to: channel, " +
+			"class: history, storage: " + c.history + "}]",
 	}
 }
 

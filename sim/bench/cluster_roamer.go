@@ -79,7 +79,9 @@ func (v *visit) handleMessage(m *clientv1.ServerMessage) {
 		r.token = body.Connected.ResumeToken
 	case *clientv1.ServerMessage_Move:
 		to, ours := r.all.nodeAt(body.Move.Url)
-		if (ours || body.Move.Url == "") && (r.next == nil || r.next.visit.to != to) {
+		isReachable := ours || body.Move.Url == ""
+		isDialing := r.next != nil && r.next.visit.to == to
+		if isReachable && !isDialing {
 			r.moving, r.redirect = true, to
 			r.all.scheduleDial(r, 0)
 		}
@@ -172,7 +174,8 @@ func (r *roamer) dial() {
 	l := r.loop
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if r.next != nil || r.active != nil && !r.moving { // already connected, or an attempt is pending
+	isSettled := r.active != nil && !r.moving
+	if r.next != nil || isSettled { // already connected, or an attempt is pending
 		l.swarm.releaseSlot()
 		return
 	}

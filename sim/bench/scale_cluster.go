@@ -73,7 +73,7 @@ func (s *scaleRun) form(ctx context.Context) (err error) {
 	s.plan.NoticeWithin = crowdedNoticeWithin
 	s.report.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats, and the notice of a loss may take %v",
 		crowdedSuspectAfter, crowdedNoticeWithin))
-	// Also disables that detection.
+	// This policy also disables that detection.
 	_, err = testbed.Admin(cores...).SetHealthPolicy(ctx, api.HealthPolicy{SuspectAfter: crowdedSuspectAfter})
 	return err
 }
@@ -180,8 +180,8 @@ func (s *scaleRun) roles(ctx context.Context) (cores, others []*testbed.Node, er
 		return nil, nil, err
 	}
 	for _, n := range s.cluster.Nodes() {
-		if slices.ContainsFunc(all.Nodes,
-			func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
+		isNonCore := func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }
+		if slices.ContainsFunc(all.Nodes, isNonCore) {
 			others = append(others, n)
 		} else {
 			cores = append(cores, n)

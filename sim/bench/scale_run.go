@@ -183,9 +183,9 @@ func (s *scaleRun) awaitClients(ctx context.Context, want int) error {
 		previous = counts.Up
 		if time.Since(grew) > stallTimeout {
 			counts, err = s.workers.call(ctx, orderCheck)
-			return errors.Join(fmt.Errorf("only %d of %d clients have connected; first error: %s",
-				previous, s.options.conns, counts.FirstError),
-				err)
+			stalled := fmt.Errorf("only %d of %d clients have connected; first error: %s",
+				previous, s.options.conns, counts.FirstError)
+			return errors.Join(stalled, err)
 		}
 		if time.Since(printed) > progressInterval {
 			s.progress("%d of %d clients are connected", counts.Up, s.options.conns)

@@ -108,7 +108,10 @@ func (t *scaleTraffic) publishLoop(ctx, loop context.Context, feeds []*scaleFeed
 	due := time.Now().Add(rand.N(interval)) // the populations must not publish in step
 	for ; ticks.Sleep(loop, time.Until(due)); due = due.Add(interval) {
 		f := feeds[rand.IntN(len(feeds))]
-		if publishing.Load() >= limit || f.busy.Swap(true) {
+		if publishing.Load() >= limit {
+			continue
+		}
+		if wasBusy := f.busy.Swap(true); wasBusy {
 			continue
 		}
 		publishing.Add(1)
@@ -140,7 +143,10 @@ func (t *scaleTraffic) publish(ctx context.Context, f *scaleFeed) {
 		}
 		t.failed.Add(1)
 		t.firstError.CompareAndSwap(nil, new("publish: "+err.Error()))
-		if f.Class == ledger.Fire || !ticks.Sleep(ctx, publishRetry) {
+		if f.Class == ledger.Fire {
+			return
+		}
+		if !ticks.Sleep(ctx, publishRetry) {
 			return
 		}
 	}

@@ -18,7 +18,8 @@ const (
 
 func (o options) validateDialects() error {
 	for i, name := range o.dialects {
-		if name != centrifugoDialectName && name != pusherDialectName || slices.Contains(o.dialects[:i], name) {
+		isUnknown := name != centrifugoDialectName && name != pusherDialectName
+		if isUnknown || slices.Contains(o.dialects[:i], name) {
 			return fmt.Errorf("--dialects %q: must list centrifugo, pusher or both, each at most once", name)
 		}
 	}

@@ -143,7 +143,8 @@ func playChaos(t *testing.T, p Programs, text string, provoked ...string) {
 	}
 	// Nodes serve most recoveries from memory, so few clients miss publications that were
 	// trimmed from the stream. In a short run, there may be no such clients.
-	if gaps.resumed == 0 || full && gaps.trimmed == 0 {
+	lacksGaps := full && gaps.trimmed == 0
+	if gaps.resumed == 0 || lacksGaps {
 		t.Errorf("%d subscriptions were resumed and %d gaps reported: the faults had no effect",
 			gaps.resumed, gaps.trimmed)
 	}

@@ -25,7 +25,8 @@ type ledger struct {
 // given time.
 func (l *ledger) due(by time.Duration) []uint64 {
 	n := len(l.seqs)
-	for n > 0 && (l.seqs[n-1] == 0 || l.acked[n-1] > by) {
+	isDue := func(i int) bool { return l.seqs[i] != 0 && l.acked[i] <= by }
+	for n > 0 && !isDue(n-1) {
 		n--
 	}
 	return l.seqs[:n]
@@ -140,7 +141,9 @@ func (h hole) weigh(seqs []uint64) (beyond int) {
 		end = min(end, h.before-1)
 	}
 	for n := h.after + 1; n <= end; n++ {
-		if seq := seqs[n-1]; seq > 0 && (seq <= h.since.seq || seq > h.from.seq) {
+		seq := seqs[n-1]
+		isOutside := seq <= h.since.seq || seq > h.from.seq
+		if seq > 0 && isOutside {
 			beyond++
 		}
 	}
@@ -351,7 +354,8 @@ func TestGapModel(t *testing.T) {
 			if (c.fault == "") != (text == "") || !strings.Contains(text, c.fault) {
 				t.Errorf("got faults %q, want %q", text, c.fault)
 			}
-			if v.trimmed != c.trimmed || (v.owed != c.owed && c.fault == "") {
+			isOwedWrong := v.owed != c.owed && c.fault == ""
+			if v.trimmed != c.trimmed || isOwedWrong {
 				t.Errorf("got %d holes of what was trimmed and %d of what was not, want %d and %d",
 					v.trimmed, v.owed, c.trimmed, c.owed)
 			}

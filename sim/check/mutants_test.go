@@ -79,7 +79,8 @@ func TestMutants(t *testing.T) {
 	// seconds and until the end of the run.
 	stays := func(i int) bool {
 		return slices.ContainsFunc(log[i:], func(e event.Event) bool {
-			return e.Kind == event.Delivered && e.Client == log[i].Client && e.Channel == log[i].Channel && e.At > max(log[i].At+10*time.Second, end-4*time.Second)
+			return e.Kind == event.Delivered && e.Client == log[i].Client && e.Channel == log[i].Channel &&
+				e.At > max(log[i].At+10*time.Second, end-4*time.Second)
 		})
 	}
 	change := func(i int, do func(*event.Event)) []event.Event {
@@ -92,28 +93,43 @@ func TestMutants(t *testing.T) {
 		where      func(i int) bool
 		mutant     func(i int) []event.Event
 	}{
-		{"a delivery is missing", "I2", func(i int) bool { return stored(i) && next(i) > i }, func(i int) []event.Event { return slices.Delete(slices.Clone(log), i, i+1) }},
-		{"a reader is deaf from then on", "I1", func(i int) bool { return stored(i) && log[i].At > end/2 && stays(i) }, func(i int) []event.Event {
-			return slices.DeleteFunc(slices.Clone(log), func(e event.Event) bool {
-				return e.Kind == event.Delivered && e.Client == log[i].Client && e.Channel == log[i].Channel && e.At >= log[i].At
-			})
+		{"a delivery is missing", "I2", func(i int) bool { return stored(i) && next(i) > i },
+			func(i int) []event.Event { return slices.Delete(slices.Clone(log), i, i+1) }},
+		{"a reader is deaf from then on", "I1", func(i int) bool { return stored(i) && log[i].At > end/2 && stays(i) },
+			func(i int) []event.Event {
+				return slices.DeleteFunc(slices.Clone(log), func(e event.Event) bool {
+					return e.Kind == event.Delivered && e.Client == log[i].Client && e.Channel == log[i].Channel &&
+						e.At >= log[i].At
+				})
+			}},
+		{"a delivery comes twice", "I4", stored, func(i int) []event.Event {
+			return slices.Insert(slices.Clone(log), i, log[i])
 		}},
-		{"a delivery comes twice", "I4", stored, func(i int) []event.Event { return slices.Insert(slices.Clone(log), i, log[i]) }},
-		{"two deliveries change places", "I3", func(i int) bool { return stored(i) && next(i) > i }, func(i int) []event.Event {
-			c, j := slices.Clone(log), next(i)
-			c[i].ID, c[i].Seq, c[j].ID, c[j].Seq = c[j].ID, c[j].Seq, c[i].ID, c[i].Seq
-			return c
+		{"two deliveries change places", "I3", func(i int) bool { return stored(i) && next(i) > i },
+			func(i int) []event.Event {
+				c, j := slices.Clone(log), next(i)
+				c[i].ID, c[i].Seq, c[j].ID, c[j].Seq = c[j].ID, c[j].Seq, c[i].ID, c[i].Seq
+				return c
+			}},
+		{"another publication comes", "I3", stored, func(i int) []event.Event {
+			return change(i, func(e *event.Event) { e.ID = "forged" })
 		}},
-		{"another publication comes", "I3", stored, func(i int) []event.Event { return change(i, func(e *event.Event) { e.ID = "forged" }) }},
 		{"it comes to another tenant", "I10", stored, func(i int) []event.Event {
 			return change(i, func(e *event.Event) { e.Channel = "evil" + e.Channel[strings.Index(e.Channel, "/"):] })
 		}},
-		{"an account is closed twice", "I7", of(event.JournalClosed), func(i int) []event.Event { return slices.Insert(slices.Clone(log), i, log[i]) }},
-		{"a close has no cause", "I7", of(event.JournalClosed), func(i int) []event.Event { return change(i, func(e *event.Event) { e.Cause = "" }) }},
-		{"a disconnect has no code of ours", "I8", of(event.Disconnected), func(i int) []event.Event { return change(i, func(e *event.Event) { e.Code = 4999 }) }},
-		{"a ring is another one", "I6", func(i int) bool { return log[i].Kind == event.RingSeen && log[i].At > end/8 }, func(i int) []event.Event {
-			return change(i, func(e *event.Event) { e.ID = "forged" })
+		{"an account is closed twice", "I7", of(event.JournalClosed), func(i int) []event.Event {
+			return slices.Insert(slices.Clone(log), i, log[i])
 		}},
+		{"a close has no cause", "I7", of(event.JournalClosed), func(i int) []event.Event {
+			return change(i, func(e *event.Event) { e.Cause = "" })
+		}},
+		{"a disconnect has no code of ours", "I8", of(event.Disconnected), func(i int) []event.Event {
+			return change(i, func(e *event.Event) { e.Code = 4999 })
+		}},
+		{"a ring is another one", "I6", func(i int) bool { return log[i].Kind == event.RingSeen && log[i].At > end/8 },
+			func(i int) []event.Event {
+				return change(i, func(e *event.Event) { e.ID = "forged" })
+			}},
 	} {
 		var places []int
 		for i := range log {
@@ -129,7 +145,8 @@ func TestMutants(t *testing.T) {
 			}
 			i := places[random.IntN(len(places))]
 			if ids := broken(s, m.mutant(i)); !slices.Contains(ids, m.want) {
-				t.Errorf("%s at %v, step %d: got %s broken, want %s", m.name, log[i].At.Round(time.Millisecond), log[i].Step, ids, m.want)
+				t.Errorf("%s at %v, step %d: got %s broken, want %s",
+					m.name, log[i].At.Round(time.Millisecond), log[i].Step, ids, m.want)
 			}
 		}
 	}

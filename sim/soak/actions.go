@@ -124,8 +124,10 @@ func (r *run) exceptDirectMessages(s Step) (end func()) {
 func (r *run) exceptFailure(nodes ...*testbed.Node) (end func()) {
 	return r.ledger.Except(ledger.Exception{
 		Loss: func(c ledger.Client, _ *ledger.Feed, node string) bool {
-			return !c.Warned &&
-				(node == "" || slices.ContainsFunc(nodes, func(n *testbed.Node) bool { return n.ID == node }))
+			if c.Warned {
+				return false
+			}
+			return node == "" || slices.ContainsFunc(nodes, func(n *testbed.Node) bool { return n.ID == node })
 		},
 		Lead: cutOffLead,
 	})
@@ -181,7 +183,8 @@ func (r *run) upgradeAndWatch(ctx context.Context, n *testbed.Node) error {
 // protocol has no message for a gap. The node then closes the connection, and the ledger checks the gap.
 func (r *run) mayCloseForGap(m *member) bool {
 	isOutrun := r.config.has(ShortRetention) && m.feed.Class == ledger.History && m.feed.aim != steady
-	return isOutrun && (m.Kind == subscriber.Pusher || m.Kind == subscriber.Raw)
+	lacksGapMessage := m.Kind == subscriber.Pusher || m.Kind == subscriber.Raw
+	return isOutrun && lacksGapMessage
 }
 
 func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error) {

@@ -34,8 +34,9 @@ func startLoginProxy() *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request struct{ Meta string }
 		user := r.Header.Get("X-User")
-		if json.NewDecoder(r.Body).Decode(&request) != nil || user == "" || user == refusedUser ||
-			r.URL.Path == "/refresh" && request.Meta != user {
+		err := json.NewDecoder(r.Body).Decode(&request)
+		hasWrongMeta := r.URL.Path == "/refresh" && request.Meta != user
+		if err != nil || user == "" || user == refusedUser || hasWrongMeta {
 			fmt.Fprint(w, `{"disconnect":{"code":4500,"reason":"unknown user"}}`)
 			return
 		}

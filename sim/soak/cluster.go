@@ -149,8 +149,8 @@ func (r *run) addClientNodes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(all.Nodes,
-			func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
+		isNonCore := func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }
+		if !slices.ContainsFunc(all.Nodes, isNonCore) {
 			return fmt.Errorf("%s has not joined as a client of the core nodes", n.ID)
 		}
 	}

@@ -99,7 +99,8 @@ func Combine(seed uint64, steps int) Config {
 		if f == Regions || f == ExternalNATS {
 			odds = 3
 		}
-		if random.IntN(odds) == 0 && (f != Proxies || cfg.Nodes > 1) {
+		isPossible := f != Proxies || cfg.Nodes > 1
+		if random.IntN(odds) == 0 && isPossible {
 			c.Features = append(c.Features, f)
 		}
 	}
@@ -142,7 +143,8 @@ func (c Config) overlaps(fault Cause) []Cause {
 		return nil // no node is left to perform them
 	}
 	return slices.DeleteFunc(slices.Clone(operationsDuring[fault]), func(a Cause) bool {
-		return !c.allows(a) || a == RotateKeys && !c.has(StoredSettings) // a node that is down cannot reload
+		needsReload := a == RotateKeys && !c.has(StoredSettings)
+		return !c.allows(a) || needsReload // a node that is down cannot reload
 	})
 }
 

@@ -88,9 +88,8 @@ func (r *run) changeClass(ctx context.Context, s Step) error {
 		}
 		r.require(ctx, "P16", func() error {
 			checkup, err := testbed.Admin(nodes...).Checkup(ctx)
-			if err == nil &&
-				!slices.ContainsFunc(checkup.Findings,
-					func(f api.Finding) bool { return strings.Contains(f.What, "channels") }) {
+			namesChannels := func(f api.Finding) bool { return strings.Contains(f.What, "channels") }
+			if err == nil && !slices.ContainsFunc(checkup.Findings, namesChannels) {
 				return fmt.Errorf("the checkup does not report that the channel rules of %s differ: %v",
 					n.ID, checkup.Findings)
 			}
@@ -140,10 +139,13 @@ func (r *run) reloadRules(ctx context.Context, f *feed) error {
 		}
 		err := retry(ctx, func() error {
 			channel, err := testbed.Admin(n).Channel(ctx, f.tenant, f.channel)
-			if err == nil && (channel.Rule == nil || channel.Rule.Subscribe != "refuse") {
+			if err != nil {
+				return err
+			}
+			if channel.Rule == nil || channel.Rule.Subscribe != "refuse" {
 				return fmt.Errorf("%s has not reloaded its rules", n.ID)
 			}
-			return err
+			return nil
 		})
 		if err != nil {
 			return err
@@ -233,7 +235,7 @@ func (r *run) race(
 }
 
 func (r *run) subscribeAndPublish(ctx context.Context, _ Step) error {
-	// See addClients.
+	// HTTP clients are left out for the reason given in addClients.
 	kinds := slices.DeleteFunc(slices.Clone(r.config.Kinds), func(k subscriber.Kind) bool {
 		return k == subscriber.HTTP
 	})

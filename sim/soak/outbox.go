@@ -55,10 +55,8 @@ func (r *run) addOutboxFeeds() {
 	g := r.regions[0]
 	r.addFeed(g, mainTenant, "feed.outbox", ledger.Feed{Class: ledger.History}).usesOutbox = true
 	if r.config.has(State) {
-		r.addFeed(g, otherTenant, "board.outbox", ledger.Feed{
-			Class:        ledger.State,
-			NeverRetried: true,
-		}).usesOutbox = true
+		state := ledger.Feed{Class: ledger.State, NeverRetried: true}
+		r.addFeed(g, otherTenant, "board.outbox", state).usesOutbox = true
 	}
 	if r.config.has(Regions) {
 		r.addFeed(g, mainTenant, "shared.outbox", ledger.Feed{Class: ledger.History, Shared: true}).usesOutbox = true

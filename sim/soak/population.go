@@ -193,7 +193,9 @@ func (r *run) populateEvenly(ctx context.Context) {
 	kinds := r.config.Kinds
 	for i := 0; i < r.config.Clients && ticks.Sleep(ctx, connectInterval); i++ {
 		f, kind := r.feeds[i/len(kinds)%measuredChannels], kinds[i%len(kinds)]
-		if f.Class == ledger.State && !kind.IsSDK() || f.channel == directChannel && kind == subscriber.Pusher {
+		lacksState := f.Class == ledger.State && !kind.IsSDK()
+		lacksDirect := f.channel == directChannel && kind == subscriber.Pusher
+		if lacksState || lacksDirect {
 			f = r.feeds[1]
 		}
 		r.addClient(f, kind, visitor{})
@@ -234,7 +236,8 @@ func (r *run) populateCombination() {
 	r.addOutboxFeeds()
 	for _, f := range r.feeds {
 		for _, at := range r.regions {
-			if f.aim != around && (f.Shared || at == f.region) {
+			isVisible := f.Shared || at == f.region
+			if f.aim != around && isVisible {
 				r.addClients(f, visitor{region: at})
 			}
 		}

@@ -158,7 +158,11 @@ func (r *run) log(format string, args ...any) {
 // retry calls try until it succeeds or settleTimeout has passed, and returns the last error.
 func retry(ctx context.Context, try func() error) error {
 	for deadline := time.Now().Add(settleTimeout); ; {
-		if err := try(); err == nil || time.Now().After(deadline) || !ticks.Sleep(ctx, pollInterval) {
+		err := try()
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
+		if !ticks.Sleep(ctx, pollInterval) {
 			return err
 		}
 	}
@@ -330,7 +334,11 @@ func (r *run) dropLoop(ctx context.Context) {
 		all := r.permitted()
 		for tried := 0; tried < len(all) && !r.acting.Load(); tried++ {
 			next = (next + 1) % len(all)
-			if (all[next].Kind.IsSDK() || r.config.Combination != nil) && all[next].Drop() {
+			mayDrop := all[next].Kind.IsSDK() || r.config.Combination != nil
+			if !mayDrop {
+				continue
+			}
+			if all[next].Drop() {
 				r.drops.Add(1)
 				break
 			}

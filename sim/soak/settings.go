@@ -42,9 +42,8 @@ func (r *run) changeSettings(ctx context.Context, args []string, revoked ...keys
 	for _, n := range r.regions[0].Nodes() {
 		urls = append(urls, "http://"+n.Admin)
 	}
-	output, err := r.runProgram(ctx, slices.Concat([]string{"config"}, args, []string{
-		"--admin", strings.Join(urls, ","),
-	})...)
+	command := slices.Concat([]string{"config"}, args, []string{"--admin", strings.Join(urls, ",")})
+	output, err := r.runProgram(ctx, command...)
 	if err != nil {
 		return err
 	}

@@ -37,8 +37,8 @@ var faults = []Cause{
 // pairsOf returns the pairs that one step of a run covers.
 func pairsOf(c Config, s Step) (all []pair) {
 	for _, action := range []Cause{s.Action, s.During} {
-		if action == "" || action == StoreSettings || action == Upgrade && s.Action == FullDisk {
-			// That upgrade is refused.
+		isRefusedUpgrade := action == Upgrade && s.Action == FullDisk
+		if action == "" || action == StoreSettings || isRefusedUpgrade {
 			continue
 		}
 		all = append(all, pair{alone, "with any features", action})
@@ -60,7 +60,8 @@ func pairsOf(c Config, s Step) (all []pair) {
 	}
 	// With short retention, the worker's batches are small, so a crash is less likely to leave rows that have run.
 	isTooWeak := s.Target == Worker && s.Action == Crash && c.has(ShortRetention)
-	if s.Target != "" && (s.Action == Crash || s.Action == Pause) && !isTooWeak {
+	stopsNode := s.Action == Crash || s.Action == Pause
+	if s.Target != "" && stopsNode && !isTooWeak {
 		all = append(all, pair{withTarget, "of " + string(s.Target), s.Action})
 	}
 	return all
@@ -97,7 +98,9 @@ func propose(missing map[pair]bool) (best Selection, most int) {
 			for _, p := range pairsOf(c, s) {
 				delete(left, p)
 			}
-			if gain := len(missing) - len(left); gain > most || gain == most && i+1 < best.Steps {
+			gain := len(missing) - len(left)
+			winsTie := gain == most && i+1 < best.Steps
+			if gain > most || winsTie {
 				best, most = Selection{seed, i + 1}, gain
 			}
 		}

@@ -40,7 +40,8 @@ func (c Config) targets() (all []Target) {
 
 // aimAtTarget returns the step with its Node set to a node that has the target's role now.
 func (r *run) aimAtTarget(ctx context.Context, s Step) (Step, error) {
-	if s.Target == "" || s.Target == Worker && r.database == nil {
+	lacksWorker := s.Target == Worker && r.database == nil
+	if s.Target == "" || lacksWorker {
 		return s, nil
 	}
 	err := retry(ctx, func() error {
@@ -64,5 +65,11 @@ func hasRole(ctx context.Context, n *testbed.Node, role Target) bool {
 		return err == nil && metrics.Sum(metric) > 0
 	}
 	self, err := testbed.Admin(n).Node(ctx, n.ID)
-	return err == nil && (role == Leader && self.Leader || role == NonCoreNode && self.NATSRole == api.RoleClient)
+	if err != nil {
+		return false
+	}
+	if role == Leader {
+		return self.Leader
+	}
+	return role == NonCoreNode && self.NATSRole == api.RoleClient
 }

@@ -38,8 +38,8 @@ func inBubble(f func()) (err error) {
 		done = true
 	}}}, nil, nil, nil)
 	if !flag.Parsed() {
+		// Prevent package testing from parsing the program's arguments.
 		if err := flag.CommandLine.Parse(nil); err != nil {
-			// Prevent package testing from parsing the program's arguments.
 			return err
 		}
 	}
@@ -98,9 +98,10 @@ func (standIn) ReadCorpus(string, []reflect.Type) ([]corpusEntry, error) { retur
 func (standIn) CheckCorpus([]any, []reflect.Type) error                  { return nil }
 func (standIn) ResetCoverage()                                           {}
 func (standIn) SnapshotCoverage()                                        {}
-func (standIn) InitRuntimeCoverage() (mode string, tearDown func(
-	string,
-	string,
-) (string, error), snapcov func() float64) {
+func (standIn) InitRuntimeCoverage() (
+	mode string,
+	tearDown func(string, string) (string, error),
+	snapcov func() float64,
+) {
 	return "", nil, nil
 }

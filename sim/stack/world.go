@@ -59,7 +59,7 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 	err = inBubble(func() {
 		inside, cancel := context.WithCancelCause(context.Background())
 		defer cancel(nil)
-		// Exits when the context inside the synctest bubble is canceled.
+		// haltLoop exits when the context inside the synctest bubble is canceled.
 		go haltLoop(inside, func() { cancel(context.Cause(ctx)) }, &halt)
 		w := &world{scenario: s, seed: seed, net: network.New(seed), dir: dir}
 		failed = w.run(inside, cfg, log)
@@ -167,8 +167,8 @@ func (w *world) startCluster(ctx context.Context, region string) error {
 // skipJitter disables the nodes' jitter detector unless the scenario can inject jitter.
 // Otherwise, the detector's echo messages would make up most of the traffic.
 func (w *world) skipJitter(ctx context.Context, region string) error {
-	if w.scenario.Random != nil ||
-		slices.ContainsFunc(w.scenario.Steps, func(s scenario.Step) bool { return s.Verb == "ragged" }) {
+	isRagged := func(s scenario.Step) bool { return s.Verb == "ragged" }
+	if w.scenario.Random != nil || slices.ContainsFunc(w.scenario.Steps, isRagged) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, driver.ReadyTimeout)
@@ -242,14 +242,14 @@ func (d hostDialer) Dial(via, address string) (net.Conn, error) {
 
 // logOf returns a logger that passes a node's warnings and errors to the driver.
 func (w *world) logOf(id string) *slog.Logger {
-	return slog.New(slog.NewJSONHandler(lineWriter(func(line []byte) { w.driver.ReadLog(id, line) }),
-		&slog.HandlerOptions{Level: slog.LevelWarn,
-			ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
-				if len(groups) == 0 && a.Key == slog.TimeKey {
-					return slog.Attr{} // omit the log record's time, because the simulator event has its own
-				}
-				return a
-			}}))
+	omitTime := func(groups []string, a slog.Attr) slog.Attr {
+		if len(groups) == 0 && a.Key == slog.TimeKey {
+			return slog.Attr{} // omit the log record's time, because the simulator event has its own
+		}
+		return a
+	}
+	out := lineWriter(func(line []byte) { w.driver.ReadLog(id, line) })
+	return slog.New(slog.NewJSONHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: omitTime}))
 }
 
 // lineWriter passes each log record to a function. It relies on slog.JSONHandler writing

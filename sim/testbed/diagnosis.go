@@ -21,8 +21,12 @@ func (f Fault) Check(findings []api.Finding) error {
 		named = append(named, found.Nodes()...)
 	}
 	slices.Sort(named)
-	isFirst := len(findings) > 0 && (len(findings[0].Nodes()) > 0 || len(f.Nodes) == 0) &&
-		(f.Runbook == "" || f.Runbook == findings[0].Runbook)
+	isFirst := false
+	if len(findings) > 0 {
+		namesNodes := len(findings[0].Nodes()) > 0 || len(f.Nodes) == 0
+		matchesRunbook := f.Runbook == "" || f.Runbook == findings[0].Runbook
+		isFirst = namesNodes && matchesRunbook
+	}
 	if !isFirst || !slices.Equal(slices.Compact(named), slices.Sorted(slices.Values(f.Nodes))) {
 		return fmt.Errorf("got the findings %+v, want the first to describe %+v and none to blame another node",
 			findings, f)

@@ -301,8 +301,11 @@ func (a *Account) checkNodeOrder(n uint64) {
 // countSkipped classifies the numbers between two consecutive publications with history.
 func (a *Account) countSkipped(last, n uint64) {
 	known := min(max(a.mayLack, last), n-1)
-	if !a.client.Recovers && known < n-1 && (a.mayHaveGap() || a.feed.Retained > 0 && n-1-last >= a.feed.Retained) {
-		known = n - 1 // the protocol cannot report that the history has dropped these publications
+	if !a.client.Recovers && known < n-1 {
+		exceedsRetention := a.feed.Retained > 0 && n-1-last >= a.feed.Retained
+		if a.mayHaveGap() || exceedsRetention {
+			known = n - 1 // the protocol cannot report that the history has dropped these publications
+		}
 	}
 	a.counts.Missed += known - last
 	if known < n-1 {

@@ -68,8 +68,8 @@ func (c *Checkpoint) Close() {
 				a.describeAt(repeats[0]), len(repeats), repeats[0].Format(timeFormat)))
 		}
 		missing := 0
-		for a.repeats = nil; a.judged < len(a.feed.publications) &&
-			a.feed.publications[a.judged].n <= confirmed; a.judged++ {
+		a.repeats = nil
+		for ; a.judged < len(a.feed.publications) && a.feed.publications[a.judged].n <= confirmed; a.judged++ {
 			if !a.sequence.Has(a.feed.publications[a.judged].n) {
 				missing++
 			}

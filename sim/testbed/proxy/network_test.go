@@ -232,7 +232,11 @@ func TestDrop(t *testing.T) {
 			}
 			_, err := c.Read(make([]byte, 4))
 			var late net.Error
-			if how == Silent && (!errors.As(err, &late) || !late.Timeout()) || how != Silent && !errors.Is(err, want) {
+			isExpected := errors.Is(err, want)
+			if how == Silent {
+				isExpected = errors.As(err, &late) && late.Timeout()
+			}
+			if !isExpected {
 				t.Errorf("read: %v, want %v", err, want)
 			}
 		})

@@ -44,7 +44,9 @@ func (p *plainProtocol) handle(message []byte, _ func([]byte)) bool {
 		case *clientv1.ServerMessage_Join:
 			p.client.handleJoin(body.Join.Member.GetUser())
 		case *clientv1.ServerMessage_Subscribed:
-			if isPush := m.Id == 0; (isPush || p.position != nil) && !body.Subscribed.Recovered {
+			isPush := m.Id == 0
+			needsRecovery := isPush || p.position != nil
+			if needsRecovery && !body.Subscribed.Recovered {
 				p.client.Account.Gap()
 			}
 			p.position = body.Subscribed.Position
