@@ -87,19 +87,21 @@ func (f *fanout) measureStalled(ctx context.Context, burst int, healthy Run) (Ru
 // loops.
 func (s *swarm) stall(n int) error {
 	var err error
-	for i, l := range s.loops {
-		share := n / len(s.loops)
-		if i < n%len(s.loops) { // the first loops have the most peers, and the last may have none
-			share++
-		}
-		l.mu.Lock()
-		for _, p := range l.peers {
-			if share > 0 && p.phase == ready {
-				err = errors.Join(err, l.stall(p))
-				share--
+	// A loop may have fewer clients than its share, so later rounds distribute the remainder.
+	for previous := 0; n > 0 && n != previous; {
+		previous = n
+		for i, l := range s.loops {
+			share := max(1, n/(len(s.loops)-i))
+			l.mu.Lock()
+			for _, p := range l.peers {
+				if n > 0 && share > 0 && p.phase == ready {
+					err = errors.Join(err, l.stall(p))
+					share--
+					n--
+				}
 			}
+			l.mu.Unlock()
 		}
-		l.mu.Unlock()
 	}
 	return err
 }
