@@ -14,6 +14,7 @@
 //
 // # Subpackages
 //
+//   - postgres runs a PostgreSQL server.
 //   - proxy impairs and cuts the links between processes.
 //   - subscriber provides a client for every protocol.
 //   - wsclient provides WebSocket clients that a test drives one message at a time.
