@@ -39,6 +39,17 @@ func (g *Group) HandOverExcept(ctx context.Context, dry bool, excluded []string)
 		return "", context.Cause(ctx)
 	}
 	defer g.autopilot.release()
+	for {
+		leader, err = g.tryHandOver(ctx, dry, excluded)
+		// A busy successor can lose its lease at once, and this node can win the next election.
+		if err != nil || leader != g.cfg.NodeID {
+			return leader, err
+		}
+	}
+}
+
+// tryHandOver transfers the leadership once and returns the next leader, which may be this node again.
+func (g *Group) tryHandOver(ctx context.Context, dry bool, excluded []string) (leader string, err error) {
 	if !g.IsLeader() {
 		return "", g.notLeader()
 	}
@@ -47,7 +58,9 @@ func (g *Group) HandOverExcept(ctx context.Context, dry bool, excluded []string)
 		return "", err
 	}
 	members, reasons := g.checkMembers(ctx, servers)
-	members = slices.DeleteFunc(members, func(m member) bool { return reasons[m.ID] == reasonSilent || slices.Contains(excluded, m.ID) })
+	members = slices.DeleteFunc(members, func(m member) bool {
+		return reasons[m.ID] == reasonSilent || slices.Contains(excluded, m.ID)
+	})
 	next, found := chooseSuccessor(members, g.View())
 	switch {
 	case !found:
@@ -60,13 +73,25 @@ func (g *Group) HandOverExcept(ctx context.Context, dry bool, excluded []string)
 			return "", err
 		}
 	}
+	term := g.raft.CurrentTerm()
 	if err := g.TransferLeadership(ctx, next.ID); err != nil {
 		return "", fmt.Errorf("%w: %w", ErrBusy, err) // the leadership transfer is safe to retry
 	}
+	return g.awaitLeaderAfter(ctx, term)
+}
+
+// awaitLeaderAfter waits until the leader of a later term accepts commands, and returns its ID.
+func (g *Group) awaitLeaderAfter(ctx context.Context, term uint64) (leader string, err error) {
 	err = ticks.Await(ctx, handOverPoll, func() bool {
+		if g.raft.CurrentTerm() <= term {
+			return false
+		}
 		leader, _ = g.Leader()
+		if leader == g.cfg.NodeID {
+			return g.IsLeader()
+		}
 		// A new leader accepts commands once it has committed an entry in its own term.
-		return leader != "" && leader != g.cfg.NodeID && g.hasCommittedInTerm()
+		return leader != "" && g.hasCommittedInTerm()
 	})
 	return leader, err
 }
@@ -82,7 +107,8 @@ func (g *Group) hasCommittedInTerm() bool {
 // in the ring. If a standby is chosen, it may still be catching up with the log.
 func chooseSuccessor(members []member, view *ring.View) (next member, found bool) {
 	able := slices.DeleteFunc(slices.Clone(members), func(m member) bool {
-		return m.Leader || m.Voter && !m.Healthy || !m.Eligible || view.Node(m.ID) == nil
+		isFailedVoter := m.Voter && !m.Healthy
+		return m.Leader || isFailedVoter || !m.Eligible || view.Node(m.ID) == nil
 	})
 	if len(able) == 0 {
 		return member{}, false

@@ -41,6 +41,26 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
+// TestHandOverNoticesReelection verifies that a node stops waiting for a successor if the
+// leadership has already come back to it.
+func TestHandOverNoticesReelection(t *testing.T) {
+	c := newTestCluster(t, nil)
+	first := c.bootstrap("n1", "n2", "n3")
+	term := first.raft.CurrentTerm()
+	testkit.Eventually(t, "the node sees itself as the leader of a later term", func() bool {
+		if first.raft.CurrentTerm() == term {
+			_ = first.TransferLeadership(testContext(t), "") // repeated if it fails
+			return false
+		}
+		_ = c.leader().TransferLeadership(testContext(t), first.cfg.NodeID) // repeated if it fails
+		leader, err := first.awaitLeaderAfter(testContext(t), term)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return leader == first.cfg.NodeID
+	})
+}
+
 // TestToleranceAfterRemoval verifies that the reported failure tolerance drops as soon as a
 // voter is removed, without waiting for autopilot's next report.
 func TestToleranceAfterRemoval(t *testing.T) {
