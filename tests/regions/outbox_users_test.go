@@ -62,6 +62,7 @@ func TestOutboxUsers(t *testing.T) {
 	wantText(t, near.Next().Text, "to east")
 	await("SELECT string_agg(method, ' ') FROM hawser.outbox_failed WHERE reason LIKE '%region west%'", "send")
 	p.cut()
+	p.WAN.Drop() // a connection that outlasts the partition would still deliver the unconfirmed message
 	nearBanned := s.connect(t, s.east, "banned", "")
 	add("disconnect", `"user":"kicked"`)
 	add("disconnect", `"session":"`+far["single"].session+`"`)
