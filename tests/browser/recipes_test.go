@@ -165,9 +165,11 @@ func TestBoardRecipe(t *testing.T) {
 	ann.Wait("#one button", "Votes: 1")
 	ann.Wait("#one mark", "bob")
 
-	network.begin()
 	ann.Click("#one input")
-	ann.Type("brown fox jumps")
+	network.begin()
+	ann.Type("b")
+	ann.Wait("#one output", "Saving") // only until the SDK gives up the silent connection
+	ann.Type("rown fox jumps")
 	ann.Press("#one input", "Home")
 	ann.Type("the quick ")
 	ann.Click("#one >> text=Votes: 1")
@@ -175,7 +177,7 @@ func TestBoardRecipe(t *testing.T) {
 	for _, tab := range []*Tab{ann, bob} {
 		tab.Click("#two >> text=Add a card")
 	}
-	ann.Wait("#one output", "Saving")
+	ann.Wait(`#one output:text-matches("^(Saving|Offline)$")`, "")
 	network.end()
 	check := func(tab *Tab) {
 		t.Helper()
