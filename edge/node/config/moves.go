@@ -42,6 +42,10 @@ func describeLoss(from, to history.Class) string {
 	const effect = ", so the history or state that they have now becomes unavailable"
 	switch {
 	case !to.HasStream() && to.Home == "":
+		if !names.Covers(to.Pattern, from.Pattern) {
+			return fmt.Sprintf("channels of the rule %q that match %q are no longer stored"+effect,
+				from.Pattern, to.Pattern)
+		}
 		return fmt.Sprintf("channels of the rule %q are no longer stored"+effect, from.Pattern)
 	case !from.HasStream() || !to.HasStream():
 		if from.Home == to.Home && from.HomeGeneration == to.HomeGeneration {

@@ -51,7 +51,7 @@ func TestLossWarnings(t *testing.T) {
 		{remote, rules{remote}, ""},
 		{stored, rules{fire}, "no longer stored"},
 		{state, rules{{Pattern: "b"}}, "no longer stored"},
-		{stored, rules{{Pattern: "a.b"}, stored}, "no longer stored"},
+		{stored, rules{{Pattern: "a.b"}, stored}, `that match "a.b" are no longer stored`},
 		{stored, rules{state}, "change their class from history to state"},
 		{stored, rules{{Pattern: ">", Class: History}}, "channels move"},
 		{stored, rules{remote}, "another home"},
