@@ -223,9 +223,9 @@ func (s State) checkReleases(all *findings) {
 	}
 }
 
-// checkVersions adds a finding if the nodes run different hawser versions. It also flags
-// nodes whose version is too old to report their own problems.
-func (s State) checkVersions(all *findings) {
+// VersionFindings returns a finding if the nodes run different hawser versions. It uses only s.Nodes.
+func (s State) VersionFindings() []api.Finding {
+	var all findings
 	running := map[string][]string{}
 	for _, n := range s.Nodes.Nodes {
 		if n.Status != nil {
@@ -240,6 +240,13 @@ func (s State) checkVersions(all *findings) {
 		}
 		all.add(wholeCluster, "rolling-upgrade", "nodes run different versions: %s", strings.Join(parts, "; "))
 	}
+	return all
+}
+
+// checkVersions adds the VersionFindings. It also flags nodes whose version is too old to report
+// their own problems.
+func (s State) checkVersions(all *findings) {
+	*all = append(*all, s.VersionFindings()...)
 	var old []string
 	for _, n := range s.Nodes.Nodes {
 		switch {

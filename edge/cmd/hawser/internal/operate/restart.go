@@ -82,6 +82,7 @@ func newClusterRestart(p command.Process) *cobra.Command {
 		ctx, stop := p.Interruptible(cmd.Context())
 		defer stop()
 		x.w = &sharedWriter{w: command.Lines(cmd.OutOrStdout())}
+		x.stderr = cmd.ErrOrStderr()
 		return x.run(ctx, args)
 	}
 	return cmd
@@ -90,7 +91,7 @@ func newClusterRestart(p command.Process) *cobra.Command {
 // restart holds the state of one rolling restart.
 type restart struct {
 	remote        *remote.Access
-	w             io.Writer
+	w, stderr     io.Writer
 	dryRun, force bool
 	upgrade       bool
 	wait          time.Duration

@@ -34,7 +34,8 @@ func TestClusterUpgrade(t *testing.T) {
 	f.SetTroubles("n3", &clusterv1.Trouble{What: "its disk is full", Runbook: "a-node-is-not-ready"})
 	upgrade(command.ExitFailed, "n3: its disk is full")
 	f.SetTroubles("n3")
-	upgrade(command.ExitOK, "test → newer; paused for 0 ms; connections: 1000 kept open, 0 moved, 0 closed\ndone")
+	upgrade(command.ExitOK, "test → newer; paused for 0 ms; connections: 1000 kept open, 0 moved, 0 closed\ndone\n"+
+		"hawser: warning: nodes run different versions: newer on n1, n2; test on n3")
 	for _, id := range []string{"n1", "n2"} {
 		if n := f.View().Node(id); n.GetIncarnation() != 1 || n.GetProgram() != "newer" {
 			t.Errorf("got %v, want the newer version in the first incarnation", n)
