@@ -156,6 +156,22 @@ func TestTLS12AndPreviousRelease(t *testing.T) {
 	}
 }
 
+// TestRollbackAfterRevocation verifies that a binary that cannot read the Raft log is refused before the pause.
+func TestRollbackAfterRevocation(t *testing.T) {
+	t.Parallel()
+	_, old := harness.Previous.Build(t)
+	n := startNode(t, false, harness.Setup{Config: baseConfig})
+	for _, command := range []string{"tenant add acme", "tenant rotate-secret acme --revoke"} {
+		args := append(strings.Fields(command), "--admin=http://"+n.Admin)
+		if _, stderr, code := harness.Run(t, nil, args...); code != 0 {
+			t.Fatalf("%s: exit code %d: %s", command, code, stderr)
+		}
+	}
+	n.upgrade(0, 0)
+	n.install(old)
+	n.wantRefusal("command set 5", "install the running release again")
+}
+
 func TestRollbackToOutdatedRelease(t *testing.T) {
 	t.Parallel()
 	_, outdated := harness.Outdated.Build(t)

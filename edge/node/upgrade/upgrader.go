@@ -143,7 +143,9 @@ func (up *Upgrader) checkUpgrade(ctx context.Context) (u api.Upgrade, checked ha
 		Program: program.Path,
 		From:    up.env.Version,
 	}
-	if checked, err = handover.Check(ctx, program, upgradeCheckOf(up.env.Config())); err != nil {
+	request := upgradeCheckOf(up.env.Config())
+	request.CommandSet = up.member.View().State.GetCommandSet()
+	if checked, err = handover.Check(ctx, program, request); err != nil {
 		return u, checked, err
 	}
 	carrier = carrierFor(carrier, checked)

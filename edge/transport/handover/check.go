@@ -28,6 +28,8 @@ type Request struct {
 	Fixed map[string]string `json:"fixed"`
 	// Listening holds the addresses that the running process listens on, as configured.
 	Listening []string `json:"listening"`
+	// CommandSet is the Raft command set that the cluster uses. Check compares it with the binary's.
+	CommandSet uint32 `json:"-"`
 }
 
 // reply is the new binary's response to a Request.
@@ -44,6 +46,8 @@ type reply struct {
 	Fetches bool `json:"fetches,omitempty"`
 	// TLS12 is false in release 0.4.0. See Checked.TLS12.
 	TLS12 bool `json:"tls12,omitempty"`
+	// CommandSet is the highest Raft command set that the binary supports. Release 0.4.0 omits it.
+	CommandSet uint32 `json:"command_set,omitempty"`
 }
 
 const (
@@ -51,6 +55,8 @@ const (
 	checkTimeout = 30 * time.Second
 	// maxOutputBytes limits how much of each of the binary's output streams is kept.
 	maxOutputBytes = 16 << 10
+	// unreportedCommandSet is the command set of release 0.4.0.
+	unreportedCommandSet = 4
 )
 
 // Check runs the binary at p.Path with the process's own arguments, and asks it whether it can
@@ -89,6 +95,11 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 		return Checked{}, fmt.Errorf("%s did not respond like a hawser binary", p.Path)
 	case !answer.Raw:
 		return Checked{}, outdatedError(p.Path)
+	case cmp.Or(answer.CommandSet, unreportedCommandSet) < r.CommandSet:
+		// The error is not ErrUnsupported, because the node could not be restarted with this binary either.
+		return Checked{}, fmt.Errorf("%s is hawser %s, which does not support the cluster's Raft command set %d; "+
+			"the cluster can no longer be rolled back, so install the running release again",
+			p.Path, answer.Release, r.CommandSet)
 	case answer.Unsupported:
 		return Checked{}, fmt.Errorf("%w: %s", ErrUnsupported, answer.Refusal)
 	case answer.Refusal != "":
@@ -106,12 +117,20 @@ func outdatedError(path string) error {
 
 // Answer is the new binary's side of Check. It reads the request from in, and writes the result of
 // the check function to out.
-func Answer(in io.Reader, out io.Writer, release string, check func(Request) error) error {
+func Answer(in io.Reader, out io.Writer, release string, commandSet uint32, check func(Request) error) error {
 	var r Request
 	if err := json.NewDecoder(in).Decode(&r); err != nil {
 		return fmt.Errorf("--%s is used only by a running node: %w", CheckFlag, err)
 	}
-	answer := reply{Release: release, Replays: true, AllKinds: true, Raw: true, Fetches: true, TLS12: true}
+	answer := reply{
+		Release:    release,
+		CommandSet: commandSet,
+		Replays:    true,
+		AllKinds:   true,
+		Raw:        true,
+		Fetches:    true,
+		TLS12:      true,
+	}
 	if err := check(r); err != nil {
 		answer.Unsupported = errors.Is(err, ErrUnsupported)
 		answer.Refusal = strings.TrimPrefix(err.Error(), ErrUnsupported.Error()+": ")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node"
 	"hawser/edge/transport/handover"
@@ -21,7 +22,7 @@ const takeoverTimeout = 20 * time.Second
 
 // answerCheck tells a running node whether this binary can take over from it.
 func answerCheck(p command.Process, s *command.Sources) error {
-	return handover.Answer(p.Stdin, p.Stdout, node.Version(), func(running handover.Request) error {
+	return handover.Answer(p.Stdin, p.Stdout, node.Version(), ring.CommandSet, func(running handover.Request) error {
 		cfg, err := s.Load()
 		if err != nil {
 			return err
@@ -40,7 +41,8 @@ func serveInProcess(ctx context.Context, p command.Process, s *command.Sources, 
 		return err
 	}
 	timer := time.AfterFunc(takeoverTimeout, func() {
-		_ = process.RollBack(fmt.Errorf("the new binary did not start within %v", takeoverTimeout)) // returns unless sockets are waiting
+		// Returns unless sockets are waiting.
+		_ = process.RollBack(fmt.Errorf("the new binary did not start within %v", takeoverTimeout))
 	})
 	defer timer.Stop()
 	cfg, err := process.Config(s.Load)
