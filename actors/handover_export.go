@@ -222,7 +222,7 @@ func (s *shard) exportDelivery(c *Conn, sub *carriedv1.Subscription) bool {
 // first message has been built.
 func (s *shard) queuedPosition(c *Conn, t *topic) (p *clientv1.Position, stateStarted bool) {
 	if t.state != nil {
-		if cur := s.cursors[cursorKey{c, t}]; cur != nil {
+		if cur := s.cursors[subscriberKey{c, t}]; cur != nil {
 			return cur.at.proto(), cur.started
 		}
 		return t.state.latest.Load().to.proto(), true

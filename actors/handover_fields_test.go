@@ -67,7 +67,7 @@ func TestHandoverFields(t *testing.T) {
 			rebuilt: "spawner number slice system pid credits done watchers newestWaiters mu table protocols " +
 				"delayedUsers passes",
 			dropped: "dirty flushScheduled actions pingFrame pings lastSweep probeCredit lastProbed burst burstBytes " +
-				"fanouts sharedFetches refused stopping sweeping",
+				"fanouts sharedFetches ending refused stopping sweeping",
 		},
 	} {
 		decided := strings.Fields(d.carried + " " + d.rebuilt + " " + d.dropped)

@@ -108,10 +108,13 @@ type shard struct {
 	// The watchers that have received a list of users, with their own user; see startUserEvents.
 	userWatchers map[*topic]map[*Conn]string
 	// Subscribers of state channels that are not simply receiving each change; nil if empty.
-	cursors       map[cursorKey]*stateCursor
+	cursors       map[subscriberKey]*stateCursor
 	stateReaders  map[*Conn]*stateReader          // connections that are behind on a state channel
 	sharedFetches map[sharedFetchKey]*sharedFetch // nil except shortly after a handover
 	delayedUsers  []readUsers                     // see requestUsers
+	// Subscriptions that are ending because of a gap. A later publication would move the client's position
+	// past the gap, and a reconnect from that position would hide the loss.
+	ending map[subscriberKey]bool
 	// The last cut-off channel that a client could not subscribe to; see subscribeRefused.
 	refused  map[*Conn]string
 	passes   []onset // the running pass of degraded notices, followed by the waiting ones
@@ -144,6 +147,7 @@ func newShard(number int, system *System) *shard {
 		system:        system,
 		pingFrame:     system.ping,
 		fanouts:       make(map[*topic]*fanout),
+		ending:        make(map[subscriberKey]bool),
 		recoveries:    make(map[*Conn][]*recovery),
 		newestWaiters: make(map[*recent.Tail][]*recovery),
 		watchers:      make(map[*topic][]*Conn),
@@ -305,6 +309,9 @@ func (s *shard) deliverTo(t *tally, c *Conn) {
 	if f == nil {
 		return // c joined after the publication was encoded
 	}
+	if len(s.ending) > 0 && s.ending[subscriberKey{conn: c, topic: t.topic}] {
+		return
+	}
 	if t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
 		return // c received the publication while joining
 	}
@@ -444,6 +451,7 @@ func (s *shard) removeSubscriber(c *Conn, i int) {
 	} else {
 		h.topic.remove(s.number, h.index)
 	}
+	delete(s.ending, subscriberKey{conn: c, topic: h.topic})
 	s.unwatchPresence(h)
 	if h.topic.state != nil {
 		s.removeCursor(c, h.topic)

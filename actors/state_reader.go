@@ -32,8 +32,8 @@ type stateCursor struct {
 	resumes bool          // the client subscribed with a position
 }
 
-// cursorKey identifies a subscription.
-type cursorKey struct {
+// subscriberKey identifies a subscription.
+type subscriberKey struct {
 	conn  *Conn
 	topic *topic
 }
@@ -74,7 +74,7 @@ func (s *shard) joinState(m join) {
 // deliverChange queues a change for one subscriber, unless the subscriber is behind or already
 // has the change.
 func (s *shard) deliverChange(t *tally, c *Conn) {
-	change, cur := t.change, s.cursors[cursorKey{c, t.topic}]
+	change, cur := t.change, s.cursors[subscriberKey{c, t.topic}]
 	if cur != nil && (change.serial <= cur.serial || cur.started && !change.snapshot && cur.at.includes(change.to)) {
 		return
 	}
@@ -222,17 +222,17 @@ func (r *stateReader) finishMessage() {
 
 func (s *shard) addCursor(c *Conn, t *topic) *stateCursor {
 	if s.cursors == nil {
-		s.cursors = make(map[cursorKey]*stateCursor)
+		s.cursors = make(map[subscriberKey]*stateCursor)
 	}
 	cur := &stateCursor{topic: t}
-	s.cursors[cursorKey{c, t}] = cur
+	s.cursors[subscriberKey{c, t}] = cur
 	return cur
 }
 
 // removeCursor removes a subscriber's cursor, if it has one, and abandons its catch-up message.
 func (s *shard) removeCursor(c *Conn, t *topic) {
-	cur := s.cursors[cursorKey{c, t}]
-	if delete(s.cursors, cursorKey{c, t}); len(s.cursors) == 0 {
+	cur := s.cursors[subscriberKey{c, t}]
+	if delete(s.cursors, subscriberKey{c, t}); len(s.cursors) == 0 {
 		s.cursors = nil // a map does not shrink after a surge of subscriptions
 	}
 	if cur == nil || !cur.behind {

@@ -40,7 +40,7 @@ func (d *delivery) reportsGap() bool {
 }
 
 // encodeGap returns the frame that reports the gap d to a client that speaks a dialect. The
-// caller must queue the frame.
+// caller must be the connection's shard, and must queue the frame.
 func (c *Conn) encodeGap(d *delivery) (f *outbox.Frame) {
 	f = outbox.NewFrame(nil) // the result if the translator panics
 	defer c.closeOnPanic()
@@ -50,7 +50,10 @@ func (c *Conn) encodeGap(d *delivery) (f *outbox.Frame) {
 	}
 	out := c.translate(func(t ports.Translator, out *ports.Translation) {
 		if r, ok := t.(ports.Recoverer); ok {
-			r.Lost(d.topic.key.channel, p, out)
+			ends := r.Lost(d.topic.key.channel, p, out)
+			if ends {
+				c.shard.ending[subscriberKey{conn: c, topic: d.topic}] = true
+			}
 		} else if !d.isRuleChange && !d.topic.isLatest() {
 			c.translated().hasGap = true
 			c.system.hasGaps.Store(true)

@@ -99,8 +99,9 @@ type Recoverer interface {
 	// backend has attached data.
 	Subscribing(channel string, data []byte)
 	// Lost reports that the client has lost the channel's publications up to the given position.
-	// The resulting messages replace the result of Dialect.AppendShared.
-	Lost(channel string, p *clientv1.Position, out *Translation)
+	// The resulting messages replace the result of Dialect.AppendShared. Lost returns true if it has
+	// issued a command that ends the subscription, which then receives no further publications.
+	Lost(channel string, p *clientv1.Position, out *Translation) (ends bool)
 }
 
 // Reply is a message for Translator.ToClient.

@@ -214,22 +214,21 @@ func (t *translator) Subscribing(channel string, data []byte) {
 
 // Lost implements ports.Recoverer. The protocol can report a gap only at the start of a
 // subscription, so the subscription starts again.
-func (t *translator) Lost(channel string, p *clientv1.Position, out *ports.Translation) {
+func (t *translator) Lost(channel string, p *clientv1.Position, out *ports.Translation) (ends bool) {
 	known := t.findSubscription(channel)
 	if known != nil && known.lost {
-		return
+		return false
 	}
 	t.pushUnsubscribe(channel, unsubscribeInsufficientState, "insufficient state", out)
 	if known != nil && known.byServer {
 		t.pushSubscribe(channel, p, nil, out)
-		return
+		return false
 	}
-	// Later publications can reach the client before the session has unsubscribed, and some
-	// clients then advance their position past the gap. The mark makes the next subscribe
-	// command report the gap regardless of its position.
+	// The mark makes the next subscribe command report the gap regardless of its position.
 	t.setSubscription(subscription{channel: channel, lost: true})
 	t.run(&call{kind: kindLost, channel: channel}, unsubscribeCommand(channel), out)
 	t.limitMarks(out)
+	return true
 }
 
 // isEndingAfterGap reports whether the unsubscribe command that Lost has issued is in flight.
