@@ -68,9 +68,6 @@ func TestHAProxyClosesSessionsOfVanishedNode(t *testing.T) {
 	t.Logf("the connections were closed after %v", time.Since(began).Round(100*time.Millisecond))
 	node.Signal(syscall.SIGCONT)
 	for _, c := range kept {
-		if err := c.Conn.SetDeadline(time.Now().Add(testkit.Patience)); err != nil {
-			t.Fatal(err)
-		}
 		c.Alive()
 	}
 }

@@ -57,7 +57,7 @@ func dialWebSocket(t *testing.T, h *Process, headers []string) (*RawClient, *htt
 	for _, header := range headers {
 		lines += header + "\r\n"
 	}
-	c := &RawClient{Raw: wsclient.Raw{Conn: conn, ReadTimeout: testkit.Patience}, t: t}
+	c := &RawClient{Raw: wsclient.Raw{Conn: conn, Timeout: testkit.Patience}, t: t}
 	response, err := c.Request(Handshake(h.Edge, lines))
 	if err != nil {
 		t.Fatal(err)

@@ -24,9 +24,7 @@ func (h *Process) Footprint() Footprint {
 	h.T.Helper()
 	goroutines := int(h.Metric("go_goroutines"))
 	fds, err := testbed.OpenFiles(h.process.Pid())
-	if err != nil {
-		h.T.Skipf("cannot count file descriptors on this system: %v", err)
-	}
+	failOnError(h.T, err)
 	return Footprint{goroutines, fds}
 }
 

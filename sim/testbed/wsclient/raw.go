@@ -24,8 +24,8 @@ const minReadBytes = 2 << 10
 // may read at a time. Any goroutine may write.
 type Raw struct {
 	Conn net.Conn
-	// ReadTimeout limits each read after the handshake. If it is 0, the deadline of Conn applies.
-	ReadTimeout time.Duration
+	// Timeout limits each write, and each read after the handshake. If it is 0, the deadline of Conn applies.
+	Timeout time.Duration
 	// In holds the received bytes that have not been parsed yet.
 	In []byte
 
@@ -71,6 +71,9 @@ func (c *Raw) FinishHandshake(text string) error {
 
 // Write sends bytes, which need not be whole frames.
 func (c *Raw) Write(b []byte) error {
+	if c.Timeout > 0 {
+		_ = c.Conn.SetWriteDeadline(time.Now().Add(c.Timeout)) // if this call fails, the write also fails
+	}
 	_, err := c.Conn.Write(b)
 	return err
 }
@@ -87,8 +90,8 @@ func (c *Raw) WriteClose(code cause.Code) error {
 
 // Fill performs one read and appends the data to c.In.
 func (c *Raw) Fill() error {
-	if c.ReadTimeout > 0 {
-		_ = c.Conn.SetReadDeadline(time.Now().Add(c.ReadTimeout)) // if this call fails, the read also fails
+	if c.Timeout > 0 {
+		_ = c.Conn.SetReadDeadline(time.Now().Add(c.Timeout)) // if this call fails, the read also fails
 	}
 	c.In = slices.Grow(c.In, minReadBytes)
 	n, err := c.Conn.Read(c.In[len(c.In):cap(c.In)])
