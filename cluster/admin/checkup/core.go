@@ -123,7 +123,7 @@ func (s State) Advice() []api.Finding {
 	switch {
 	case s.Cluster.Core == nil && len(cores) > maxMeshNodes:
 		all.add(wholeCluster, CoreRunbook, "%d nodes run NATS servers, and each one processes every subscription; "+
-			"to gain capacity, run hawser cluster core 3", len(cores))
+			"to increase capacity, run hawser cluster core 3", len(cores))
 	case s.Cluster.Core == nil:
 	case len(cores) > s.wantedCoreNodes():
 		all.add(wholeCluster, CoreRunbook,

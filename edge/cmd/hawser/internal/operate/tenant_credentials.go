@@ -84,7 +84,7 @@ func newTenantRotateSecret(p command.Process) *cobra.Command {
 			case revoke:
 			case s.Auth.HMACPrevious != "":
 				return nil, fmt.Errorf("the previous rotation is not finished; "+
-					"when no backend uses the previous secret, "+
+					"once no backend uses the previous secret anymore, "+
 					"run \"hawser tenant set %s --unset auth.hmac_previous\", or use --revoke", name)
 			case !s.Auth.HasKeys():
 				return nil, fmt.Errorf(

@@ -29,16 +29,23 @@ func completePusherApp(settings api.TenantSettings, stored tenants.PusherApp, ch
 }
 
 // rotatePusherSecret returns the patch for "tenant rotate-secret --pusher".
-func rotatePusherSecret(name string, app tenants.PusherApp, revoke bool, change *tenantChange) (api.TenantSettings, error) {
+func rotatePusherSecret(
+	name string,
+	app tenants.PusherApp,
+	revoke bool,
+	change *tenantChange,
+) (api.TenantSettings, error) {
 	change.PusherSecret = tenants.NewPusherApp().Secret.Reveal()
 	patch := map[string]any{"secret": change.PusherSecret, "previous_secret": app.Secret}
 	switch {
 	case app.ID == "":
-		return nil, fmt.Errorf(`tenant %s has no Pusher app; run "hawser tenant set %[1]s --pusher" to create one`, name)
+		return nil, fmt.Errorf(`tenant %s has no Pusher app; run "hawser tenant set %[1]s --pusher" to create one`,
+			name)
 	case revoke:
 		patch["previous_secret"] = nil
 	case app.PreviousSecret != "":
-		return nil, fmt.Errorf("the previous rotation is not finished; when no backend uses the previous secret, "+
+		return nil, fmt.Errorf("the previous rotation is not finished; "+
+			"once no backend uses the previous secret anymore, "+
 			`run "hawser tenant set %s --unset pusher.previous_secret", or use --revoke`, name)
 	}
 	return api.TenantSettings{"pusher": patch}, nil
