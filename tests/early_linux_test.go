@@ -14,12 +14,13 @@ import (
 	"testing"
 
 	"hawser/edge/frame"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
 // handshake is a client's WebSocket upgrade request.
-var handshake = harness.Handshake("x", "")
+var handshake = wsclient.Handshake("x", "")
 
 // tlsClient is an openssl process. The tests use openssl because Go cannot send early data
 // over TCP.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -25,7 +26,7 @@ func (n *node) dial(t *testing.T, config *tls.Config) *harness.PlainClient {
 func (n *node) open(t *testing.T, headers string) *harness.PlainClient {
 	t.Helper()
 	c := n.dial(t, n.tls)
-	must(t, c.FinishHandshake(harness.Handshake(n.Edge, headers)))
+	must(t, c.FinishHandshake(wsclient.Handshake(n.Edge, headers)))
 	return c
 }
 

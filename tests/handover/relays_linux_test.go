@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/peer/peertest"
 	"hawser/cluster/ring"
 	"hawser/edge/frame"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -52,7 +53,7 @@ func (n *node) connectRelayed(config *tls.Config) (c *harness.PlainClient) {
 	testkit.Eventually(n.t, "a client is relayed", func() bool {
 		c = n.dial(n.t, config)
 		c.IgnoresMoves = true
-		must(n.t, c.FinishHandshake(harness.Handshake(n.Edge, "")))
+		must(n.t, c.FinishHandshake(wsclient.Handshake(n.Edge, "")))
 		isRelayed := c.MustCall(n.t, `"connect":{}`).Connected.Node != n.id
 		if !isRelayed {
 			c.Wire.Close()
@@ -67,7 +68,7 @@ func (n *node) connectRelayed(config *tls.Config) (c *harness.PlainClient) {
 func TestRelayedClients(t *testing.T) {
 	t.Parallel()
 	entry, home := startRelay(t, harness.HawserBinary(t))
-	ping := harness.Masked(frame.Text, harness.PingCommand)
+	ping := wsclient.Masked(frame.Text, harness.PingCommand)
 	halfFrame, slow := entry.connectRelayed(entry.tls), entry.connectRelayed(entry.tls)
 	oldTLS := entry.connectRelayed(tls12(cbcSuite))
 	must(t, halfFrame.Write(ping[:9]))
@@ -132,7 +133,7 @@ func TestTLS12AndPreviousRelease(t *testing.T) {
 	entry, home := startRelay(t, harness.HawserBinary(t))
 	config, kept := tls12(tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256), entry.connectRelayed(entry.tls)
 	relayed, direct := entry.connectRelayed(config), home.dial(t, config)
-	must(t, direct.FinishHandshake(harness.Handshake(home.Edge, "")))
+	must(t, direct.FinishHandshake(wsclient.Handshake(home.Edge, "")))
 	direct.MustCall(t, `"connect":{}`)
 	entry.awaitKinds("carriable", map[string]float64{"relayed": 2})
 	entry.upgrade(0, 0)

@@ -15,6 +15,7 @@ import (
 	"hawser/edge/frame"
 	"hawser/edge/transport/message"
 	"hawser/proto/cause"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -27,7 +28,7 @@ func TestIncompleteIO(t *testing.T) {
 			const limits = "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, connect_timeout: " +
 				"1m, header_timeout: 1m, compression: %v}\n"
 			n := startNode(t, secure, harness.Setup{Config: baseConfig + fmt.Sprintf(limits, "on"), Args: slowPings()})
-			ping := harness.Masked(frame.Text, harness.PingCommand)
+			ping := wsclient.Masked(frame.Text, harness.PingCommand)
 
 			halfFrame := n.connect(t)
 			must(t, halfFrame.Write(ping[:9]))
@@ -37,8 +38,8 @@ func TestIncompleteIO(t *testing.T) {
 			must(t, halfRecord.Write(ping))
 
 			fragmented := n.connect(t)
-			first := harness.Masked(frame.Text, harness.PingCommand[:5])
-			last := harness.Masked(frame.Continuation, harness.PingCommand[5:])
+			first := wsclient.Masked(frame.Text, harness.PingCommand[:5])
+			last := wsclient.Masked(frame.Continuation, harness.PingCommand[5:])
 			first[0] &^= 0x80 // clear the FIN bit
 			must(t, fragmented.Write(append(first, last[:1]...)))
 
@@ -52,7 +53,7 @@ func TestIncompleteIO(t *testing.T) {
 			carried, closed := 6, 0
 
 			var halfRequest, oldTLS *harness.PlainClient
-			request := harness.Handshake(n.Edge, "")
+			request := wsclient.Handshake(n.Edge, "")
 			if secure {
 				oldTLS = n.dial(t, tls12(cbcSuite))
 				must(t, oldTLS.FinishHandshake(request))
@@ -120,7 +121,7 @@ func TestTLS12(t *testing.T) {
 			stream := n.follow("1.1", "channel=room.1", n.tls).wantOpen(`"subscribed"`)
 			halfRecord := n.connect(t)
 			halfRecord.Wire.Hold = true
-			must(t, halfRecord.Write(harness.Masked(frame.Text, harness.PingCommand)))
+			must(t, halfRecord.Write(wsclient.Masked(frame.Text, harness.PingCommand)))
 			const publications = 40
 			slow := fillSocket(t, n, publications)
 			n.awaitKinds("carriable", map[string]float64{"event_stream": 1, "websocket": 2})
@@ -178,7 +179,7 @@ func wantLarge(t *testing.T, slow *harness.PlainClient, publications int) {
 func compressedPing() []byte {
 	unmasked := message.CompressedFrame(frame.Text, []byte(harness.PingCommand+strings.Repeat(" ", 200)))
 	head, _ := frame.Next(unmasked)
-	b := harness.Masked(frame.Text, string(unmasked[head.Offset:]))
+	b := wsclient.Masked(frame.Text, string(unmasked[head.Offset:]))
 	b[0] |= 0x40 // set the RSV1 bit
 	return b
 }

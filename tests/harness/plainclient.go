@@ -56,19 +56,9 @@ func DialPlain(address string, config *tls.Config) (*PlainClient, error) {
 	return c, nil
 }
 
-// Handshake returns a WebSocket request for the JSON protocol with additional header lines.
-func Handshake(address, headers string) string {
-	return wsclient.Handshake(address, headers)
-}
-
-// Masked returns a frame as a client sends it.
-func Masked(op frame.Opcode, payload string) []byte {
-	return wsclient.Masked(op, payload)
-}
-
 // Call sends a command and returns the next message, which must not be an error.
 func (c *PlainClient) Call(format string, args ...any) (Reply, error) {
-	if err := c.Write(Masked(frame.Text, `{"id":1,`+fmt.Sprintf(format, args...)+`}`)); err != nil {
+	if err := c.Write(wsclient.Masked(frame.Text, `{"id":1,`+fmt.Sprintf(format, args...)+`}`)); err != nil {
 		return Reply{}, err
 	}
 	r, err := c.Next()
@@ -110,7 +100,7 @@ func (c *PlainClient) WantPong(t *testing.T, what string) {
 // Ping checks that the connection works.
 func (c *PlainClient) Ping(t *testing.T, what string) {
 	t.Helper()
-	if err := c.Write(Masked(frame.Text, PingCommand)); err != nil {
+	if err := c.Write(wsclient.Masked(frame.Text, PingCommand)); err != nil {
 		t.Fatal(err)
 	}
 	c.WantPong(t, what)

@@ -58,7 +58,7 @@ func dialWebSocket(t *testing.T, h *Process, headers []string) (*RawClient, *htt
 		lines += header + "\r\n"
 	}
 	c := &RawClient{Raw: wsclient.Raw{Conn: conn, Timeout: testkit.Patience}, t: t}
-	response, err := c.Request(Handshake(h.Edge, lines))
+	response, err := c.Request(wsclient.Handshake(h.Edge, lines))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -96,7 +96,7 @@ func (p *SwarmPeer) Dial(h *Process) error {
 		return err
 	}
 	p.Raw = wsclient.Raw{Conn: conn}
-	return p.FinishHandshake(Handshake(h.Edge, ""))
+	return p.FinishHandshake(wsclient.Handshake(h.Edge, ""))
 }
 
 // read records the publications that a peer receives, until the peer's connection closes.

@@ -19,6 +19,7 @@ import (
 
 	"hawser/edge/client"
 	"hawser/edge/frame"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/testkit"
 )
 
@@ -68,7 +69,7 @@ func (s *trafficClient) startPlain(t *testing.T, n UpgradeTarget, channel string
 		s.plain.Wire.Close()
 		reading.Wait()
 	})
-	if err := s.plain.FinishHandshake(Handshake(n.Edge, "")); err != nil {
+	if err := s.plain.FinishHandshake(wsclient.Handshake(n.Edge, "")); err != nil {
 		return err
 	}
 	if _, err := s.plain.Call(`"connect":{}`); err != nil {
@@ -109,7 +110,7 @@ func sendPings(t *testing.T, all []*trafficClient) (stop func()) {
 			if s := all[i]; s.plain != nil {
 				<-ticker.C
 				s.pings.Add(1)
-				if err := s.plain.Write(Masked(frame.Text, PingCommand)); err != nil {
+				if err := s.plain.Write(wsclient.Masked(frame.Text, PingCommand)); err != nil {
 					s.fail(err)
 				}
 			}

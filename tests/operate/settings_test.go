@@ -27,6 +27,7 @@ import (
 	"hawser/edge/backend/filter/wasmtest"
 	"hawser/edge/client"
 	"hawser/proto/support/ticks"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -133,7 +134,7 @@ func (g keyGeneration) accepts(t *testing.T, host, edge string) (key, token bool
 		return key, false
 	}
 	defer c.Conn.Close()
-	if c.FinishHandshake(strings.Replace(harness.Handshake(edge, ""), "/ws/demo", "/ws/other", 1)) != nil {
+	if c.FinishHandshake(strings.Replace(wsclient.Handshake(edge, ""), "/ws/demo", "/ws/other", 1)) != nil {
 		return key, false
 	}
 	reply, _ := c.Call(`"connect":{"token":%q}`, signed)

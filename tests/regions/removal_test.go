@@ -19,6 +19,7 @@ import (
 	"hawser/cluster/regions/regionstest"
 	"hawser/edge/auth"
 	appapi "hawser/edge/backend/api"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -123,7 +124,7 @@ func (s removalStory) login(n *harness.Node, secret, tenant, user string) *harne
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { c.Conn.Close() })
-	if c.FinishHandshake(strings.Replace(harness.Handshake(n.Edge, ""), "/ws/demo", "/ws/"+tenant, 1)) != nil {
+	if c.FinishHandshake(strings.Replace(wsclient.Handshake(n.Edge, ""), "/ws/demo", "/ws/"+tenant, 1)) != nil {
 		return nil
 	}
 	if reply, _ := c.Call(`"connect":{"token":%q}`, token); reply.Connected == nil {
