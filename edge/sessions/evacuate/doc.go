@@ -11,6 +11,5 @@
 //     messages.
 //   - relayLoop closes connections that are relayed to unreachable nodes.
 //
-// surveyLoop and relayLoop each start one goroutine for every node that they check, up to
-// maxChecks at a time.
+// surveyLoop and relayLoop each start one goroutine for every node that they check.
 package evacuate

@@ -13,20 +13,13 @@ import (
 	"time"
 
 	"hawser/cluster/home"
-	"hawser/cluster/membership"
-	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 )
 
-const (
-	// maxChecks limits the number of concurrent health checks, because every node checks
-	// all other nodes when NATS fails.
-	maxChecks = 16
-	// relayProbeTimeout is how long a node may take to respond to a probe. If the probe
-	// times out, the connections that are relayed to that node are closed.
-	relayProbeTimeout = 3 * time.Second
-)
+// maxChecks limits the number of concurrent health checks, because every node checks
+// all other nodes when NATS fails.
+const maxChecks = 16
 
 // surveyLoop periodically checks the other nodes while this node cannot deliver messages.
 func (e *Evacuator) surveyLoop(ctx context.Context) {
@@ -83,32 +76,4 @@ func checkReadiness(ctx context.Context, web *http.Client, adminURL string) home
 		return home.PeerReady
 	}
 	return home.PeerUnready
-}
-
-// relayLoop disconnects relayed clients whose home node is unreachable because of a network
-// partition. The home node cannot ask these clients to move, so they would otherwise detect
-// the failure only after a ping timeout.
-func (e *Evacuator) relayLoop(ctx context.Context) {
-	for range ticks.Each(ctx, home.SurveyEvery) {
-		view := e.deps.View()
-		suspects := slices.DeleteFunc(e.deps.RelayHomes(), func(node string) bool {
-			return view.Node(node) == nil || ring.IsPaused(view.Node(node), time.Now()) || !e.failing.Load() && !membership.HasGone(view.Node(node))
-		})
-		for batch := range slices.Chunk(suspects, maxChecks) {
-			var checks sync.WaitGroup
-			for _, node := range batch {
-				checks.Go(func() { e.checkRelay(ctx, view.Node(node)) })
-			}
-			checks.Wait()
-		}
-	}
-}
-
-func (e *Evacuator) checkRelay(ctx context.Context, node *clusterv1.Node) {
-	probing, cancel := context.WithTimeout(ctx, relayProbeTimeout)
-	defer cancel()
-	if err := e.deps.Probe(probing, node.GetId(), node.GetPeerAddr()); err != nil && ctx.Err() == nil {
-		e.deps.Log.Info("closing connections that are relayed to an unreachable node", "node", e.deps.Self, "peer", node.GetId(), "err", err)
-		e.deps.CloseRelays(node.GetId())
-	}
 }
