@@ -72,11 +72,11 @@ type Costs struct {
 // DefaultCosts returns the costs for this version of hawser.
 func DefaultCosts() Costs {
 	return Costs{
-		Handshake:       830 * time.Microsecond,
-		Resume:          90 * time.Microsecond,
-		Subscribe:       83 * time.Microsecond,
-		SubscribeOnCore: 31 * time.Microsecond,
-		CoreFailover:    11 * time.Second,
+		Handshake:       time.Millisecond,
+		Resume:          40 * time.Microsecond,
+		Subscribe:       63 * time.Microsecond,
+		SubscribeOnCore: 42 * time.Microsecond,
+		CoreFailover:    23 * time.Second,
 		CoreTimeout:     6 * time.Second,
 		Busy:            0.3,
 		RoundTrips:      4,
