@@ -38,6 +38,7 @@ func TestCoreFailure(t *testing.T) {
 func TestSubscriptionsQueueOnCoreNodes(t *testing.T) {
 	c := calm(200_000, 64, time.Hour)
 	c.Subscriptions, c.Faults.Storm, c.Edge.AcceptRate = 20, 1, 0
-	got := row(run(t, c).Causes, "storm_cut").Reconnect.P99
-	near(t, "p99 reconnect", got.Seconds(), 0.99*200_000*c.coreTime().Seconds(), 0.05)
+	r, want := run(t, c), 200_000*c.coreTime().Seconds()
+	near(t, "p99 reconnect", row(r.Causes, "storm_cut").Reconnect.P99.Seconds(), 0.99*want, 0.05)
+	near(t, "all reconnected", r.Storms[0].All.Seconds(), want, 0.05)
 }

@@ -230,7 +230,7 @@ func (f *fleet) establishSessions(c cohort, entry, count int) {
 		return
 	}
 	first, last := f.queueHandshakes(entry, count, true)
-	f.countStormReconnects(c, count)
+	f.countStormReconnects(c, count, last)
 	if f.now-c.cut > f.cfg.Edge.ResumeWindow {
 		f.ledger.lost += int64(count)
 	}

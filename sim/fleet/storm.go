@@ -12,7 +12,8 @@ type storm struct {
 	refused  int
 	second   time.Duration // the one-second interval that storm.inSecond refers to
 	inSecond int
-	peak     int // highest number of connection attempts in one second
+	peak     int           // highest number of connection attempts in one second
+	latest   time.Duration // time until all clients that were admitted so far have reconnected
 	most     time.Duration
 	all      time.Duration
 }
@@ -45,17 +46,18 @@ func (f *fleet) countStormAttempts(c cohort) {
 }
 
 // countStormReconnects records that the given number of clients in c have reconnected
-// during their storm.
-func (f *fleet) countStormReconnects(c cohort, count int) {
+// during their storm. The last of them waits for the CPU for the given time.
+func (f *fleet) countStormReconnects(c cohort, count int, wait time.Duration) {
 	if c.storm < 0 {
 		return
 	}
 	s := &f.storms[c.storm]
 	s.back += count
+	s.latest = max(s.latest, f.now+wait-s.at)
 	if s.most == 0 && s.back*1000 >= s.clients*999 {
-		s.most = f.now - s.at
+		s.most = s.latest
 	}
 	if s.back == s.clients {
-		s.all = f.now - s.at
+		s.all = s.latest
 	}
 }
