@@ -237,14 +237,14 @@ func (s *pollSocket) expireRelayAttempt() {
 // startDedicatedTunnel removes the socket from the loop and relays it over a dedicated
 // connection, using goroutines.
 func (s *pollSocket) startDedicatedTunnel(home net.Conn) {
-	e, remote := s.loop.engine, s.countedAddr()
+	e, node, remote := s.loop.engine, s.state.attempt.to.Node, s.countedAddr()
 	s.abandonRelayAttempt()
 	nc, err := s.detach()
 	if err != nil {
 		home.Close()
 		return
 	}
-	e.relays.StartDedicated(nc, home, remote)
+	e.relays.StartDedicated(nc, home, node, remote)
 }
 
 // startTunnel starts forwarding data after the home node has accepted the relay line.

@@ -33,12 +33,10 @@ func (s *Server) ServeRelay(ln net.Listener) error { return s.relayHome.Serve(ln
 // Tunnels returns the number of clients that this node relays to other nodes.
 func (s *Server) Tunnels() int { return s.engine.sharedCore().relays.Tunnels() }
 
-// RelayHomes returns the IDs of the nodes to which this node has an open trunk (a shared
-// relay connection).
+// RelayHomes returns the IDs of the nodes to which this node has an open relay connection.
 func (s *Server) RelayHomes() []string { return s.engine.sharedCore().relays.Homes() }
 
-// CloseRelays disconnects the clients that are relayed to the given node over shared
-// connections (trunks).
+// CloseRelays disconnects the clients that are relayed to the given node.
 func (s *Server) CloseRelays(node string) { s.engine.sharedCore().relays.Disconnect(node) }
 
 // Guest is a connection that another node relays to this node.

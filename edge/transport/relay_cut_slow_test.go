@@ -12,9 +12,14 @@ import (
 )
 
 func TestRelay_CloseRelays(t *testing.T) {
+	t.Run("trunk", func(t *testing.T) { testCloseRelays(t) })
+	t.Run("dedicated", func(t *testing.T) { testCloseRelays(t, "Authorization: Bearer "+longToken) })
+}
+
+func testCloseRelays(t *testing.T, headers ...string) {
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
 		p := newPair(t, engine, files, rigOptions{edge: quickClose})
-		c := p.relayed(t)
+		c := p.relayed(t, headers...)
 		if got := p.entry.server.RelayHomes(); !slices.Equal(got, []string{"home"}) {
 			t.Errorf("got homes %v, want home", got)
 		}

@@ -115,7 +115,7 @@ func (e *Entry) Relay(client net.Conn, r Request) error {
 	if errors.Is(err, ErrNeedsDedicated) {
 		var home net.Conn
 		if home, err = e.DialDedicated(r); err == nil {
-			e.StartDedicated(client, home, r.Remote)
+			e.StartDedicated(client, home, r.Open.To, r.Remote)
 		}
 	}
 	e.tunnels.remove(t)
@@ -137,10 +137,10 @@ func (e *Entry) DialDedicated(r Request) (net.Conn, error) {
 	return home, nil
 }
 
-// StartDedicated takes over a client socket and a connection from DialDedicated, and starts
+// StartDedicated takes over a client socket and a connection from DialDedicated to the given node, and starts
 // copying bytes between them. If the Entry is closed, it closes both connections instead.
-func (e *Entry) StartDedicated(client, home net.Conn, remote netip.Addr) {
-	t := &dedicatedTunnel{entry: e, client: client, home: home}
+func (e *Entry) StartDedicated(client, home net.Conn, node string, remote netip.Addr) {
+	t := &dedicatedTunnel{entry: e, node: node, client: client, home: home}
 	if !e.tunnels.add(t) {
 		t.abort()
 		e.release(remote)

@@ -156,20 +156,28 @@ func (e *Entry) RetireTrunk(key TrunkKey, t *Trunk) {
 	t.Retire()
 }
 
-// Homes returns the sorted IDs of the nodes to which this node has an open Trunk.
+// Homes returns the sorted IDs of the nodes to which this node has a trunk or a dedicated connection.
 func (e *Entry) Homes() (nodes []string) {
 	for _, t := range e.trunks.list() {
+		nodes = append(nodes, t.node)
+	}
+	for _, t := range e.tunnels.dedicated() {
 		nodes = append(nodes, t.node)
 	}
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }
 
-// Disconnect closes all trunks to a node, which disconnects the clients on those trunks.
+// Disconnect closes all trunks and dedicated connections to a node, which disconnects their clients.
 func (e *Entry) Disconnect(node string) {
 	for _, t := range e.trunks.list() {
 		if t.node == node {
 			t.Close()
+		}
+	}
+	for _, t := range e.tunnels.dedicated() {
+		if t.node == node {
+			t.abort()
 		}
 	}
 }

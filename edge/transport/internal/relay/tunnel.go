@@ -33,6 +33,18 @@ func (s *tunnelSet) remove(t tunnel) {
 	delete(s.open, t)
 }
 
+// dedicated returns the tunnels that have their own connection to the home node.
+func (s *tunnelSet) dedicated() (all []*dedicatedTunnel) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for t := range s.open {
+		if d, ok := t.(*dedicatedTunnel); ok {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
 // close aborts all registered tunnels and rejects new ones.
 func (s *tunnelSet) close() {
 	s.mu.Lock()

@@ -20,6 +20,7 @@ import (
 type dedicatedTunnel struct {
 	// Immutable.
 	entry        *Entry
+	node         string // ID of the home node
 	client, home net.Conn
 
 	ending atomic.Bool // set when one direction has ended and CloseTimeout applies
