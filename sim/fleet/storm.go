@@ -46,7 +46,7 @@ func (f *fleet) countStormAttempts(c cohort) {
 }
 
 // countStormReconnects records that the given number of clients in c have reconnected
-// during their storm. The last of them waits for the CPU for the given time.
+// during their storm. The wait is the longest time that any of these clients spends in a CPU queue.
 func (f *fleet) countStormReconnects(c cohort, count int, wait time.Duration) {
 	if c.storm < 0 {
 		return

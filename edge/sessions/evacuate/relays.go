@@ -16,8 +16,8 @@ import (
 const (
 	// relayProbeTimeout is how long a home node may take to respond to a probe.
 	relayProbeTimeout = 3 * time.Second
-	// brokenLinkAfter is how long the probes must fail if both nodes are otherwise healthy. It outlasts a short
-	// stall of either node, and leaves a margin to the 15 seconds of guarantee P15.
+	// brokenLinkAfter is how long the probes must fail if both nodes are otherwise healthy. It is long enough
+	// to tolerate a short stall of either node, and well below the 15 seconds that guarantee P15 allows.
 	brokenLinkAfter = 3 * relayProbeTimeout
 )
 
@@ -48,8 +48,8 @@ func (e *Evacuator) relayLoop(ctx context.Context) {
 	}
 }
 
-// probeHomes returns an error for each node to which this node relays clients, and which does not respond.
-// It omits the nodes that have paused for an upgrade.
+// probeHomes probes the home nodes of the relayed clients, and returns the errors by node ID.
+// It skips nodes that are paused for an upgrade.
 func (e *Evacuator) probeHomes(ctx context.Context, view *ring.View) map[string]error {
 	homes := slices.DeleteFunc(e.deps.RelayHomes(), func(node string) bool {
 		return view.Node(node) == nil || ring.IsPaused(view.Node(node), time.Now())
