@@ -350,6 +350,13 @@ func (f *Fabric) IsSilent(node string) bool {
 	return f.peers.table.IsSilent(node, time.Now())
 }
 
+// IsOverloadShared reports whether many other nodes cannot deliver messages, although this node's core node can.
+func (f *Fabric) IsOverloadShared() bool {
+	f.peers.mu.Lock()
+	defer f.peers.mu.Unlock()
+	return f.peers.table.IsOverloadShared()
+}
+
 // StandsAside reports whether the node has a broken link and does not accept publications.
 func (f *Fabric) StandsAside() bool {
 	s := f.peers.State()

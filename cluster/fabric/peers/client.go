@@ -49,6 +49,25 @@ func (t *Table) checkCore() error {
 	return nil
 }
 
+// IsOverloadShared reports whether the core node of this client is accepting, although at least two other nodes
+// and a quarter of all that are heard are not. A partition does not cause this, because the core node of
+// an isolated group stops accepting too.
+func (t *Table) IsOverloadShared() bool {
+	heard, degraded, isCoreAccepting := 0, 0, false
+	for _, p := range t.peers {
+		if !p.heard {
+			continue
+		}
+		heard++
+		if !p.last.Accepting {
+			degraded++
+		} else if p.id.Node == t.around.Core {
+			isCoreAccepting = true
+		}
+	}
+	return isCoreAccepting && degraded >= 2 && 4*degraded >= heard
+}
+
 // findCores returns the value of State.Cores. It allocates only if that value has changed.
 func (t *Table) findCores() map[string]Core {
 	each := func(yield func(string, Core) bool) {

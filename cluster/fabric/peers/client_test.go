@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -95,6 +96,59 @@ func TestOverloadedClientCanCatchUp(t *testing.T) {
 		t.Error("the client has not noticed the loss of its links")
 	}
 	m.wantLastingLosses()
+}
+
+// TestOverloadIsShared covers a client whose peers report that they are not accepting.
+func TestOverloadIsShared(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		size     int
+		degraded []string
+		want     bool
+	}{
+		{"no other node", 6, nil, false},
+		{"one other node", 5, []string{"n5"}, false},
+		{"two of five others", 6, []string{"n5", "n6"}, true},
+		{"two of nine others", 10, []string{"n5", "n6"}, false},
+		{"three of nine others", 10, []string{"n5", "n6", "n7"}, true},
+		{"its own core node", 6, []string{"n1", "n5", "n6"}, false},
+	} {
+		m := newMesh(t, c.size, func(m *mesh) {
+			m.coreOf = map[string]string{}
+			for i := 4; i <= c.size; i++ {
+				m.coreOf[fmt.Sprint("n", i)] = "n1"
+			}
+		})
+		client := m.tables["n4"]
+		for _, name := range c.degraded {
+			h := m.tables[name].NextHeartbeat(m.now)
+			h.Accepting = false
+			client.Receive(h, m.now)
+		}
+		if got := client.IsOverloadShared(); got != c.want {
+			t.Errorf("%s: IsOverloadShared() = %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+// TestFailureIsNoSharedOverload verifies that neither dead nodes nor a partition postpone an evacuation.
+func TestFailureIsNoSharedOverload(t *testing.T) {
+	m := newCoreMesh(t)
+	m.kill("n5")
+	m.kill("n6")
+	m.run(2 * timeout)
+	if m.tables["n4"].IsOverloadShared() {
+		t.Error("dead nodes count as overloaded")
+	}
+
+	m = newCoreMesh(t)
+	m.coreOf["n5"], m.coreOf["n6"] = "n1", "n1"
+	m.run(interval)
+	m.cut[pair("n1", "n2")], m.cut[pair("n1", "n3")] = true, true
+	m.run(2 * timeout)
+	if m.tables["n4"].IsOverloadShared() {
+		t.Error("the nodes of a minority count as overloaded")
+	}
 }
 
 func TestClientLearnsOfAResetRoute(t *testing.T) {

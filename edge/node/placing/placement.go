@@ -187,6 +187,7 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 		Log:                 pl.env.Log,
 		Delivers:            pl.servesClients,
 		Recovers:            func() bool { return pl.deps.Broker.Fabric().IsRecovering() && pl.isInGoodStanding() },
+		IsOverloadShared:    pl.deps.Broker.Fabric().IsOverloadShared,
 		Conns:               func() []*actors.Conn { return pl.deps.System().Snapshot() },
 		Within:              func() time.Duration { return pl.env.Config().Cluster.MoveWithin },
 		ReleaseApplications: pl.deps.Broker.Fabric().Role().ReleaseApplications,

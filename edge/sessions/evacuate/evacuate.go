@@ -27,6 +27,8 @@ type Deps struct {
 	Web      *http.Client         // client for the admin endpoints of other nodes
 	Log      *slog.Logger
 
+	// IsOverloadShared reports whether many other nodes are overloaded too.
+	IsOverloadShared func() bool
 	// ReleaseApplications closes the backends' connections to the embedded NATS server.
 	ReleaseApplications func() (int, error)
 	// Probe returns nil if a node responds on its peer port.
@@ -102,18 +104,29 @@ func (e *Evacuator) RejectsResume(session string, issuedHere, connected bool) bo
 	return rejects
 }
 
-// recoveryWait is how long a node that is likely to recover keeps its clients. Moving them would cost the
-// cluster much more than the recovery does, and would prolong an overload.
-const recoveryWait = time.Minute
+const (
+	// recoveryWait is how long a node that is likely to recover keeps its clients. Moving them would cost the
+	// cluster much more than the recovery does, and would prolong an overload.
+	recoveryWait = time.Minute
+	// The wait starts again while many nodes are overloaded, because they would all move their clients to
+	// the few others at once. maxRecoveryWait limits the total.
+	maxRecoveryWait = 5 * time.Minute
+)
 
 func (e *Evacuator) stepLoop(ctx context.Context) {
 	deliveredAt := time.Now()
+	waitingSince := deliveredAt
 	for range ticks.Each(ctx, home.EvacuationStep) {
-		delivers := e.deps.Delivers()
+		now, delivers := time.Now(), e.deps.Delivers()
 		if delivers {
-			deliveredAt = time.Now()
+			deliveredAt = now
 		}
-		e.step(delivers || !e.Active() && time.Since(deliveredAt) < recoveryWait && e.deps.Recovers())
+		if delivers || e.deps.IsOverloadShared() {
+			waitingSince = now
+		}
+		mayWait := now.Sub(waitingSince) < recoveryWait && now.Sub(deliveredAt) < maxRecoveryWait
+		keepsClients := mayWait && !e.Active()
+		e.step(delivers || keepsClients && e.deps.Recovers())
 	}
 }
 

@@ -28,10 +28,13 @@ func (readyPeer) RoundTrip(*http.Request) (*http.Response, error) {
 // TestRecoveringNodeKeepsItsClients verifies when a node that cannot deliver starts to evacuate.
 func TestRecoveringNodeKeepsItsClients(t *testing.T) {
 	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{{Id: "other", AdminUrl: "http://other.invalid"}}})
-	for _, c := range []struct{ recoversFor, wantWait time.Duration }{
-		{0, 0},
-		{20 * time.Second, 20 * time.Second},
-		{time.Hour, recoveryWait},
+	for _, c := range []struct{ recoversFor, sharedFor, wantWait time.Duration }{
+		{0, 0, 0},
+		{20 * time.Second, 0, 20 * time.Second},
+		{time.Hour, 0, recoveryWait},
+		{time.Hour, 90 * time.Second, 90*time.Second + recoveryWait},
+		{time.Hour, time.Hour, maxRecoveryWait},
+		{20 * time.Second, time.Hour, 20 * time.Second},
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
 			began := time.Now()
@@ -40,6 +43,7 @@ func TestRecoveringNodeKeepsItsClients(t *testing.T) {
 				View:                func() *ring.View { return view },
 				Delivers:            func() bool { return false },
 				Recovers:            func() bool { return time.Since(began) < c.recoversFor },
+				IsOverloadShared:    func() bool { return time.Since(began) < c.sharedFor },
 				Conns:               func() []*actors.Conn { return nil },
 				Within:              func() time.Duration { return time.Second },
 				Web:                 &http.Client{Transport: readyPeer{}},
@@ -47,14 +51,15 @@ func TestRecoveringNodeKeepsItsClients(t *testing.T) {
 				ReleaseApplications: func() (int, error) { return 0, nil },
 				RelayHomes:          func() []string { return nil },
 			})
-			ctx, cancel := context.WithTimeout(t.Context(), 2*recoveryWait)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*maxRecoveryWait)
 			var running sync.WaitGroup
 			running.Go(func() { e.Run(ctx) })
 			_ = ticks.Await(ctx, 100*time.Millisecond, e.Active)
 			cancel()
 			running.Wait()
 			if delay := time.Since(began) - c.wantWait; delay < 2*time.Second || delay > 5*time.Second {
-				t.Errorf("the node recovers for %v: evacuated after %v, want about 3s after %v", c.recoversFor, time.Since(began), c.wantWait)
+				t.Errorf("the node recovers for %v and shares the overload for %v: evacuated after %v, want about 3s after %v",
+					c.recoversFor, c.sharedFor, time.Since(began), c.wantWait)
 			}
 		})
 	}
