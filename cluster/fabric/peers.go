@@ -350,7 +350,8 @@ func (f *Fabric) IsSilent(node string) bool {
 	return f.peers.table.IsSilent(node, time.Now())
 }
 
-// IsOverloadShared reports whether many other nodes cannot deliver messages, although this node's core node can.
+// IsOverloadShared reports whether an overload appears to affect much of the cluster.
+// See [peers.Table.IsOverloadShared] for the criteria.
 func (f *Fabric) IsOverloadShared() bool {
 	f.peers.mu.Lock()
 	defer f.peers.mu.Unlock()

@@ -49,9 +49,9 @@ func (t *Table) checkCore() error {
 	return nil
 }
 
-// IsOverloadShared reports whether the core node of this client is accepting, although at least two other nodes
-// and a quarter of all that are heard are not. A partition does not cause this, because the core node of
-// an isolated group stops accepting too.
+// IsOverloadShared reports whether an overload appears to affect much of the cluster. At least two peers, and
+// at least a quarter of those with recent heartbeats, must be rejecting publications. This node's core node must
+// still accept them, which rules out a minority partition. The result is always false on a core node.
 func (t *Table) IsOverloadShared() bool {
 	heard, degraded, isCoreAccepting := 0, 0, false
 	for _, p := range t.peers {

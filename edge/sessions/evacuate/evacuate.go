@@ -27,7 +27,7 @@ type Deps struct {
 	Web      *http.Client         // client for the admin endpoints of other nodes
 	Log      *slog.Logger
 
-	// IsOverloadShared reports whether many other nodes are overloaded too.
+	// IsOverloadShared reports whether an overload appears to affect much of the cluster.
 	IsOverloadShared func() bool
 	// ReleaseApplications closes the backends' connections to the embedded NATS server.
 	ReleaseApplications func() (int, error)
@@ -108,8 +108,8 @@ const (
 	// recoveryWait is how long a node that is likely to recover keeps its clients. Moving them would cost the
 	// cluster much more than the recovery does, and would prolong an overload.
 	recoveryWait = time.Minute
-	// The wait starts again while many nodes are overloaded, because they would all move their clients to
-	// the few others at once. maxRecoveryWait limits the total.
+	// maxRecoveryWait limits the total wait, which is extended while many nodes are overloaded. Without the
+	// extension, they would all move their clients to the few healthy nodes at once.
 	maxRecoveryWait = 5 * time.Minute
 )
 
