@@ -63,6 +63,9 @@ const (
 	// reopenAfter is how long JetStream must stay stopped before it is restarted. Parts of
 	// JetStream keep running briefly after it reports that it has stopped.
 	reopenAfter = time.Second
+	// removedPause is how long JetStream stays stopped after the server was removed from the
+	// cluster, so that its node has time to stop. Readmit ends the pause if the node is a member.
+	removedPause = time.Minute
 	// reclaimTime is how long JetStream may run on a full disk in order to free space.
 	reclaimTime = 15 * time.Second
 )
@@ -82,13 +85,16 @@ type disk struct {
 
 	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
 
+	// config is the JetStream configuration at startup. It is set before the server counts as
+	// running, because JetStream can stop before diskLoop first sees it.
+	config *server.JetStreamConfig
+
 	// Owned by diskLoop.
-	reclaimedAt time.Time               // when JetStream was last started on a full disk
-	reclaimFree uint64                  // the free space at that time
-	checkedAt   time.Time               // when the streams were last checked while the disk was full
-	config      *server.JetStreamConfig // JetStream configuration at startup
-	stoppedAt   time.Time               // when JetStream stopped; zero while it is running
-	backoff     time.Duration           // backoff before the next restart attempt
+	reclaimedAt time.Time     // when JetStream was last started on a full disk
+	reclaimFree uint64        // the free space at that time
+	checkedAt   time.Time     // when the streams were last checked while the disk was full
+	stoppedAt   time.Time     // when JetStream stopped; zero while it is running
+	backoff     time.Duration // backoff before the next restart attempt
 	stuck       *conditions.Condition
 }
 
@@ -141,9 +147,6 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	d := &e.disk
 	full := space.Full(d.full.Load())
 	if e.server.JetStreamEnabled() {
-		if d.config == nil {
-			d.config = e.server.JetStreamConfig()
-		}
 		mayKeepRunning := !full || d.isReclaiming(now, space)
 		if !d.sawENOSPC.Load() && mayKeepRunning {
 			wasRequested := d.requested.Swap(false)
@@ -174,10 +177,11 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		d.stoppedAt = time.Now() // ShutdownJetStream takes two seconds on the leader
 		return closed
 	}
-	if d.removed.Swap(false) {
-		d.backoff = reopenBackoff.Max // long enough for the node to stop or rejoin
+	pause := max(d.backoff, reopenAfter)
+	if d.removed.Load() {
+		pause = removedPause
 	}
-	if d.config == nil || now.Sub(d.stoppedAt) < max(d.backoff, reopenAfter) {
+	if d.config == nil || now.Sub(d.stoppedAt) < pause {
 		return false
 	}
 	if full && !d.canReclaim(now, space) {
@@ -228,6 +232,7 @@ func (e *Server) restartJetStream() bool {
 	d := &e.disk
 	d.starting.Store(true)
 	defer d.starting.Store(false)
+	d.removed.Store(false)
 	config := *d.config
 	config.StoreDir = e.store.dir
 	err := e.server.EnableJetStream(&config)

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/proto/support/conditions"
 	"hawser/proto/support/freeport"
 	"hawser/tests/testkit"
 )
@@ -84,6 +85,18 @@ func campaignUntil(t *testing.T, g server.RaftNode, what string, condition func(
 	})
 }
 
+// removePeer makes the server of meta the JetStream leader, and removes another server.
+func removePeer(t *testing.T, meta server.RaftNode, peer string) {
+	t.Helper()
+	campaignUntil(t, meta, "the server is removed", func() bool {
+		isRemoved := !slices.Contains(meta.PeerNames(), peer)
+		if !isRemoved && meta.Leader() {
+			_ = meta.ProposeRemovePeer(peer) // fails while an earlier proposal is pending
+		}
+		return isRemoved && !meta.MembershipChangeInProgress()
+	})
+}
+
 // TestCampaignMovesLeader verifies that raftGroups returns the running groups, and that a request
 // for an election takes effect. Without it, a follower would never replace a healthy leader.
 func TestCampaignMovesLeader(t *testing.T) {
@@ -133,13 +146,7 @@ func TestRemovedPeerIsReadmitted(t *testing.T) {
 	if got := removedPeers(meta); len(got) > 0 {
 		t.Fatalf("got the removed peers %q in a new cluster", got)
 	}
-	campaignUntil(t, meta, "the server is removed", func() bool {
-		isRemoved := !slices.Contains(meta.PeerNames(), peer)
-		if !isRemoved && meta.Leader() {
-			_ = meta.ProposeRemovePeer(peer) // fails while an earlier proposal is pending
-		}
-		return isRemoved && !meta.MembershipChangeInProgress()
-	})
+	removePeer(t, meta, peer)
 	if got := removedPeers(meta); !slices.Equal(got, []string{peer}) {
 		t.Fatalf("got the removed peers %q, want %q", got, peer)
 	}
@@ -154,6 +161,41 @@ func TestRemovedPeerIsReadmitted(t *testing.T) {
 		e.Readmit(&r, []string{"n0", "n1", "n2"}, time.Now())
 		return slices.Contains(meta.PeerNames(), peer) && len(removedPeers(meta)) == 0
 	})
+}
+
+// TestRemovedServerOfMemberRestarts verifies that a removed server restarts JetStream early only if
+// its node is a member. JetStream stops before the first check of the disk, as it does on a node
+// that applies an old removal when it starts.
+func TestRemovedServerOfMemberRestarts(t *testing.T) {
+	c := startTrio(t)
+	e, meta := c.servers[2], c.group(0, metaGroup)
+	removePeer(t, meta, PeerID("n2"))
+	testkit.Eventually(t, "JetStream has stopped", func() bool { return e.server.JetStreamConfig() == nil })
+	e.disk.stuck = e.log.New(conditions.Kind{Began: "cannot restart JetStream", Over: "restarted JetStream"})
+	space := Space{Free: 1 << 40, Total: 1 << 40}
+	e.guardDisk(time.Now(), space)
+
+	var own, leader Readmitter
+	restartsAfter := func(elapsed time.Duration, nodes ...string) bool {
+		now := time.Now()
+		e.Readmit(&own, nodes, now)
+		e.Readmit(&own, nodes, now.Add(readmitDelay))
+		e.guardDisk(e.disk.stoppedAt.Add(elapsed), space)
+		return e.server.JetStreamEnabled()
+	}
+	if restartsAfter(removedPause/2, "n0", "n1") {
+		t.Fatal("JetStream was restarted on a node that is not a member")
+	}
+	testkit.Eventually(t, "JetStream is restarted early on a node that is a member", func() bool {
+		return restartsAfter(min(time.Since(e.disk.stoppedAt), removedPause/2), "n0", "n1", "n2")
+	})
+
+	c.servers[0].servers.RecordHeartbeat("n2", "", time.Now())
+	campaignUntil(t, meta, "the server is a member again", func() bool {
+		c.servers[0].Readmit(&leader, []string{"n0", "n1", "n2"}, time.Now())
+		return slices.Contains(meta.PeerNames(), PeerID("n2"))
+	})
+	c.createStream(jetstream.FileStorage) // needs all three servers
 }
 
 // TestRaftLogIsMeasured verifies that the files of a replicated stream and of its log are found.

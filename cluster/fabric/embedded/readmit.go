@@ -15,6 +15,9 @@ const readmitDelay = 2 * time.Second
 // The zero value is ready to use. A Readmitter is not safe for concurrent use.
 type Readmitter struct {
 	seen map[string]*formerPeer // by peer ID; every server that is or recently was in JetStream
+	// pausedSince is when this node was first seen to be a member although its own server had
+	// been removed. It is zero if that is not the case.
+	pausedSince time.Time
 }
 
 type formerPeer struct {
@@ -26,7 +29,8 @@ type formerPeer struct {
 const removalMemory = 5 * time.Minute
 
 // Readmit must be called regularly with the same Readmitter and the IDs of the hawser cluster's
-// members. It acts only on the server that leads JetStream.
+// members. The server that leads JetStream adds the removed servers again, and a removed server
+// restarts its own JetStream.
 //
 // It is not a method of Readmitter, because the holders of one would then compile the generic code
 // of nats-server again (go.dev/issue/56718).
@@ -34,6 +38,7 @@ func (e *Server) Readmit(r *Readmitter, nodes []string, now time.Time) {
 	if e == nil || !e.clustered || !e.running.Load() {
 		return
 	}
+	e.endRemovedPause(r, nodes, now)
 	meta := raftGroups(e.server)[metaGroup]
 	if meta == nil {
 		return
@@ -66,5 +71,19 @@ func (e *Server) Readmit(r *Readmitter, nodes []string, now time.Time) {
 		case now.Sub(former.backSince) >= readmitDelay:
 			_ = meta.ProposeAddPeer(peer) // fails on a follower; the next call repeats a proposal that was lost
 		}
+	}
+}
+
+// endRemovedPause lets diskLoop restart JetStream if this server was removed, but its node is a
+// member. This happens if the node stopped before its server had applied the removal, and then
+// joined again. The server then applies the old removal when it starts.
+func (e *Server) endRemovedPause(r *Readmitter, nodes []string, now time.Time) {
+	switch {
+	case !e.disk.removed.Load() || !slices.Contains(nodes, e.cfg.NodeID):
+		r.pausedSince = time.Time{}
+	case r.pausedSince.IsZero():
+		r.pausedSince = now
+	case now.Sub(r.pausedSince) >= readmitDelay:
+		e.disk.removed.Store(false)
 	}
 }

@@ -169,6 +169,7 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 		}
 		return s, fmt.Errorf("fabric: embedded NATS did not start listening within %v", wait)
 	}
+	e.disk.config = s.JetStreamConfig()
 	if e.cfg.JetStream && !s.JetStreamEnabled() {
 		return s, errors.New(
 			"fabric: embedded NATS started without JetStream; see the preceding log messages for the cause",
