@@ -66,7 +66,9 @@ func awaitCores(c *harness.Cluster, want ...string) {
 		for _, s := range last.Servers {
 			servers = append(servers, s.Node)
 		}
-		isIncomplete := func(s api.NATSStream) bool { return len(s.Copies) != 3 || s.Missing > 0 || s.Reason != "" }
+		isIncomplete := func(s api.NATSStream) bool {
+			return s.Replicas != 3 || len(s.Copies) != 3 || s.Missing > 0 || s.Reason != ""
+		}
 		return slices.Equal(cores, want) && slices.Equal(servers, want) && len(last.Streams) > 0 &&
 			!slices.ContainsFunc(last.Streams, isIncomplete)
 	}) {

@@ -77,6 +77,12 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 		return nil, k.discardIncomplete(ctx, wasLeader)
 	}
 	have, want := info.Config, k.desiredConfig(info.Config)
+	hasAllReplicas := ReplicaSetOf(info, 0).Up() >= have.Replicas
+	if k.ReplicaCount == 0 && hasAllReplicas {
+		// This node's count of the servers can be seconds old, so it may lack a server that has
+		// just replaced a removed one.
+		want.Replicas = max(want.Replicas, have.Replicas)
+	}
 	switch {
 	case isSame(have, want):
 		return info, nil

@@ -67,8 +67,14 @@ func ReplicaSetOf(info *jetstream.StreamInfo, late uint64) ReplicaSet {
 // Missing returns the number of replicas that are offline, lagging or absent.
 func (c ReplicaSet) Missing() int { return max(c.Want, len(c.Replicas)) - c.countCurrent() }
 
-// Spare returns the number of replicas that can fail before the stream loses its quorum.
-func (c ReplicaSet) Spare() int { return max(0, c.countCurrent()-(max(c.Want, len(c.Replicas))/2+1)) }
+// Spare returns the number of replicas that can fail before the stream loses its quorum. If the
+// stream has more replicas than it is configured for, the result also holds after their removal.
+func (c ReplicaSet) Spare() int {
+	now := c.countCurrent() - quorum(max(c.Want, len(c.Replicas)))
+	return max(0, min(now, c.Want-quorum(c.Want)))
+}
+
+func quorum(replicas int) int { return replicas/2 + 1 }
 
 // Up returns the number of replicas whose server is up.
 func (c ReplicaSet) Up() (n int) {
@@ -101,14 +107,14 @@ const (
 	// BrokenCheck is the interval between checks of a stream that is missing a replica.
 	BrokenCheck = 5 * time.Second
 	// behindCheck is the interval between checks while all replicas are online but some are
-	// still catching up.
+	// still catching up or are being removed.
 	behindCheck = time.Second
 )
 
 // NextCheck returns the time until the next check of a working stream.
 func (c ReplicaSet) NextCheck() time.Duration {
 	switch {
-	case c.Missing() == 0:
+	case c.Missing() == 0 && len(c.Replicas) == c.Want:
 		return CheckEvery
 	case len(c.Replicas) < c.Want || slices.ContainsFunc(c.Replicas, func(r Replica) bool { return !r.Up }):
 		return BrokenCheck

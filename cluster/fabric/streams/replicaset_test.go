@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -60,6 +61,18 @@ func TestSpareCopies(t *testing.T) {
 		}
 		if copies.Spare() != c.spare || copies.Missing() != c.missing {
 			t.Errorf("%d of %d whole: got spare %d, missing %d, want %d and %d", c.whole, c.want, copies.Spare(), copies.Missing(), c.spare, c.missing)
+		}
+	}
+}
+
+// TestSurplusReplica verifies that a replica that NATS is about to remove adds no failure tolerance,
+// and that the stream is checked again soon.
+func TestSurplusReplica(t *testing.T) {
+	for _, c := range []struct{ want, spare int }{{want: 2, spare: 0}, {want: 3, spare: 1}} {
+		copies := ReplicaSet{Want: c.want, Replicas: slices.Repeat([]Replica{{Up: true, Current: true}}, c.want+1)}
+		if spare, next := copies.Spare(), copies.NextCheck(); spare != c.spare || next != behindCheck {
+			t.Errorf("%d replicas and one more: got spare %d and a check in %v, want %d and %v",
+				c.want, spare, next, c.spare, behindCheck)
 		}
 	}
 }
