@@ -623,13 +623,14 @@ func (c *Conn) end(e session.Ended) {
 	trace := ""
 	if c.journalHandle != nil {
 		trace = s.journal.Closed(c.journalHandle, ports.CloseRecord{
-			SessionRef: c.sessionRef(),
-			Claims:     claims,
-			Code:       e.Code,
-			End:        e.End,
-			Socket:     e.Socket,
-			Lived:      lived,
-			Protocol:   c.dialectName(),
+			SessionRef:    c.sessionRef(),
+			Claims:        claims,
+			Code:          e.Code,
+			End:           e.End,
+			Socket:        e.Socket,
+			Lived:         lived,
+			Protocol:      c.dialectName(),
+			Unestablished: !c.established.Load(),
 		})
 	}
 	s.recorder.Closed(e.Code, e.End, lived, trace)

@@ -20,6 +20,7 @@ type fakeJournal struct {
 	waiting []func(error)
 	lines   []string
 	ended   map[ports.JournalHandle]bool
+	closes  []ports.CloseRecord
 }
 
 func (j *fakeJournal) Open(o ports.OpenRecord, done func(error)) ports.JournalHandle {
@@ -56,6 +57,7 @@ func (j *fakeJournal) Closed(a ports.JournalHandle, c ports.CloseRecord) (trace 
 		line += " AGAIN"
 	}
 	j.ended[a] = true
+	j.closes = append(j.closes, c)
 	j.lines = append(j.lines, line)
 	return ""
 }
@@ -174,6 +176,20 @@ func TestClosedBeforeTheAnswer(t *testing.T) {
 	closeThen(w.resume("ann", w.resumer.Issue(ports.ResumeState{Session: "s", Tenant: "acme", User: "ann", Node: "n2"})), func() { fence.done(true) })
 	if len(j.waiting) != 0 {
 		t.Error("the journal was asked about a closed connection")
+	}
+}
+
+// TestUnestablishedClose verifies that the journal can tell a connection that ended while it was
+// opening from one that was in use.
+func TestUnestablishedClose(t *testing.T) {
+	w, j := journaled(t)
+	one := w.dial("ann")
+	token := one.connected().ResumeToken
+	j.hold = true
+	w.resume("ann", token).conn.Kick(cause.Shutdown, 0)
+	one.conn.Kick(cause.Shutdown, 0)
+	if len(j.closes) != 2 || !j.closes[0].Unestablished || j.closes[1].Unestablished {
+		t.Errorf("got %+v, want two close records, of which only the first is unestablished", j.closes)
 	}
 }
 

@@ -124,6 +124,9 @@ type CloseRecord struct {
 	Socket   uint64 // the kernel's id for the socket (SO_COOKIE), or 0 if unknown
 	Lived    time.Duration
 	Protocol string // see OpenRecord.Protocol
+	// Unestablished is true if the connection ended before its client was told that it was
+	// connected. An older connection of the session may then still be in use.
+	Unestablished bool
 }
 
 // OpenRecord is the Journal's record of a new connection. It is created before the client

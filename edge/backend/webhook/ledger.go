@@ -19,7 +19,10 @@ type ledger struct {
 type sessionState struct {
 	newest     uint64 // hash that identifies the session's newest connection, or 0 if that connection has ended
 	generation uint64 // generation of the newest connection
-	open       int    // number of connections whose close record has not been read yet
+	open       int32  // number of connections whose close record has not been read yet
+	// endsWithLast is true if the newest connection has ended before it was established. Any of the
+	// remaining connections may be in use, so the session lasts until all of them have ended.
+	endsWithLast bool
 }
 
 func newLedger() *ledger {
@@ -28,13 +31,14 @@ func newLedger() *ledger {
 
 // add applies one record and returns its event type. When a node crashes, its clients
 // reconnect long before its connections are recorded as closed. Such a late close record
-// produces SessionReplaced instead of SessionClosed.
+// produces SessionReplaced instead of SessionClosed. So does a connection attempt that the
+// client has abandoned, if the session has another connection.
 func (l *ledger) add(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) (kind string) {
 	key, conn := l.sessionOf(r), l.connOf(b, r)
 	s := l.sessions[key]
 	if r.GetKind() != clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
 		if s.open++; s.newest == 0 || r.GetGeneration() >= s.generation {
-			s.newest, s.generation = conn, r.GetGeneration()
+			s.newest, s.generation, s.endsWithLast = conn, r.GetGeneration(), false
 		}
 		l.sessions[key] = s
 		if r.GetResumed() && r.GetFrom() != "" && r.GetFrom() != b.GetNode() {
@@ -46,8 +50,11 @@ func (l *ledger) add(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) (kin
 	switch {
 	case s.open == 0: // the connection opened before the oldest record in the journal
 		return kind
+	case s.endsWithLast && s.open == 1:
 	case s.newest != conn:
 		kind = SessionReplaced
+	case r.GetUnestablished() && s.open > 1:
+		kind, s.newest, s.endsWithLast = SessionReplaced, 0, true
 	default:
 		s.newest = 0
 	}

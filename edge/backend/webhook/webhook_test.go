@@ -30,6 +30,35 @@ func TestSessionOfALostNode(t *testing.T) {
 	}
 }
 
+// TestAbandonedConnectionAttempt covers a client that gave up on an attempt to resume its session,
+// which the node recorded only after the client's next attempt. The session must stay open.
+func TestAbandonedConnectionAttempt(t *testing.T) {
+	open := func(conn uint64) *clusterv1.JournalRecord { return opened("s", conn, conn, "") }
+	end := func(conn uint64) *clusterv1.JournalRecord { return closed("s", conn, conn, 1006) }
+	abandon := func(conn uint64) *clusterv1.JournalRecord {
+		r := end(conn)
+		r.Unestablished = true
+		return r
+	}
+	type records = []*clusterv1.JournalRecord
+	for want, all := range map[string]records{
+		"opened closed":                                 {open(1), abandon(1)},
+		"opened opened replaced closed":                 {open(1), open(2), abandon(2), end(1)},
+		"opened opened opened replaced replaced closed": {open(1), open(2), open(3), abandon(3), abandon(2), end(1)},
+		"opened opened replaced opened closed replaced": {open(1), open(2), abandon(2), open(3), end(3), end(1)},
+		"opened opened closed replaced":                 {open(1), open(2), end(2), end(1)},
+	} {
+		var kinds []string
+		l, batch := newLedger(), &clusterv1.JournalBatch{Node: "node-1"}
+		for _, r := range all {
+			kinds = append(kinds, strings.TrimPrefix(l.add(batch, r), "session."))
+		}
+		if got := strings.Join(kinds, " "); got != want || len(l.sessions) > 0 {
+			t.Errorf("got %q and %d remaining sessions, want %q and none", got, len(l.sessions), want)
+		}
+	}
+}
+
 // TestChannels verifies that a channel is occupied while any node has a subscriber, and is
 // vacated when the last such node unsubscribes or crashes.
 func TestChannels(t *testing.T) {

@@ -87,16 +87,17 @@ func (a *Recorder) SignedIn(account ports.JournalHandle, o ports.OpenRecord) {
 // Closed implements ports.Journal.
 func (a *Recorder) Closed(account ports.JournalHandle, c ports.CloseRecord) (trace string) {
 	a.journal.Load().RecordClose(account.(*journal.Ticket), &clusterv1.JournalRecord{
-		Tenant:     c.Tenant,
-		Session:    c.Session,
-		User:       c.User,
-		Generation: c.Generation,
-		TimeMs:     time.Now().UnixMilli(),
-		Cause:      uint32(cause.Of(c.Code).Code),
-		End:        uint32(c.End),
-		LivedMs:    c.Lived.Milliseconds(),
-		AppClaims:  c.Claims,
-		Protocol:   c.Protocol,
+		Tenant:        c.Tenant,
+		Session:       c.Session,
+		User:          c.User,
+		Generation:    c.Generation,
+		TimeMs:        time.Now().UnixMilli(),
+		Cause:         uint32(cause.Of(c.Code).Code),
+		End:           uint32(c.End),
+		LivedMs:       c.Lived.Milliseconds(),
+		AppClaims:     c.Claims,
+		Unestablished: c.Unestablished,
+		Protocol:      c.Protocol,
 	})
 	if a.probe != nil && c.Socket != 0 {
 		a.probe.Watch(c.Socket, account)

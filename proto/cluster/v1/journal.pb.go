@@ -696,7 +696,10 @@ type JournalRecord struct {
 	PriorConn        uint64 `protobuf:"varint,19,opt,name=prior_conn,json=priorConn,proto3" json:"prior_conn,omitempty"`
 	// The client protocol, as in SessionInfo.protocol. It is empty for hawser's own protocols.
 	// Since 1.6.
-	Protocol      string `protobuf:"bytes,20,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Protocol string `protobuf:"bytes,20,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// Close records only: true if the connection ended before its client was told that it was
+	// connected. An older connection of the session may then still be in use.
+	Unestablished bool `protobuf:"varint,21,opt,name=unestablished,proto3" json:"unestablished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -869,6 +872,13 @@ func (x *JournalRecord) GetProtocol() string {
 		return x.Protocol
 	}
 	return ""
+}
+
+func (x *JournalRecord) GetUnestablished() bool {
+	if x != nil {
+		return x.Unestablished
+	}
+	return false
 }
 
 // SessionsAsk requests a node's sessions. It is sent on _hw.node.<id>.sessions. An empty field
@@ -1400,7 +1410,7 @@ const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\bexisting\x18\x04 \x01(\bR\bexisting\"4\n" +
 	"\fJournalBreak\x12\x12\n" +
 	"\x04conn\x18\x01 \x01(\x04R\x04conn\x12\x10\n" +
-	"\x03tcp\x18\x02 \x01(\rR\x03tcp\"\xc8\x04\n" +
+	"\x03tcp\x18\x02 \x01(\rR\x03tcp\"\xee\x04\n" +
 	"\rJournalRecord\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.hawser.cluster.v1.JournalKindR\x04kind\x12\x12\n" +
 	"\x04conn\x18\x02 \x01(\x04R\x04conn\x12\x16\n" +
@@ -1427,7 +1437,8 @@ const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\x11prior_incarnation\x18\x12 \x01(\x04R\x10priorIncarnation\x12\x1d\n" +
 	"\n" +
 	"prior_conn\x18\x13 \x01(\x04R\tpriorConn\x12\x1a\n" +
-	"\bprotocol\x18\x14 \x01(\tR\bprotocol\"\x97\x01\n" +
+	"\bprotocol\x18\x14 \x01(\tR\bprotocol\x12$\n" +
+	"\runestablished\x18\x15 \x01(\bR\runestablished\"\x97\x01\n" +
 	"\vSessionsAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
