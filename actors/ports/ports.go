@@ -125,7 +125,7 @@ type CloseRecord struct {
 	Lived    time.Duration
 	Protocol string // see OpenRecord.Protocol
 	// Unestablished is true if the connection ended before its client was told that it was
-	// connected. An older connection of the session may then still be in use.
+	// connected. The client may still be using an older connection of the same session.
 	Unestablished bool
 }
 

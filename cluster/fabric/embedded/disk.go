@@ -64,7 +64,7 @@ const (
 	// JetStream keep running briefly after it reports that it has stopped.
 	reopenAfter = time.Second
 	// removedPause is how long JetStream stays stopped after the server was removed from the
-	// cluster, so that its node has time to stop. Readmit ends the pause if the node is a member.
+	// cluster, so that its node has time to stop. Readmit ends the pause early if the node rejoins.
 	removedPause = time.Minute
 	// reclaimTime is how long JetStream may run on a full disk in order to free space.
 	reclaimTime = 15 * time.Second

@@ -15,8 +15,8 @@ const readmitDelay = 2 * time.Second
 // The zero value is ready to use. A Readmitter is not safe for concurrent use.
 type Readmitter struct {
 	seen map[string]*formerPeer // by peer ID; every server that is or recently was in JetStream
-	// pausedSince is when this node was first seen to be a member although its own server had
-	// been removed. It is zero if that is not the case.
+	// pausedSince is when Readmit first found that this node is in the placement ring while its
+	// server is removed from JetStream. It is zero at all other times.
 	pausedSince time.Time
 }
 
@@ -74,9 +74,9 @@ func (e *Server) Readmit(r *Readmitter, nodes []string, now time.Time) {
 	}
 }
 
-// endRemovedPause lets diskLoop restart JetStream if this server was removed, but its node is a
-// member. This happens if the node stopped before its server had applied the removal, and then
-// joined again. The server then applies the old removal when it starts.
+// endRemovedPause lets diskLoop restart JetStream early on a node that has rejoined the cluster.
+// If a node stops right after it is removed, its server may not process the Raft entry for the
+// removal until the next start. That entry disables JetStream, even though the node has rejoined.
 func (e *Server) endRemovedPause(r *Readmitter, nodes []string, now time.Time) {
 	switch {
 	case !e.disk.removed.Load() || !slices.Contains(nodes, e.cfg.NodeID):

@@ -79,8 +79,8 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	have, want := info.Config, k.desiredConfig(info.Config)
 	hasAllReplicas := ReplicaSetOf(info, 0).Up() >= have.Replicas
 	if k.ReplicaCount == 0 && hasAllReplicas {
-		// This node's count of the servers can be seconds old, so it may lack a server that has
-		// just replaced a removed one.
+		// Do not scale down while all replicas are online. The server count can be several
+		// seconds old, and may not include a server that has just joined.
 		want.Replicas = max(want.Replicas, have.Replicas)
 	}
 	switch {

@@ -67,11 +67,11 @@ func ReplicaSetOf(info *jetstream.StreamInfo, late uint64) ReplicaSet {
 // Missing returns the number of replicas that are offline, lagging or absent.
 func (c ReplicaSet) Missing() int { return max(c.Want, len(c.Replicas)) - c.countCurrent() }
 
-// Spare returns the number of replicas that can fail before the stream loses its quorum. If the
-// stream has more replicas than it is configured for, the result also holds after their removal.
+// Spare returns the number of replicas that can fail before the stream loses its quorum.
+// Replicas beyond the configured count do not raise the result, because NATS will remove them.
 func (c ReplicaSet) Spare() int {
-	now := c.countCurrent() - quorum(max(c.Want, len(c.Replicas)))
-	return max(0, min(now, c.Want-quorum(c.Want)))
+	spare := c.countCurrent() - quorum(max(c.Want, len(c.Replicas)))
+	return max(0, min(spare, c.Want-quorum(c.Want)))
 }
 
 func quorum(replicas int) int { return replicas/2 + 1 }

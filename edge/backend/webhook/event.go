@@ -19,7 +19,7 @@ const (
 	SessionOpened   = "session.opened"   // the session has connected
 	SessionMoved    = "session.moved"    // the session has resumed on a different node
 	SessionClosed   = "session.closed"   // the session's current connection has ended
-	SessionReplaced = "session.replaced" // a connection has ended, but its session has another
+	SessionReplaced = "session.replaced" // one of a session's connections has closed, but not the session
 )
 
 // Channel event types. They are sent only to receivers that set Channels.

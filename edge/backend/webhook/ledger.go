@@ -50,7 +50,7 @@ func (l *ledger) add(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) (kin
 	switch {
 	case s.open == 0: // the connection opened before the oldest record in the journal
 		return kind
-	case s.endsWithLast && s.open == 1:
+	case s.endsWithLast && s.open == 1: // the session's last connection has closed
 	case s.newest != conn:
 		kind = SessionReplaced
 	case r.GetUnestablished() && s.open > 1:

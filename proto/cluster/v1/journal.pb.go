@@ -698,7 +698,7 @@ type JournalRecord struct {
 	// Since 1.6.
 	Protocol string `protobuf:"bytes,20,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Close records only: true if the connection ended before its client was told that it was
-	// connected. An older connection of the session may then still be in use.
+	// connected. The client may still be using an older connection of the same session.
 	Unestablished bool `protobuf:"varint,21,opt,name=unestablished,proto3" json:"unestablished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
