@@ -243,6 +243,7 @@ func (f *Fabric) Attach(ctx context.Context, cluster core.Cluster, listen func()
 func (f *Fabric) Close(ctx context.Context) error {
 	f.closing.Do(func() {
 		f.dismissBackends(ctx)
+		f.peers.stopHeartbeats()
 		f.cancel(status.ErrStopping)
 		go f.shutdown(ctx) // closes f.closed when it finishes
 	})

@@ -64,6 +64,7 @@ type peerWatch struct {
 	mu            sync.Mutex
 	table         *peers.Table      // guarded by mu, except for Table.Start
 	announcements map[string][]byte // as last passed to rules.Book.HandleAnnouncements; guarded by mu
+	isStopping    bool              // see stopHeartbeats; guarded by mu
 }
 
 // newPeerWatch must be called before the links are opened.
@@ -240,13 +241,37 @@ func (w *peerWatch) sendHeartbeat(isDue bool) (delay time.Duration) {
 	}
 	switch {
 	case isDue:
-		m := w.encode(w.table.NextHeartbeat(time.Now()))
-		// A missing heartbeat is the intended result if NATS is down.
-		_ = w.f.endpoint.Publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true})
+		w.queueHeartbeat(nil) // a missing heartbeat is the intended result if NATS is down
 	case w.table.HasNews():
 		return max(time.Duration((1-w.news.Tokens())/float64(limit)*float64(time.Second)), time.Millisecond)
 	}
 	return 0
+}
+
+// queueHeartbeat reports whether it has added a heartbeat to the publish queue. If sent is not nil, it is
+// called after the attempt to write the heartbeat. The caller must hold w.mu.
+func (w *peerWatch) queueHeartbeat(sent func(error)) bool {
+	if w.isStopping {
+		return false
+	}
+	m := w.encode(w.table.NextHeartbeat(time.Now()))
+	err := w.f.endpoint.Publisher.Push(bus.Outgoing{
+		Subject: m.Subject,
+		Header:  m.Header,
+		Data:    m.Data,
+		Urgent:  true,
+		Sent:    sent,
+	})
+	return err == nil
+}
+
+// stopHeartbeats suppresses all further heartbeats except the final one, which leave sends. It must be called
+// before the publish queue closes. Heartbeats are numbered, so if the queue rejected one, every peer would
+// see a gap and report lost publications.
+func (w *peerWatch) stopHeartbeats() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.isStopping = true
 }
 
 // newsLimit returns the rate of early heartbeats for one of the given number of nodes.
@@ -285,16 +310,9 @@ func (w *peerWatch) Announce(ctx context.Context) {
 	w.Observe()
 	w.mu.Lock()
 	written := make(chan struct{}, 1)
-	m := w.encode(w.table.NextHeartbeat(time.Now()))
-	err := w.f.endpoint.Publisher.Push(bus.Outgoing{
-		Subject: m.Subject,
-		Header:  m.Header,
-		Data:    m.Data,
-		Urgent:  true,
-		Sent:    func(error) { written <- struct{}{} },
-	})
+	isQueued := w.queueHeartbeat(func(error) { written <- struct{}{} })
 	w.mu.Unlock()
-	if err != nil {
+	if !isQueued {
 		return // a peer that misses the heartbeat warns its subscribers
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.f.cfg.CanaryTimeout)

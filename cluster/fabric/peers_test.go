@@ -207,6 +207,30 @@ func TestOnlyACrashIsARisk(t *testing.T) {
 	}
 }
 
+// TestHeartbeatDuringClose verifies that the peers report no loss if a heartbeat becomes due after a
+// closing node's publish queue has stopped.
+func TestHeartbeatDuringClose(t *testing.T) {
+	t.Parallel()
+	a, b := externalPair(t)
+	b.loops.Go(func() {
+		b.publishing.Wait()
+		b.peers.sendHeartbeat(true)
+		b.peers.Announce(t.Context())
+	})
+	closeFabric(t, b)
+	natstest.Eventually(t, "the final heartbeat has arrived", func() bool {
+		a.peers.mu.Lock()
+		defer a.peers.mu.Unlock()
+		return a.peers.table.Size() == 1
+	})
+	if a.live.AtRisk() {
+		t.Error("a node that closed was reported as a risk")
+	}
+	if a.live.TakeLosses() != nil {
+		t.Error("a node that closed was reported as a loss")
+	}
+}
+
 // TestMinorityRefusesPublications stops two of three servers without warning.
 func TestMinorityRefusesPublications(t *testing.T) {
 	t.Parallel()
