@@ -14,6 +14,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric"
 	"hawser/edge/client"
 	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
@@ -25,10 +26,25 @@ type flow struct {
 	// send reports whether the message was confirmed. An unconfirmed message may arrive too.
 	send func(data []byte) bool
 
-	confirmed []int // owned by run
+	// Owned by run.
+	confirmed []int
+	attempts  map[int]attempt // by number
 
 	mu       sync.Mutex
 	received []int // guarded by mu
+}
+
+// An attempt records when a message was sent, and to which NATS server.
+type attempt struct {
+	server string
+	at     time.Time
+}
+
+// mayOvertake reports whether a message may arrive before an earlier one. That is possible only just after
+// the backend has reconnected to another server, because the previous server may still be passing on its
+// last messages. A server that stalls for longer than the heartbeat timeout counts as failed.
+func (a attempt) mayOvertake(earlier attempt) bool {
+	return a.server != earlier.server && a.at.Sub(earlier.at) < fabric.DefaultCanaryTimeout
 }
 
 // flows holds the flows of all clients, by subject.
@@ -78,7 +94,7 @@ func (fs *flows) start(t *testing.T, c *client.Client, url string) (check func()
 	t.Cleanup(sending.Wait)
 	for _, f := range own {
 		fs.all.Store(f.subject, f)
-		sending.Go(func() { f.run(ctx) })
+		sending.Go(func() { f.run(ctx, backend) })
 	}
 	return func() {
 		stop()
@@ -89,8 +105,10 @@ func (fs *flows) start(t *testing.T, c *client.Client, url string) (check func()
 	}
 }
 
-func (f *flow) run(ctx context.Context) {
+func (f *flow) run(ctx context.Context, backend *nats.Conn) {
+	f.attempts = make(map[int]attempt)
 	for n := 1; ticks.Sleep(ctx, 40*time.Millisecond); n++ {
+		f.attempts[n] = attempt{server: backend.ConnectedServerName(), at: time.Now()}
 		if f.send(fmt.Appendf(nil, `{"subject":%q,"number":%d}`, f.subject, n)) {
 			f.confirmed = append(f.confirmed, n)
 		}
@@ -109,9 +127,13 @@ func (f *flow) check(t *testing.T) {
 	if len(f.confirmed) == 0 || len(missing) > 0 {
 		t.Errorf("%s: of %d confirmed messages, these are missing: %v", f.subject, len(f.confirmed), missing)
 	}
-	for i := 1; i < len(received); i++ {
-		if received[i] <= received[i-1] {
-			t.Errorf("%s: message %d came after %d", f.subject, received[i], received[i-1])
+	for i, n := range received {
+		for _, ahead := range received[:i] {
+			if ahead >= n && !f.attempts[ahead].mayOvertake(f.attempts[n]) {
+				t.Errorf("%s: message %d, sent to %q, came after message %d, sent to %q",
+					f.subject, n, f.attempts[n].server, ahead, f.attempts[ahead].server)
+				break
+			}
 		}
 	}
 }
