@@ -23,8 +23,8 @@ const (
 type Placer interface {
 	// Alone reports whether this is the only node that can host sessions.
 	Alone() bool
-	// IsLeaving reports whether this node is being drained or has been drained, and another node
-	// can host its sessions.
+	// IsLeaving reports whether this node is being drained or has been drained or removed, and
+	// another node can host its sessions.
 	IsLeaving() bool
 	// Place returns the home node of the session in a resume token. If the token is empty
 	// or invalid, it returns the home node for a new session.

@@ -121,6 +121,9 @@ func (m *Member) DrainErr() error {
 	if m.env.Life.IsDraining() {
 		return errDraining
 	}
+	if m.member.IsRemoved() {
+		return membership.ErrRemoved
+	}
 	own := m.member.View().Node(m.env.Node)
 	if own.GetIncarnation() != m.member.Incarnation() {
 		return nil

@@ -101,6 +101,7 @@ func Open(env component.Env, deps Deps) (*Placement, error) {
 		View:      member.View,
 		Loads:     pl.loads,
 		Open:      pl.tokens.Open,
+		IsRemoved: member.IsRemoved,
 		Redirects: cfg.Cluster.Placement == transport.PlaceRedirect,
 	}
 	pl.fence = &place.Fence{

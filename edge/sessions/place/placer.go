@@ -20,6 +20,9 @@ type Placer struct {
 	View  func() *ring.View
 	Loads *Loads
 	Open  func(token string) (ports.ResumeState, error)
+	// IsRemoved reports whether this node has been removed from the cluster. The ring alone cannot
+	// distinguish such a node from one that has yet to register.
+	IsRemoved func() bool
 	// Redirects is true if this node tells clients to reconnect to their home node instead
 	// of relaying them. In that case, it redirects a client only after reaching its own
 	// load limit. The reason is that the target node may calculate each node's share of the
@@ -39,7 +42,9 @@ func (p *Placer) Alone() bool {
 // IsLeaving implements transport.Placer.
 func (p *Placer) IsLeaving() bool {
 	state := p.View().Node(p.Self).GetState()
-	return (state == clusterv1.NodeState_NODE_STATE_DRAINING || state == clusterv1.NodeState_NODE_STATE_LEFT) && !p.Alone()
+	isDrained := state == clusterv1.NodeState_NODE_STATE_DRAINING || state == clusterv1.NodeState_NODE_STATE_LEFT
+	isOutOfService := isDrained || p.IsRemoved()
+	return isOutOfService && !p.Alone()
 }
 
 // Place implements transport.Placer.
@@ -69,7 +74,13 @@ func (p *Placer) placeOn(v *ring.View, node string, fresh bool) transport.Placem
 	if node == "" || node == p.Self || record == nil {
 		return p.placeLocally(v)
 	}
-	return transport.Placement{Node: node, PeerAddr: record.GetPeerAddr(), URL: record.GetPublicUrl(), Version: v.State.GetVersion(), Fresh: fresh}
+	return transport.Placement{
+		Node:     node,
+		PeerAddr: record.GetPeerAddr(),
+		URL:      record.GetPublicUrl(),
+		Version:  v.State.GetVersion(),
+		Fresh:    fresh,
+	}
 }
 
 func (p *Placer) placeLocally(v *ring.View) transport.Placement {

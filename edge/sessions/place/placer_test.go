@@ -43,14 +43,21 @@ func testPlacer(v *ring.View, sessions map[string]int) *Placer {
 		told = append(told, &clusterv1.NodeLoad{Node: node, Sessions: uint32(n)})
 	}
 	l.Update(&clusterv1.Loads{Term: 1, Nodes: told})
-	return &Placer{Self: "n1", View: func() *ring.View { return v }, Loads: l, Open: func(token string) (ports.ResumeState, error) {
+	open := func(token string) (ports.ResumeState, error) {
 		var s ports.ResumeState
 		if n, _ := fmt.Sscanf(token, "%s %s", &s.Session, &s.Node); n != 2 {
 			return s, errors.New("forged")
 		}
 		s.Tenant = "t"
 		return s, nil
-	}}
+	}
+	return &Placer{
+		Self:      "n1",
+		View:      func() *ring.View { return v },
+		Loads:     l,
+		Open:      open,
+		IsRemoved: func() bool { return false },
+	}
 }
 
 // TestPlaceOfLiveSessions verifies that the decisions of package home are converted to
@@ -103,6 +110,17 @@ func TestPlaceOfNewSessions(t *testing.T) {
 	}
 	if alone := testPlacer(clusterOf(t, []string{"n1"}), nil); !alone.Alone() || alone.IsLeaving() {
 		t.Error("one node: want it to be alone")
+	}
+}
+
+func TestRemovedNodeIsLeaving(t *testing.T) {
+	p := testPlacer(clusterOf(t, []string{"n2", "n3"}), nil)
+	if p.IsLeaving() {
+		t.Error("a node that has yet to register is reported as leaving")
+	}
+	p.IsRemoved = func() bool { return true }
+	if !p.IsLeaving() {
+		t.Error("a removed node is not reported as leaving")
 	}
 }
 
