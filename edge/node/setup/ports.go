@@ -19,17 +19,26 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/edge/node/config"
+	"hawser/proto/support/ticks"
 )
 
-// dialTimeout allows for two lost SYNs.
-const dialTimeout = 5 * time.Second
+const (
+	// dialTimeout allows for two lost SYNs.
+	dialTimeout = 5 * time.Second
+	// A refused connection is retried every redialInterval, for up to redialTimeout.
+	redialInterval, redialTimeout = 100 * time.Millisecond, 5 * time.Second
+)
 
 // clusterPort is an address that the other nodes must be able to reach.
 type clusterPort struct{ key, address string }
 
 // clusterPorts returns the addresses at which other nodes connect to a node with configuration c.
 func clusterPorts(c config.Config) []clusterPort {
-	return portsOf(api.EnrollmentMember{AdminURL: c.AdminURL(c.Admin.Listen), PeerAddr: cmp.Or(c.Cluster.Advertise, c.Cluster.Listen), NATSRoute: c.Resolve().NATSRoute()})
+	return portsOf(api.EnrollmentMember{
+		AdminURL:  c.AdminURL(c.Admin.Listen),
+		PeerAddr:  cmp.Or(c.Cluster.Advertise, c.Cluster.Listen),
+		NATSRoute: c.Resolve().NATSRoute(),
+	})
 }
 
 func portsOf(m api.EnrollmentMember) []clusterPort {
@@ -58,7 +67,8 @@ func listenAll(addresses map[string]string) (open map[string]net.Listener, close
 	for _, key := range slices.Sorted(maps.Keys(addresses)) {
 		l, err := net.Listen("tcp", addresses[key])
 		if errors.Is(err, syscall.EADDRINUSE) {
-			err = fmt.Errorf("%s is already in use; stop the program that listens there, or choose another port with --set %s=%s", addresses[key], key, net.JoinHostPort(hostOf(addresses[key]), "PORT"))
+			err = fmt.Errorf("%s is already in use; stop the program that listens there, or choose another port with --set %s=%s",
+				addresses[key], key, net.JoinHostPort(hostOf(addresses[key]), "PORT"))
 		}
 		if err != nil {
 			closeAll()
@@ -79,17 +89,31 @@ func checkOutbound(ctx context.Context, members []api.EnrollmentMember) error {
 				continue
 			}
 			dials.Go(func() {
-				conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", port.address)
-				if err != nil {
-					failures[3*i+k] = fmt.Errorf("this machine cannot reach node %s at %s (%s): %s", member.ID, port.address, port.key, explainDial(port.address, err))
-					return
+				if err := probePort(ctx, port.address); err != nil {
+					failures[3*i+k] = fmt.Errorf("this machine cannot reach node %s at %s (%s): %s",
+						member.ID, port.address, port.key, explainDial(port.address, err))
 				}
-				conn.Close()
 			})
 		}
 	}
 	dials.Wait()
 	return errors.Join(failures...)
+}
+
+// probePort connects to a member's port. It retries a refused connection, because some ports are closed
+// briefly while the member becomes a core node or is upgraded in place.
+func probePort(ctx context.Context, address string) (err error) {
+	retries, cancel := context.WithTimeout(ctx, redialTimeout)
+	defer cancel()
+	_ = ticks.Await(retries, redialInterval, func() bool { // after a timeout, err is the last refusal
+		var conn net.Conn
+		conn, err = (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+		if err == nil {
+			conn.Close()
+		}
+		return !errors.Is(err, syscall.ECONNREFUSED)
+	})
+	return err
 }
 
 // explainDial describes why a connection to address failed, and what to do about it.

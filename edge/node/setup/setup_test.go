@@ -21,6 +21,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/authority"
 	"hawser/edge/node/config"
+	"hawser/proto/support/freeport"
 	"hawser/proto/textfile"
 	"hawser/tests/testkit"
 )
@@ -206,6 +207,27 @@ func TestSlowResponseIsNoClockOffset(t *testing.T) {
 		must(t, checkClock(sent, sent.Add(time.Minute), time.Unix(cluster, 0)))
 	}
 	wantError(t, checkClock(sent, sent, time.Unix(990, 0)), "10s ahead of")
+}
+
+// TestPortThatOpensLate simulates a member that is still starting its NATS server after a promotion.
+func TestPortThatOpensLate(t *testing.T) {
+	l, err := freeport.Hold("127.0.0.1")
+	must(t, err)
+	address := l.Addr().String()
+	must(t, l.Close())
+	checked := make(chan error, 1)
+	go func() {
+		checked <- checkOutbound(t.Context(), []api.EnrollmentMember{{ID: "n4", Up: true, NATSRoute: address}})
+	}()
+	select {
+	case err := <-checked:
+		t.Fatalf("the check ended before the port was open: %v", err)
+	case <-time.After(2 * redialInterval):
+	}
+	l, err = net.Listen("tcp", address)
+	must(t, err)
+	defer l.Close()
+	must(t, <-checked)
 }
 
 func TestOutboundPorts(t *testing.T) {
