@@ -49,6 +49,8 @@ var harmless = regexp.MustCompile(strings.Join([]string{
 	// A port check, or a server is stopping.
 	`TLS route handshake error: .*(EOF|connection reset by peer|use of closed network connection)$`,
 	`^Metalayer blocking snapshot`,
+	// The server retries the snapshot, and forces it after five failures.
+	`snapshot can not be installed while catchups running`,
 	`^JetStream (initiating|timeout waiting for) meta leader transfer`,
 	`^Did not receive signal for successful shutdown`,
 	`has NO quorum, stalled`,

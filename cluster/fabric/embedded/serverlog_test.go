@@ -24,6 +24,7 @@ func TestServerLog(t *testing.T) {
 		"JetStream meta layer is not running",
 		"Plaintext passwords detected, use nkeys or bcrypt",
 		"Metalayer blocking snapshot took 0.018s (streams: 2, consumers: 0, compacted: 2.37 KB)",
+		"Error snapshotting JetStream cluster state: raft: snapshot can not be installed while catchups running",
 		"RAFT [yrzKKRBu - _meta_] Falling behind in health check, commit 9 != applied 2",
 		`Internal subscription on "$JS.API.STREAM.INFO.*" took too long: 2.3s`,
 		"JetStream cluster stream '$G > HW_hw_all' has NO quorum, stalled",
