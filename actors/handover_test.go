@@ -97,6 +97,32 @@ func TestHandoverReportsRemovedHistory(t *testing.T) {
 	p.wants(`{"unsubscribed":{"channel":"kept","error":{"code":409,"message":"the channel's class has changed; subscribe again","temporary":true}}}`)
 }
 
+// If the new rules add history, the subscribers have no position from which to recover the
+// publications during the pause.
+func TestHandoverReportsAddedHistory(t *testing.T) {
+	l := newLineage(t, func() *world {
+		w, _ := newRelabeledWorld(t)
+		if err := w.system.SetRules([]Rule{{Pattern: "kept", Subscribe: Allow}}); err != nil {
+			t.Fatal(err)
+		}
+		return w
+	})
+	native, pusher := l.dial("ann", "kept"), l.attach(codec.Pusher)
+	pusher.say(connectMessage(1, "", ""))
+	pusher.exchange(subscribeMessage(2, "kept"))
+	l.handOver(func() {
+		l.w.broker.streams = map[string]*fakeStream{"kept": {epoch: "e"}}
+		l.publish()
+	})
+	if !l.w.system.TakeGaps() {
+		t.Error("no gap was recorded for the Pusher client")
+	}
+	l.publish()
+	l.w.settle()
+	const gap = `{"subscribed":{"channel":"kept","recoverable":true,"position":{"incarnation":"e","seq":1}}}`
+	native.wants(gap, keptFrame(2))
+}
+
 func TestHandoverWithLatest(t *testing.T) {
 	l := newPlainLineage(t, nil)
 	l.publish()

@@ -233,7 +233,9 @@ func (s *shard) joinWithoutRecovery(r *recovery, now recent.Snapshot) {
 		s.system.recorder.Recovered(ports.Unrecovered)
 	}
 	f := r.conn.encodeReply(r.subscribed(position, ahead, 0))
-	if r.isSilent() && r.since != nil && !ahead {
+	// An imported subscriber has no position if its channel has just gained history. It is told of a gap
+	// too, because it may have missed publications during the pause.
+	if r.isSilent() && !ahead {
 		f = s.gapFrame(r, position)
 	}
 	_ = s.put(r.conn, f) // if the outbox overflows, put closes the connection
