@@ -60,7 +60,8 @@ func (r *run) requireFindings(ctx context.Context, observer *testbed.Node, check
 		return check(slices.DeleteFunc(report.Findings, func(f api.Finding) bool {
 			hasOneServer := f.Runbook == "what-survives" && r.config.has(ExternalNATS)
 			isUnrelated := hasOneServer || slices.Contains(unrelatedFindings, f.Runbook)
-			return f.Cause == nil && isUnrelated
+			isExpected := isUnrelated || r.config.allowsOutboxWarning(f)
+			return f.Cause == nil && isExpected
 		}))
 	})
 }

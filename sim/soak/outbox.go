@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"hawser/cluster/admin/api"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/codec"
 	"hawser/proto/support/ticks"
@@ -34,6 +36,19 @@ func (c Config) drawOutbox() {
 	if rand.New(rand.NewPCG(c.Combination.Seed, 11)).IntN(2) == 0 {
 		c.Combination.Features = append(c.Combination.Features, Outbox)
 	}
+}
+
+// allowsOutboxWarning reports whether a finding is the outbox's warning about possible repeats, and the run
+// has a reason for it. If the worker crashes and the storage rules change before its successor starts, the
+// successor cannot rule out repeats, and warns for an hour. The ledger still detects any actual repeat.
+func (c Config) allowsOutboxWarning(f api.Finding) bool {
+	if !c.has(Outbox) || !strings.HasPrefix(f.What, "the outbox may have run rows twice") {
+		return false
+	}
+	return slices.ContainsFunc(c.Combination.Steps, func(s Step) bool {
+		changesStorage := s.During == AddHistory || s.During == AddState || s.During == RollBack
+		return s.Action == Crash && changesStorage
+	})
 }
 
 // startDatabase sets r.database if the run has an outbox and PostgreSQL is installed.
