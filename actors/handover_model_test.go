@@ -144,6 +144,11 @@ func (m *handoverModel) change() {
 		m.states.write([]string{"state.a", "state.b"}[r.IntN(2)], setOp(fmt.Sprint("k", r.IntN(12)), `"`+strings.Repeat("y", r.IntN(9000))+`"`))
 		return
 	}
+	// Without a hot buffer, each publication during a fetch requires another fetch, and the client is told
+	// of a gap after maxFetches. The model does not allow that gap, so let the running fetches finish.
+	if m.w.system.config.HotMessages == 0 {
+		m.w.settle()
+	}
 	channel := modelHistories[r.IntN(2)]
 	stream := m.w.broker.streams[channel]
 	stream.mu.Lock()
