@@ -9,17 +9,12 @@ import (
 // accepted or dialed it must close it, even after the Port is closed.
 type Conn struct {
 	net.Conn
-	node        string
-	incarnation uint64
+	node string
 }
 
 // PeerNode returns the ID of the remote node. The ID comes from that node's certificate or,
 // in plaintext mode, from its handshake message.
 func (c *Conn) PeerNode() string { return c.node }
-
-// PeerIncarnation returns the remote node's incarnation. It returns 0 for an accepted TLS
-// connection, because certificates do not include the incarnation.
-func (c *Conn) PeerIncarnation() uint64 { return c.incarnation }
 
 // PlainTCP returns the underlying TCP connection in plaintext mode, so that the caller can
 // use splice or epoll on it directly. It returns nil if the connection uses TLS.

@@ -77,7 +77,7 @@ func (p *Port) clientHandshake(ctx context.Context, raw net.Conn, node, protocol
 	case w.Node != node || w.ClusterId != p.config.ClusterID:
 		return nil, fmt.Errorf("reached node %s of cluster %s, but expected node %s of cluster %s", w.Node, w.ClusterId, node, p.config.ClusterID)
 	}
-	return &Conn{conn, node, w.Incarnation}, nil
+	return &Conn{conn, node}, nil
 }
 
 func (p *Port) newHello(to, protocol string) *clusterv1.PeerHello {

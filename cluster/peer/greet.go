@@ -17,7 +17,6 @@ import (
 // caller describes the node that opened a connection and the protocol that it requested.
 type caller struct {
 	cluster, node string
-	incarnation   uint64
 	protocol      string
 	to            string // ID of the node that the dialer wants to reach; "" with TLS, where the dialer checks that ID itself
 }
@@ -41,7 +40,7 @@ func (p *Port) serveHandshake(raw net.Conn) {
 		bad = p.checkCaller(from)
 	}
 	if bad == nil {
-		bad = p.sendWelcome(raw, &Conn{conn, from.node, from.incarnation}, from.protocol)
+		bad = p.sendWelcome(raw, &Conn{conn, from.node}, from.protocol)
 	}
 	if bad == nil {
 		return
@@ -64,7 +63,7 @@ func (p *Port) identifyCaller(raw net.Conn) (conn net.Conn, from caller, bad *re
 		if err := readMessage(raw, &hello); err != nil {
 			return nil, from, newRefusal(reasonOf(err, RefusedHello), "read hello message: %w", err)
 		}
-		return raw, caller{hello.ClusterId, hello.Node, hello.Incarnation, hello.Protocol, hello.To}, nil
+		return raw, caller{hello.ClusterId, hello.Node, hello.Protocol, hello.To}, nil
 	}
 	secure := tls.Server(raw, p.certs.serverConfig())
 	ctx, cancel := context.WithTimeout(context.Background(), p.config.HandshakeTimeout)
