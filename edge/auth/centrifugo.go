@@ -272,39 +272,45 @@ func (o object) readCentrifugoClaims(permissions string) (c centrifugoClaims, er
 // readValidTo returns the time when the connection or subscription expires, or the zero time if
 // it never expires.
 func (o object) readValidTo() (time.Time, error) {
-	switch t, err := o.timeField("expire_at"); {
-	case err != nil || t.Unix() == 0: // 0 means that only the token expires
+	times := o.normalizeTimes()
+	switch t, err := times.timeField("expire_at"); {
+	case err != nil || string(times["expire_at"]) == "0": // 0 means that only the token expires
 		return time.Time{}, err
 	case !t.IsZero():
 		return t, nil
 	}
-	return o.normalizeTimes().timeField("exp")
+	return times.timeField("exp")
 }
 
-// normalizeTimes returns the exp, nbf and iat claims as NumericDate values. Centrifugo also accepts
-// numbers in quotes, and the times after the year 9999 that result from counting milliseconds.
-// Invalid values are left for timeField to report.
+// normalizeTimes returns the claims that hold times as NumericDate values. Centrifugo also accepts
+// numbers in quotes, and times in smaller units. Invalid values are left for timeField to report.
 func (o object) normalizeTimes() object {
 	times := object{}
-	for _, name := range []string{"exp", "nbf", "iat"} {
+	for _, name := range []string{"exp", "expire_at", "nbf", "iat"} {
 		raw, found := o[name]
 		if !found {
 			continue
 		}
 		var number json.Number
 		_ = json.Unmarshal(raw, &number) // Float64 fails if this has failed
-		switch value, err := number.Float64(); {
-		case err != nil:
-			times[name] = raw
-		case name == "exp" && value > maxNumeric && value/1000 <= maxNumeric:
-			// Centrifugo reads the milliseconds as seconds, so the token never expires.
-		case name == "iat" && value > maxNumeric: // a token demand needs the real time
-			times[name] = strconv.AppendFloat(nil, value/1000, 'f', -1, 64)
-		default:
-			times[name] = []byte(number)
+		if value, err := number.Float64(); err == nil {
+			raw = strconv.AppendFloat(nil, ToUnixSeconds(value), 'g', -1, 64)
 		}
+		times[name] = raw
 	}
 	return times
+}
+
+// ToUnixSeconds converts a Unix time in seconds, milliseconds, microseconds or nanoseconds to seconds.
+// It selects the largest unit in which the time precedes the year 10000, which is the right one for all
+// times since 1979. Centrifugo reads every time as seconds, so an expiry in a smaller unit never arrives.
+func ToUnixSeconds(value float64) float64 {
+	for _, perSecond := range []float64{1, 1e3, 1e6} {
+		if value/perSecond <= maxNumeric {
+			return value / perSecond
+		}
+	}
+	return value / 1e9
 }
 
 func (o object) readInfo() ([]byte, error) {

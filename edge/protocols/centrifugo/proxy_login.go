@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"hawser/actors/ports"
+	"hawser/edge/auth"
 	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/codec"
 	"hawser/proto/names"
@@ -153,12 +154,13 @@ func (d *Dialect) applyLogin(p ports.Peer, id ports.Identity, r *centrifugoproxy
 }
 
 // expiryOf converts an "expire_at" field, in which 0 means never.
-func expiryOf(seconds int64) time.Time {
-	if seconds == 0 {
+func expiryOf(expireAt int64) time.Time {
+	if expireAt == 0 {
 		return time.Time{}
 	}
+	seconds := int64(auth.ToUnixSeconds(float64(max(expireAt, 1))))
 	// The upper limit is in the year 2242, so durations do not overflow.
-	return time.Unix(min(max(seconds, 1), 1<<33), 0)
+	return time.Unix(min(seconds, 1<<33), 0)
 }
 
 // compactInfo returns nil for an info that cannot be shown to other clients, as for the info in a token.

@@ -1,6 +1,7 @@
 package centrifugo
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -20,6 +21,23 @@ func TestRefreshGraceIsBounded(t *testing.T) {
 		}
 		if !graceAfter(peer, decision).IsZero() {
 			t.Errorf("the decision %v was treated as an outage", decision)
+		}
+	}
+}
+
+func TestProxyExpiryReadsEveryUnit(t *testing.T) {
+	const seconds = 1_800_000_000
+	for expireAt, want := range map[int64]time.Time{
+		0:             {},
+		math.MinInt64: time.Unix(1, 0),
+		math.MaxInt64: time.Unix(1<<33, 0),
+		seconds:       time.Unix(seconds, 0),
+		seconds * 1e3: time.Unix(seconds, 0),
+		seconds * 1e6: time.Unix(seconds, 0),
+		seconds * 1e9: time.Unix(seconds, 0),
+	} {
+		if got := expiryOf(expireAt); !got.Equal(want) {
+			t.Errorf("expire_at %d: got %v, want %v", expireAt, got, want)
 		}
 	}
 }

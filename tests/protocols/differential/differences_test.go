@@ -259,6 +259,11 @@ var differences = []accepted{
 		reason:   "The clocks of your servers can differ.",
 	},
 	{
+		behavior: "A time in milliseconds, microseconds or nanoseconds is read in that unit, in tokens and in the " +
+			"`expire_at` of proxies and the API. Centrifugo reads it as seconds, so it never arrives.",
+		reason: "An expired login must be refused, however its time is written.",
+	},
+	{
 		behavior: "A client that exceeds `edge.rate_messages` or `edge.rate_bytes` gets error 111, " +
 			"and is closed if it continues.",
 		reason: "One client must not overload a node.",
@@ -271,8 +276,8 @@ var differences = []accepted{
 	},
 	{
 		behavior: "A token is rejected if it exceeds `auth.max_token_bytes` (16 KiB by default), " +
-			"if `sub` exceeds 255 bytes, or if `expire_at` is in milliseconds.",
-		reason: "Tokens, user IDs and expiry times have the same limits in every protocol.",
+			"or if `sub` exceeds 255 bytes.",
+		reason: "Tokens and user IDs have the same limits in every protocol.",
 	},
 	{
 		behavior: "A correctly signed token can have a number as its `sub` or `jti`, " +

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"hawser/edge/auth"
 	"hawser/edge/backend/api"
 	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	appv1 "hawser/proto/app/v1"
@@ -208,21 +209,26 @@ func (c *disconnectCommand) closeExcept(x *execution, user string, kept map[stri
 type refreshCommand struct {
 	selection
 	Expired  bool            `json:"expired"`
-	ExpireAt int64           `json:"expire_at"` // Unix seconds; 0 for a connection that does not expire
+	ExpireAt int64           `json:"expire_at"` // see auth.ToUnixSeconds; 0 means never
 	Info     json.RawMessage `json:"info"`
 }
 
 // never is the lifetime of a connection that does not expire.
 const never = 100 * 365 * 24 * time.Hour
 
-func (c *refreshCommand) start(x *execution) outcome {
-	now, lifetime := time.Now(), never
+// lifetimeAt returns how long the connections remain valid. The result is not positive if they have expired.
+func (c *refreshCommand) lifetimeAt(now time.Time) time.Duration {
 	switch {
 	case c.Expired, c.ExpireAt < 0:
-		lifetime = 0
-	case c.ExpireAt > 0 && c.ExpireAt < now.Add(never).Unix():
-		lifetime = time.Unix(c.ExpireAt, 0).Sub(now)
+		return 0
+	case c.ExpireAt == 0:
+		return never
 	}
+	return min(time.Unix(int64(auth.ToUnixSeconds(float64(c.ExpireAt))), 0).Sub(now), never)
+}
+
+func (c *refreshCommand) start(x *execution) outcome {
+	lifetime := c.lifetimeAt(time.Now())
 	var claims []byte
 	if !isAbsent(c.Info) {
 		claims = c.Info

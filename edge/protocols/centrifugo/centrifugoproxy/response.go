@@ -84,7 +84,7 @@ func (r *Result) IgnoredFields() (names []string) {
 
 // Options holds the fields that both a connection and a subscription have.
 type Options struct {
-	ExpireAt int64              `json:"expire_at"` // Unix seconds
+	ExpireAt int64              `json:"expire_at"` // see auth.ToUnixSeconds
 	RawInfo  json.RawMessage    `json:"info"`
 	B64Info  []byte             `json:"b64info"`
 	RawData  json.RawMessage    `json:"data"`

@@ -1,0 +1,61 @@
+//go:build slow
+
+package protocols
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"hawser/tests/harness"
+)
+
+func TestCentrifugoExpiryInMilliseconds(t *testing.T) {
+	t.Parallel()
+	b := startCFBackend(t)
+	node := harness.Start(t, harness.Setup{Config: `
+auth: {leeway: 0s}
+centrifugo:
+  tenant: demo
+  token_secret: "` + cfSecret + `"
+  api_key: ` + serverAPIKey + `
+  proxies: [{type: connect, url: "` + b.url + `", timeout: 30s}, {type: subscribe, url: "` + b.url + `", timeout: 30s}]
+channels: [{pattern: ">", subscribe: app}]`})
+	in := func(d time.Duration) int64 { return time.Now().Add(d).UnixMilli() }
+	expired := cfToken(jwt.MapClaims{"sub": "ann", "exp": in(-time.Hour)})
+	connect := func(token string) cfSocket {
+		s := dialWith(t, cfURL(node.Edge))
+		s.send(`{"id":1,"connect":{"token":%q}}`, token)
+		return s
+	}
+	connect(expired).want(`{"id":1,"error":{"code":109,…`)
+
+	s := connect("")
+	b.answer(t, "…", fmt.Sprintf(`{"result":{"user":"ann","expire_at":%d}}`, in(-time.Hour)))
+	s.want(`{"id":1,"error":{"code":110,…`)
+
+	valid := cfToken(jwt.MapClaims{"sub": "ann", "exp": in(time.Hour)})
+	s = connect(valid)
+	s.want(`{"id":1,"connect":{…"expires":true,"ttl":3…`)
+	s.send(`{"id":2,"refresh":{"token":%q}}`, expired)
+	s.want(`{"id":2,"error":{"code":109,…`)
+	s.send(`{"id":3,"subscribe":{"channel":"a"}}`)
+	b.answer(t, "…", fmt.Sprintf(`{"result":{"expire_at":%d}}`, in(-time.Hour)))
+	s.want(`{"id":3,"error":{"code":103,…`)
+	grant := func(d time.Duration) string {
+		return cfToken(jwt.MapClaims{"sub": "ann", "channel": "a", "exp": in(d)})
+	}
+	s.send(`{"id":4,"subscribe":{"channel":"a","token":%q}}`, grant(-time.Hour))
+	s.want(`{"id":4,"error":{"code":109,…`)
+	s.send(`{"id":5,"subscribe":{"channel":"a","token":%q}}`, grant(time.Hour))
+	s.want(`{"id":5,"subscribe":{"expires":true,"ttl":3…`)
+	s.send(`{"id":6,"sub_refresh":{"channel":"a","token":%q}}`, grant(-time.Hour))
+	s.want(`{"id":6,"error":{"code":109,…`)
+	serverAPI{t, node.Edge}.call("refresh", `{"user":"ann","expire_at":%d}`, in(-time.Hour))
+	s.want(`{"push":{"refresh":…`, "close 3005 connection expired")
+
+	s = connect(cfToken(jwt.MapClaims{"sub": "bob", "exp": in(5 * time.Second)}))
+	s.want(`{"id":1,"connect":…`, "close 3005 connection expired")
+}
