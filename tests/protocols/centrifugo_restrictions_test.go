@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
 	"hawser/tests/harness"
+	"hawser/tests/testkit"
 )
 
 func TestCentrifugoNamespacesBindOtherProtocols(t *testing.T) {
@@ -76,4 +78,51 @@ func TestCentrifugoRefreshOutlastsOutage(t *testing.T) {
 	p.answer(t, "/refresh …", "502")
 	p.answer(t, "/refresh …", fmt.Sprintf(`{"result":{"expire_at":%d}}`, cfIn(time.Hour)))
 	p.wantRPC(t, s)
+}
+
+// cfOwnRules has a placeholder for one more rule.
+const cfOwnRules = `
+centrifugo:
+  tenant: demo
+  token_secret: "` + cfSecret + `"
+  api_key: ` + serverAPIKey + `
+  namespaces: [{name: "", allow: [subscribe_for_client]}]
+channels:
+  - {pattern: "orders:*", subscribe: allow, publish: allow, publish_to: channel}
+  - {pattern: "staff:*", subscribe: app}
+  %s
+  - {pattern: ">", subscribe: app}`
+
+func TestCentrifugoChannelWithItsOwnRule(t *testing.T) {
+	t.Parallel()
+	node := harness.Start(t, harness.Setup{Config: fmt.Sprintf(cfOwnRules, "")})
+	api := serverAPI{t, node.Edge}
+	logIn := func(channel string) cfSocket {
+		s := dialWith(t, cfURL(node.Edge))
+		s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channels": []string{channel}}))
+		return s
+	}
+	s := logIn("orders:1")
+	s.want(`…"subs":{"orders:1":{}}…`)
+	api.call("publish", `{"channel":"orders:1","data":1}`)
+	s.want(`{"push":{"channel":"orders:1","pub":{"data":1}}}`)
+	for command, want := range map[string]string{
+		`"subscribe":{"channel":"orders:2"}`:        `"subscribe":{}}`,
+		`"publish":{"channel":"orders:3","data":1}`: `"publish":{}}`,
+		`"subscribe":{"channel":"staff:1"}`:         `"error":{"code":103,…`, // no hook or proxy has approved it
+		`"subscribe":{"channel":"ordres:1"}`:        `"error":{"code":102,…`,
+	} {
+		s.send(`{"id":2,%s}`, command)
+		s.want(`{"id":2,` + want)
+	}
+	logIn("later:1").want(`{"id":1,"error":{"code":102,…`)
+	api.want(`200 {"error":{"code":102}}`, "publish", `{"channel":"later:1","data":1}`)
+
+	node.Configure(fmt.Sprintf(cfOwnRules, `- {pattern: "later:*", subscribe: token}`))
+	node.Signal(syscall.SIGHUP)
+	testkit.Eventually(t, "the configuration is reloaded", func() bool {
+		return node.Log.Find("configuration reloaded") != nil
+	})
+	logIn("later:1").want(`…"subs":{"later:1":{}}…`)
+	api.call("publish", `{"channel":"later:1","data":1}`)
 }

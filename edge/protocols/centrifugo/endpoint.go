@@ -57,6 +57,9 @@ func (e *Endpoint) Configure(tenant string, joinLeave []string, policy centrifug
 	return e.json.settings.Swap(s).tenant
 }
 
+// IsUnknown is centrifugoproxy.Policy.IsUnknown for the current policy.
+func (e *Endpoint) IsUnknown(channel string) bool { return e.json.policy().IsUnknown(channel) }
+
 // Match implements protocols.Endpoint.
 func (e *Endpoint) Match(r *http.Request) (protocols.Match, bool) {
 	tenant := e.json.tenant()

@@ -125,6 +125,10 @@ var differences = []accepted{
 		},
 	},
 	{
+		behavior: "A channel that has [its own rule](#namespaces) is known, even if its namespace is not listed.",
+		reason:   "hawser's own channels can exist beside the namespaces.",
+	},
+	{
 		behavior: "A client must subscribe before it reads history or presence, " +
 			"even with `allow_history_for_client` or `allow_presence_for_client`.",
 		reason: "A subscription is what grants access to a channel.",

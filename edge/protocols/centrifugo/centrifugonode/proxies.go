@@ -36,9 +36,9 @@ func (Namespace) Syntax() (noun, required, example string) {
 }
 
 // policy converts a section that has passed Check.
-func (s *Section) policy() centrifugoproxy.Policy {
+func (s *Section) policy(rules []channelrule.Rule) centrifugoproxy.Policy {
 	policy := centrifugoproxy.Policy{AllowsTokenless: s.Anonymous == "allow", RequiresUser: s.Anonymous == "refuse", Namespaces: map[string]*centrifugoproxy.Namespace{}}
-	policy.PersonalPrefix = s.PersonalPrefix
+	policy.PersonalPrefix, policy.Rules = s.PersonalPrefix, rules
 	for _, p := range s.Proxies {
 		policy.Proxies = append(policy.Proxies, p.WithDefaults().(Proxy).convert())
 	}

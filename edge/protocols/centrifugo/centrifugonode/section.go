@@ -98,7 +98,8 @@ type Proxy struct {
 // Namespace holds the permissions of a Centrifugo namespace.
 type Namespace struct {
 	// Name is the text before the first colon of a channel's name. The name "" stands for the
-	// channels without a colon. If it is listed, the channels of unlisted namespaces are unknown.
+	// channels without a colon. If it is listed, the channels of unlisted namespaces are unknown,
+	// unless they have their own rule.
 	Name string `yaml:"name"`
 	// Allow lists Centrifugo's options without their prefix "allow_": subscribe_for_client,
 	// subscribe_for_anonymous, user_limited_channels and recovery, and also publish, history and

@@ -21,21 +21,21 @@ var (
 func (s *Section) Open(h module.Host) (module.Service, error) {
 	endpoint := centrifugo.NewEndpoint(s.Tenant, h.Version, h.Verifier)
 	proxies := centrifugoproxy.NewPool(h.HookRecorder, h.NewProxyReporter)
-	configure := func(s *Section) (previousTenant string) {
-		policy := s.policy()
+	configure := func(s *Section, rules []channelrule.Rule) (previousTenant string) {
+		policy := s.policy(rules)
 		proxies.Use(policy.Proxies)
 		return endpoint.Configure(s.Tenant, s.ForcePushJoinLeave, policy, h.Log)
 	}
-	configure(s)
+	configure(s, h.Rules)
 	return module.Service{
 		Endpoint:     endpoint,
 		ProxyFailure: proxies.RecentFailure,
 		Proxies:      proxies.Describe,
 		Close:        proxies.Close,
-		Stage: func(next module.Section, _ []channelrule.Rule) (commit func(), err error) {
+		Stage: func(next module.Section, rules []channelrule.Rule) (commit func(), err error) {
 			s := next.(*Section)
 			return func() {
-				if previous := configure(s); previous != "" && previous != s.Tenant {
+				if previous := configure(s, rules); previous != "" && previous != s.Tenant {
 					h.Cluster.Reauthenticate(map[string]bool{previous: true}, codec.CentrifugoJSON,
 						codec.CentrifugoProto)
 				}
@@ -43,9 +43,8 @@ func (s *Section) Open(h module.Host) (module.Service, error) {
 		},
 		Gateway: func(current module.Section) api.Gateway {
 			if s := current.(*Section); s.Tenant != "" {
-				policy := s.policy()
 				return centrifugoapi.New(s.Tenant, s.APIKey.Reveal(), h.Cluster.Sessions()).
-					WithNamespaces(policy.IsUnknown)
+					WithNamespaces(endpoint.IsUnknown)
 			}
 			return nil
 		},

@@ -5,12 +5,16 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // Policy holds the proxies and the namespaces of a configuration. It is immutable.
 type Policy struct {
 	Proxies    []*Proxy
 	Namespaces map[string]*Namespace
+	Rules      []channelrule.Rule // the configured rules, which apply to all tenants
 	// AllowsTokenless admits clients that have no token. RequiresUser rejects tokens that have no user.
 	AllowsTokenless, RequiresUser bool
 	// PersonalPrefix, if not empty, precedes the user in the name of a server-side subscription.
@@ -69,7 +73,7 @@ func (p *Policy) FindRPC(method string) *Proxy {
 func (p *Policy) CheckName(channel string) *Error {
 	name, rest := split(channel)
 	switch n := p.Namespaces[name]; {
-	case n == nil && p.Namespaces[""] != nil: // the list is complete
+	case n == nil && p.Namespaces[""] != nil && !p.hasOwnRule(channel): // the list is complete
 		return errUnknownChannel
 	case n == nil:
 	case n.Regex != nil && !n.Regex.MatchString(rest),
@@ -79,7 +83,15 @@ func (p *Policy) CheckName(channel string) *Error {
 	return nil
 }
 
-// IsUnknown reports whether the channel's namespace does not exist.
+// hasOwnRule reports whether the channel's rule names the channel or a part of its name. A rule such as
+// ">" or "$*" does not, so it also matches the channels of a misspelled namespace.
+func (p *Policy) hasOwnRule(channel string) bool {
+	rule, known := channelrule.Find(p.Rules, "", channel)
+	pattern := strings.Replace(strings.TrimPrefix(rule.Pattern, privatePrefix), names.UserPlaceholder, "*", 1)
+	return known && strings.Trim(pattern, "*>.") != ""
+}
+
+// IsUnknown reports whether the channel has neither a namespace nor its own rule.
 func (p *Policy) IsUnknown(channel string) bool { return p.CheckName(channel) == errUnknownChannel }
 
 // Lists reports whether the policy has the channel's namespace.
