@@ -26,8 +26,18 @@ type Post struct {
 	Trace                 string
 	Header                http.Header
 	Body                  []byte
+	// IsFinal reports whether Read must receive a response with the status, even if it is a redirect.
+	IsFinal func(status int) bool
 	// Read interprets the response. It may also be called after the request has timed out.
-	Read func(status int, body []byte) (refused bool, err error)
+	Read func(PostResponse) (refused bool, err error)
+}
+
+// PostResponse is the last response to a Post.
+type PostResponse struct {
+	Status int
+	Body   []byte
+	// LostRequest is true if a redirect has replaced the request with a GET request without a body.
+	LostRequest bool
 }
 
 // minOrderedWait lets a burst of one session's requests wait for each other.
@@ -85,7 +95,8 @@ type postCaller struct {
 // call implements caller.
 func (p *postCaller) call(ctx context.Context, r *request) result {
 	x := &r.exchange
-	post, err := http.NewRequestWithContext(x.observe(ctx), http.MethodPost, p.url, bytes.NewReader(r.post.Body))
+	observed := context.WithValue(x.observe(ctx), postKey{}, r.post)
+	post, err := http.NewRequestWithContext(observed, http.MethodPost, p.url, bytes.NewReader(r.post.Body))
 	if err != nil {
 		return result{failure: &Failure{Invalid, err}}
 	}
@@ -107,15 +118,19 @@ func (p *postCaller) call(ctx context.Context, r *request) result {
 	case len(body) > maxResponseBytes:
 		return result{failure: failInvalid(fmt.Errorf("the body is larger than %d bytes", maxResponseBytes))}
 	}
-	return r.readPosted(response.StatusCode, trimBody(body))
+	return r.readPosted(PostResponse{
+		Status:      response.StatusCode,
+		Body:        trimBody(body),
+		LostRequest: response.Request.Method != http.MethodPost,
+	})
 }
 
-func (r *request) readPosted(status int, body []byte) result {
-	if name, found := findDuplicateMember(body); found {
+func (r *request) readPosted(response PostResponse) result {
+	if name, found := findDuplicateMember(response.Body); found {
 		return result{failure: failInvalid(fmt.Errorf("duplicate field %q", names.Clip(name)))}
 	}
-	switch refused, err := r.post.Read(status, body); {
-	case err != nil && isUnavailable(status):
+	switch refused, err := r.post.Read(response); {
+	case err != nil && isUnavailable(response.Status):
 		return result{failure: &Failure{Unavailable, err}}
 	case err != nil:
 		return result{failure: failInvalid(err)}

@@ -15,10 +15,18 @@ const maxRequests = 10
 // newRedirectingClient returns a client that starts at the transport's origin and follows redirects.
 func newRedirectingClient(t *outbound.Transport) *http.Client {
 	return &http.Client{
-		Transport:     redirectTransport{origin: t, other: &http.Transport{DisableKeepAlives: true}},
-		CheckRedirect: checkRedirect,
+		Transport: redirectTransport{origin: t, other: &http.Transport{DisableKeepAlives: true}},
+		CheckRedirect: func(next *http.Request, earlier []*http.Request) error {
+			if next.Context().Value(postKey{}).(*Post).IsFinal(next.Response.StatusCode) {
+				return http.ErrUseLastResponse
+			}
+			return checkRedirect(next, earlier)
+		},
 	}
 }
+
+// postKey is the context key of the Post that a request of such a client sends.
+type postKey struct{}
 
 // redirectTransport keeps connections only to the configured origin, because a backend can name any number of others.
 type redirectTransport struct {

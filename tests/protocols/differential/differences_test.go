@@ -255,6 +255,12 @@ var differences = []accepted{
 		},
 	},
 	{
+		behavior: "After a redirect with 301, 302 or 303, a proxy cannot approve a subscription, a publication or a " +
+			"login without a `user`. A redirect whose status is listed in `statuses` is not followed.",
+		reason: "Such a redirect drops the request's body, and often leads to a login page, whose response must not " +
+			"grant access.",
+	},
+	{
 		behavior: "A `history_ttl` below 2 minutes becomes 2 minutes.",
 		reason:   "A publication must not expire between two checks of an idle channel.",
 	},

@@ -102,8 +102,9 @@ func (s *script) sign(claims object) string {
 	return token
 }
 
-// drawResponse returns a response that usually has the given result.
-func (s *script) drawResponse(result object) response {
+// drawResponse returns a response that usually has the given result. needsBody is true if hawser accepts an
+// approval only from a backend that has received the request's body.
+func (s *script) drawResponse(result object, needsBody bool) response {
 	r := response{Body: encode(object{"result": result})}
 	if s.chance(25) {
 		r = pick(s.dice,
@@ -118,6 +119,13 @@ func (s *script) drawResponse(result object) response {
 	if s.chance(15) {
 		r.Redirect = pick(s.dice, http.StatusTemporaryRedirect, http.StatusPermanentRedirect, http.StatusFound)
 		r.ToOtherHost = s.chance(40)
+	}
+	hasResult := r.Body == encode(object{"result": result})
+	isEmptyApproval := r.Body == `{}` || r.Body == `{"result":null}`
+	isUninformed := hasResult && needsBody
+	differsAfter302 := isUninformed || isEmptyApproval
+	if r.Redirect == http.StatusFound && differsAfter302 { // see differences
+		r.Redirect = http.StatusTemporaryRedirect
 	}
 	return r
 }
@@ -150,7 +158,7 @@ func (s *script) connect(slot int) {
 	s.maybe(30, result, "info", object{"from": "proxy"})
 	s.maybe(30, result, "data", s.drawData())
 	s.maybe(30, result, "expire_at", inOneHour())
-	answer := s.drawResponse(result)
+	answer := s.drawResponse(result, c.user == "")
 	switch {
 	case s.chance(55), !s.config.hasConnectProxy && s.chance(70):
 		params["token"] = s.sign(login)
@@ -196,7 +204,7 @@ func (s *script) subscribeTo(c *client, channel string, recovers bool) {
 		client:   c,
 		method:   "subscribe",
 		channel:  channel,
-		response: s.drawResponse(result),
+		response: s.drawResponse(result, true),
 		params: func(side *side) []object {
 			if !recovers {
 				return []object{params}
@@ -238,7 +246,8 @@ func (s *script) publish(c *client) {
 	s.maybe(92, params, "data", s.drawData())
 	s.maybe(30, result, "data", s.drawData())
 	s.maybe(20, result, "tags", object{"by": "proxy"})
-	s.do(&step{client: c, method: "publish", channel: channel, params: fixed(params), response: s.drawResponse(result)})
+	answer := s.drawResponse(result, true)
+	s.do(&step{client: c, method: "publish", channel: channel, params: fixed(params), response: answer})
 }
 
 // drawHistoryQuery returns the parameters of a history command of either a client or the API.
@@ -273,7 +282,7 @@ func (s *script) call(c *client) {
 	result := object{}
 	s.maybe(80, params, "data", s.drawData())
 	s.maybe(70, result, "data", s.drawData())
-	s.do(&step{client: c, method: "rpc", params: fixed(params), response: s.drawResponse(result)})
+	s.do(&step{client: c, method: "rpc", params: fixed(params), response: s.drawResponse(result, false)})
 }
 
 func (s *script) burst(c *client) {

@@ -95,8 +95,15 @@ func (p *Proxy) Send(r Request, done func(*Response, error)) {
 		Trace:   r.Trace,
 		Header:  p.headerOf(r.Caller),
 		Body:    body,
-		Read: func(status int, body []byte) (refused bool, err error) {
-			*response, err = p.read(status, body)
+		IsFinal: func(status int) bool {
+			_, isListed := p.Statuses[status]
+			return isListed
+		},
+		Read: func(last hooks.PostResponse) (refused bool, err error) {
+			*response, err = p.read(last.Status, last.Body)
+			if err == nil && last.LostRequest {
+				err = p.checkUninformed(response)
+			}
 			return response.IsRefusal(), err
 		},
 	}, func(err error) {

@@ -146,6 +146,19 @@ func (p *Proxy) read(status int, body []byte) (r Response, err error) {
 	return r, nil
 }
 
+// checkUninformed returns an error if r grants access although its sender may not have seen the request. A
+// framework often refuses a request with a redirect to a login page, whose response can resemble an approval.
+func (p *Proxy) checkUninformed(r *Response) error {
+	namesUser := r.Result != nil && r.Result.User != ""
+	admitsGuest := p.Kind == Connect && !namesUser
+	grantsAccess := p.Kind == Subscribe || p.Kind == Publish || admitsGuest
+	if r.IsRefusal() || !grantsAccess {
+		return nil
+	}
+	return errors.New("a redirect has dropped the request's body, so the response cannot approve the request; " +
+		"correct the proxy's URL, or redirect with status 307 or 308")
+}
+
 // CheckEnforceable returns an error if r restricts what a client may see with an option that hawser does not support.
 func (r *Result) CheckEnforceable() error {
 	for _, o := range append(slices.Collect(maps.Values(r.Subs)), r.Options) {
