@@ -1,7 +1,9 @@
 package centrifugo
 
 import (
+	"runtime"
 	"slices"
+	"sync/atomic"
 
 	"github.com/centrifugal/protocol"
 
@@ -12,8 +14,30 @@ import (
 // calls and do not retry them. A command that would exceed a limit of the session therefore waits
 // in the backlog, and the later commands wait behind it.
 
-// maxBacklogBytes limits the encoded size of a backlog. Its length counts toward maxCalls.
-const maxBacklogBytes = 1 << 20
+const (
+	// maxBacklogBytes limits the encoded size of a backlog. Its length counts toward maxCalls.
+	maxBacklogBytes = 1 << 20
+	// maxNodeBacklogBytes limits the memory of all backlogs of a node.
+	maxNodeBacklogBytes = 64 << 20
+	// commandOverheadBytes estimates the memory of a decoded command, apart from its fields' contents.
+	commandOverheadBytes = 512
+)
+
+// backlogMemory accounts for the backlogs of all connections.
+type backlogMemory struct {
+	bytes     atomic.Int64
+	overflows atomic.Uint64
+}
+
+// Stats holds the metrics of an Endpoint.
+type Stats struct {
+	// Commands of Centrifugo clients that failed with error 111, because too many commands were waiting on their
+	// connection or on the node.
+	Overflows uint64 `metric:"hawser_edge_centrifugo_overflows_total"`
+}
+
+// Stats returns the current metrics.
+func (e *Endpoint) Stats() Stats { return Stats{Overflows: e.json.backlogs.overflows.Load()} }
 
 // hasRoomFor reports whether the session can take c in addition to the calls in flight.
 func (t *translator) hasRoomFor(c *protocol.Command, out *ports.Translation) bool {
@@ -44,14 +68,21 @@ func (t *translator) admit(c *protocol.Command, out *ports.Translation) {
 	w, isRefresh := t.work, c.Refresh != nil || c.SubRefresh != nil
 	switch {
 	case w != nil && len(w.calls)+len(w.waiting)+len(w.backlog) >= maxCalls:
-		t.fail(c.Id, errorTooManyRequests, "too many commands are in flight", out)
+		t.overflow(c, "too many commands are in flight", out)
 	case w == nil || isRefresh || t.canSkipBacklog(c, out):
 		t.translateRequest(c, out)
 	case w.backlogBytes+c.SizeCF() > maxBacklogBytes:
-		t.fail(c.Id, errorTooManyRequests, "too much data is waiting for earlier commands", out)
+		t.overflow(c, "too much data is waiting for earlier commands", out)
+	case t.dialect.backlogs.bytes.Load() >= maxNodeBacklogBytes:
+		t.overflow(c, "too many commands are waiting on this node", out)
 	default:
-		w.enqueue(c)
+		t.enqueue(c)
 	}
+}
+
+func (t *translator) overflow(c *protocol.Command, message string, out *ports.Translation) {
+	t.dialect.backlogs.overflows.Add(1)
+	t.fail(c.Id, errorTooManyRequests, message, out)
 }
 
 // canSkipBacklog reports whether no command is ahead of c and the session has room for it. t.work must not be nil.
@@ -59,9 +90,24 @@ func (t *translator) canSkipBacklog(c *protocol.Command, out *ports.Translation)
 	return len(t.work.backlog) == 0 && t.hasRoomFor(c, out)
 }
 
-func (w *work) enqueue(c *protocol.Command) {
+func (t *translator) enqueue(c *protocol.Command) {
+	w := t.ensureWork()
 	w.backlog = append(w.backlog, c)
-	w.backlogBytes += c.SizeCF()
+	t.account(c, 1)
+}
+
+// account records that c has entered the backlog if sign is 1, and that it has left if sign is -1.
+func (t *translator) account(c *protocol.Command, sign int) {
+	w, node, size := t.work, &t.dialect.backlogs.bytes, c.SizeCF()
+	if w.charged == nil {
+		// A translator is not told that its connection has closed, so the rest returns when the memory is freed.
+		w.charged = new(atomic.Int64)
+		runtime.AddCleanup(w, func(rest *atomic.Int64) { node.Add(-rest.Load()) }, w.charged)
+	}
+	w.backlogBytes += sign * size
+	memory := int64(sign * (size + commandOverheadBytes))
+	w.charged.Add(memory)
+	node.Add(memory)
 }
 
 // runBacklog translates the oldest commands of the backlog for which the session has room.
@@ -69,7 +115,7 @@ func (t *translator) runBacklog(out *ports.Translation) {
 	for w := t.work; w != nil && len(w.backlog) > 0 && t.phase != phaseClosing && t.hasRoomFor(w.backlog[0], out); {
 		c := w.backlog[0]
 		w.backlog[0], w.backlog = nil, w.backlog[1:]
-		w.backlogBytes -= c.SizeCF()
+		t.account(c, -1)
 		t.translateRequest(c, out)
 	}
 }

@@ -19,6 +19,7 @@ type Dialect struct {
 	version  string // the server's version
 	verifier *auth.Verifier
 	settings *atomic.Pointer[settings] // shared by both encodings
+	backlogs *backlogMemory            // shared by both encodings
 }
 
 var _ ports.Dialect = (*Dialect)(nil)

@@ -27,7 +27,11 @@ var _ protocols.Endpoint = (*Endpoint)(nil)
 func NewEndpoint(tenant, version string, verifier *auth.Verifier, joinLeave ...string) *Endpoint {
 	shared := new(atomic.Pointer[settings])
 	shared.Store(&settings{tenant: tenant, joinLeave: joinLeave})
-	return &Endpoint{&Dialect{codec.CentrifugoJSON, version, verifier, shared}, &Dialect{codec.CentrifugoProto, version, verifier, shared}}
+	backlogs := new(backlogMemory)
+	return &Endpoint{
+		&Dialect{codec.CentrifugoJSON, version, verifier, shared, backlogs},
+		&Dialect{codec.CentrifugoProto, version, verifier, shared, backlogs},
+	}
 }
 
 // settings holds the arguments of Configure. It is immutable.

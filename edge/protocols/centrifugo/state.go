@@ -155,7 +155,7 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 		if err := c.UnmarshalCF(encoded); err != nil {
 			return nil, fmt.Errorf("centrifugo: decoding a saved command: %w", err)
 		}
-		t.ensureWork().enqueue(c)
+		t.enqueue(c)
 	}
 	return t, nil
 }

@@ -3,6 +3,7 @@ package centrifugo
 import (
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/centrifugal/protocol"
@@ -49,6 +50,7 @@ type work struct {
 
 	backlog      []*protocol.Command // see admit
 	backlogBytes int
+	charged      *atomic.Int64 // the backlog's part of backlogMemory.bytes; nil until a command waits
 
 	explanation *explanation // see Dialect.ExplainClose
 }

@@ -279,6 +279,11 @@ var differences = []accepted{
 		reason: "One client must not overload a node.",
 	},
 	{
+		behavior: "A command fails with error 111 if too many commands are [waiting](#rpc) on its connection or its " +
+			"node.",
+		reason: "A slow backend must not exhaust a node's memory.",
+	},
+	{
 		behavior: "By default, a node accepts 100,000 connections (`edge.max_connections`), " +
 			"2,000 new connections per second (`edge.accept_rate`) and 24 KiB of request headers " +
 			"(`edge.max_header_bytes`). Its send queues share 256 MiB (`edge.outbox_total_bytes`).",

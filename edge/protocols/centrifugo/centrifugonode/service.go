@@ -32,6 +32,7 @@ func (s *Section) Open(h module.Host) (module.Service, error) {
 		ProxyFailure: proxies.RecentFailure,
 		Proxies:      proxies.Describe,
 		Close:        proxies.Close,
+		Stats:        func() any { return endpoint.Stats() },
 		Stage: func(next module.Section, rules []channelrule.Rule) (commit func(), err error) {
 			s := next.(*Section)
 			return func() {
