@@ -4,12 +4,14 @@ package protocols
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
 	"hawser/tests/harness"
+	"hawser/tests/testkit"
 )
 
 func TestCentrifugoExpiryInMilliseconds(t *testing.T) {
@@ -58,4 +60,22 @@ channels: [{pattern: ">", subscribe: app}]`})
 
 	s = connect(cfToken(jwt.MapClaims{"sub": "bob", "exp": in(5 * time.Second)}))
 	s.want(`{"id":1,"connect":…`, "close 3005 connection expired")
+}
+
+func TestCentrifugoRefreshProxyAddedLater(t *testing.T) {
+	t.Parallel()
+	const config = `centrifugo: {tenant: demo, token_secret: "` + cfSecret + `", proxies: [%s]}`
+	node := harness.Start(t, harness.Setup{Config: fmt.Sprintf(config, "")})
+	p, claims := cfProxied{address: node.Edge}, jwt.MapClaims{"sub": "ann", "exp": cfIn(time.Hour)}
+	earlier := p.withToken(t, claims)
+	node.Configure(fmt.Sprintf(config, `{type: refresh, url: "`+startCFBackend(t).url+`"}`))
+	node.Signal(syscall.SIGHUP)
+	testkit.Eventually(t, "the configuration is reloaded", func() bool {
+		return node.Log.Find("configuration reloaded") != nil
+	})
+	later := p.withToken(t, claims)
+	earlier.send(`{"id":2,"refresh":{"token":%q}}`, cfToken(claims))
+	earlier.want(`{"id":2,"refresh":{"expires":true,…`)
+	later.send(`{"id":2,"refresh":{"token":%q}}`, cfToken(claims))
+	later.want("close 3501 …")
 }

@@ -126,3 +126,18 @@ func TestCentrifugoChannelWithItsOwnRule(t *testing.T) {
 	logIn("later:1").want(`…"subs":{"later:1":{}}…`)
 	api.call("publish", `{"channel":"later:1","data":1}`)
 }
+
+func TestCentrifugoClientTakesOverSubscription(t *testing.T) {
+	t.Parallel()
+	node := harness.Start(t, harness.Setup{Config: fmt.Sprintf(cfOwnRules, "")})
+	api := serverAPI{t, node.Edge}
+	s := cfProxied{address: node.Edge}.withToken(t, jwt.MapClaims{"sub": "ann", "channels": []string{"staff:login"}})
+	api.call("subscribe", `{"user":"ann","channel":"staff:api"}`)
+	s.want(`{"push":{"channel":"staff:api","subscribe":{}}}`)
+	s.send(`{"id":2,"subscribe":{"channel":"staff:api"}}`)
+	s.want(`{"id":2,"subscribe":{}}`)
+	api.call("publish", `{"channel":"staff:api","data":1}`)
+	s.want(`{"push":{"channel":"staff:api","pub":{"data":1}}}`)
+	s.send(`{"id":3,"subscribe":{"channel":"staff:login"}}`)
+	s.want(`{"id":3,"error":{"code":105,…`)
+}

@@ -67,8 +67,7 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 		run(kindPresenceStats, presenceCommand(c.PresenceStats.Channel))
 	case c.Rpc != nil:
 		t.callMethod(c.Id, c.Rpc, out)
-	case c.Refresh != nil && t.dialect.policy().Find(centrifugoproxy.Refresh, "") != nil:
-		// A token must not overrule the proxy.
+	case c.Refresh != nil && t.isRefreshReserved():
 		t.rejectConnection("the refresh proxy extends this connection", out)
 	case c.Refresh != nil && c.Refresh.Token == "":
 		t.fail(c.Id, errorBadRequest, "the refresh command has no token", out)
@@ -101,6 +100,13 @@ func (t *translator) callMethod(id uint32, r *protocol.RPCRequest, out *ports.Tr
 		method = methodOf("") // a proxy accepts any name
 	}
 	t.run(c, rpcCommand(method, r.Data), out)
+}
+
+// isRefreshReserved reports whether only the refresh proxy may extend the connection, because a token must not
+// overrule it. A client that is older than the proxy has been asked for tokens, and is unknown to the proxy.
+func (t *translator) isRefreshReserved() bool {
+	isAskedForTokens := t.phase == phaseOpen && t.renews && !t.renewedByProxy
+	return !isAskedForTokens && t.dialect.policy().Find(centrifugoproxy.Refresh, "") != nil
 }
 
 // methodOf returns hawser's name for an RPC method. A namespace becomes the service.

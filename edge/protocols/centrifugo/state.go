@@ -38,6 +38,7 @@ type savedSubscription struct {
 	Expires  int64  `json:"expires_ms,omitempty"`
 	Data     []byte `json:"data,omitempty"`
 	ByServer bool   `json:"by_server,omitempty"`
+	ByAPI    bool   `json:"by_api,omitempty"`
 	Lost     bool   `json:"lost,omitempty"`
 }
 
@@ -70,7 +71,7 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 		Caller: t.caller(), RenewedByProxy: t.renewedByProxy, HasUser: t.hasUser}
 	for _, s := range t.subscriptions() {
 		saved.Subscriptions = append(saved.Subscriptions, savedSubscription{
-			s.channel, s.user, s.expires, []byte(s.data), s.byServer, s.lost,
+			s.channel, s.user, s.expires, []byte(s.data), s.byServer, s.byAPI, s.lost,
 		})
 	}
 	if t.work != nil {
@@ -137,7 +138,7 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 	}
 	t.setListedChannels(saved.Listed)
 	for _, s := range saved.Subscriptions {
-		t.setSubscription(subscription{s.Channel, s.User, s.Expires, string(s.Data), s.ByServer, s.Lost})
+		t.setSubscription(subscription{s.Channel, s.User, s.Expires, string(s.Data), s.ByServer, s.ByAPI, s.Lost})
 	}
 	for _, s := range saved.Calls {
 		c, err := s.restore()

@@ -30,7 +30,9 @@ func (t *translator) subscribe(id uint32, r *protocol.SubscribeRequest, out *por
 		t.fail(id, errorNotAvailable, "map and shared poll subscriptions are not available", out)
 		return
 	}
-	if known := t.findSubscription(r.Channel); known != nil && known.byServer && !t.isUnsubscribing(r.Channel) {
+	known := t.findSubscription(r.Channel)
+	isByLogin := known != nil && known.byServer && !known.byAPI
+	if isByLogin && !t.isUnsubscribing(r.Channel) {
 		t.fail(id, errorAlreadySubscribed, "the server has already subscribed the client to this channel", out)
 		return
 	}
@@ -189,7 +191,7 @@ func (t *translator) handleServerSubscribed(s *clientv1.Subscribed, out *ports.T
 	if known := t.findSubscription(s.Channel); known != nil {
 		data = known.data
 	}
-	t.setSubscription(subscription{channel: s.Channel, byServer: true})
+	t.setSubscription(subscription{channel: s.Channel, byServer: true, byAPI: true})
 	t.pushSubscribe(s.Channel, s.Position, []byte(data), out)
 }
 

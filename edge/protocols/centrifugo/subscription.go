@@ -21,6 +21,7 @@ type subscription struct {
 	expires  int64  // when the subscription ends, in Unix milliseconds; 0 if it never ends
 	data     string // the data for the push that will announce a server-side subscription
 	byServer bool
+	byAPI    bool // the client can take over this server-side subscription by subscribing
 	lost     bool // the subscription has ended with a gap, and the client has not subscribed again
 }
 

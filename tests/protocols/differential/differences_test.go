@@ -102,6 +102,11 @@ var differences = []accepted{
 		},
 	},
 	{
+		behavior: "A client that subscribes to a channel to which the API has subscribed it takes over that " +
+			"subscription, instead of getting error 105.",
+		reason: "The client's subscription must work even if the backend was faster.",
+	},
+	{
 		behavior: "A command that is refused for several reasons can get the code of another reason. " +
 			"For example, reading a history that does not exist can fail with 103 instead of 108.",
 		reason: "The checks run in a different order.",

@@ -188,6 +188,9 @@ func (s *script) reconnect(c *client) {
 func (s *script) subscribe(c *client) { s.subscribeTo(c, s.drawChannel(), s.chance(25)) }
 
 func (s *script) subscribeTo(c *client, channel string, recovers bool) {
+	if c.channels[channel] && c.byAPI[channel] { // see differences
+		s.unsubscribeFrom(c, channel)
+	}
 	params, result := object{"channel": channel}, object{}
 	s.maybe(40, params, "join_leave", true)
 	s.maybe(30, params, "recoverable", true)
