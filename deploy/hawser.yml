@@ -1222,7 +1222,7 @@ centrifugo:
   # subscriptions. (shared)
     # name: The text before the first colon of a channel's name. The name "" stands for
     # the channels without a colon. If it is listed, the channels of unlisted namespaces
-    # are unknown. (live)
+    # are unknown, unless they have their own rule. (live)
     # allow: Lists Centrifugo's options without their prefix "allow_":
     # subscribe_for_client, subscribe_for_anonymous, user_limited_channels and recovery,
     # and also publish, history and presence with the endings _for_client,

@@ -11,7 +11,9 @@ import (
 
 // spellTime returns the JSON values with which a backend can mean the given time.
 func spellTime(at time.Time) (all []json.RawMessage) {
-	for _, format := range []string{"%d", "%d.0", "%de0", "%d000", "%d000.0", "%de3", "%d000000", "%d000000000", "%dE+9"} {
+	for _, format := range []string{
+		"%d", "%d.0", "%de0", "%d000", "%d000.0", "%de3", "%d000000", "%d000000000", "%dE+9",
+	} {
 		all = append(all, fmt.Appendf(nil, format, at.Unix()), fmt.Appendf(nil, `"`+format+`"`, at.Unix()))
 	}
 	return all
@@ -56,8 +58,8 @@ func TestCentrifugoTokenExpiresInEveryNotation(t *testing.T) {
 				}
 			}
 			for _, value := range []string{
-				"1", "0.5", "1e-12", "-1", `"-1"`, "-1.8e12", "1e21", "1e300", "1e999", `"1e999"`, `"NaN"`, `"0x7fffffffff"`,
-				`" 9999999999"`, `"2020-01-01T00:00:00Z"`, "false", "[]", "{}",
+				"1", "0.5", "1e-12", "-1", `"-1"`, "-1.8e12", "1e21", "1e300", "1e999", `"1e999"`, `"NaN"`,
+				`"0x7fffffffff"`, `" 9999999999"`, `"2020-01-01T00:00:00Z"`, "false", "[]", "{}",
 			} {
 				if _, err := verify(claim, json.RawMessage(value)); err == nil {
 					t.Errorf("%s, %s %s: the token was accepted", kind, claim, value)

@@ -109,7 +109,7 @@ func TestCentrifugoChannelWithItsOwnRule(t *testing.T) {
 	for command, want := range map[string]string{
 		`"subscribe":{"channel":"orders:2"}`:        `"subscribe":{}}`,
 		`"publish":{"channel":"orders:3","data":1}`: `"publish":{}}`,
-		`"subscribe":{"channel":"staff:1"}`:         `"error":{"code":103,…`, // no hook or proxy has approved it
+		`"subscribe":{"channel":"staff:1"}`:         `"error":{"code":100,"message":"no hook…`,
 		`"subscribe":{"channel":"ordres:1"}`:        `"error":{"code":102,…`,
 	} {
 		s.send(`{"id":2,%s}`, command)
