@@ -20,6 +20,7 @@ type Sources struct {
 	Environ []string
 	Adapt   func(*config.Config)      // optional callback that modifies the configuration before Check is called
 	Check   func(config.Config) error // optional additional validation
+	Inspect func(lines []string)      // see config.Sources.Inspect
 	Foreign bool                      // skip reading secret files, because the configuration is for other machines
 	File    string
 	Flags   map[string]string // unparsed flag values, indexed by configuration key
@@ -76,7 +77,7 @@ func (s *Sources) Settings() config.Sources {
 	}
 	s.warnings = nil
 	return config.Sources{Base: s.Base, File: file, EnvFile: config.EnvFile(file), Environ: s.Environ, Flags: s.Flags, Foreign: s.Foreign,
-		Warn: func(note string) { s.warnings = append(s.warnings, note) }}
+		Inspect: s.Inspect, Warn: func(note string) { s.warnings = append(s.warnings, note) }}
 }
 
 // Warnings returns the warnings about cfg, its files and the environment.

@@ -2,6 +2,7 @@ package commandtest
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 
 	"hawser/edge/cmd/hawser/internal/command"
@@ -16,14 +17,16 @@ type Result struct {
 	Stdout, Stderr string
 }
 
-// Run runs the program with the given arguments. Any leading arguments that start with
-// HAWSER_ are passed as environment variables instead.
+// Run runs the program with the given arguments. Any leading arguments of the form
+// NAME=value are passed as environment variables instead.
 func (p Program) Run(words ...string) Result {
 	var environ []string
-	for len(words) > 0 && strings.HasPrefix(words[0], "HAWSER_") {
+	for len(words) > 0 && variable.MatchString(words[0]) {
 		environ, words = append(environ, words[0]), words[1:]
 	}
 	var out, errs bytes.Buffer
 	code := p(command.Process{Args: words, Environ: environ, Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errs})
 	return Result{code, out.String(), errs.String()}
 }
+
+var variable = regexp.MustCompile(`^(HAWSER_|[A-Z_]+=)`)
