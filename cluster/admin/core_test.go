@@ -123,7 +123,7 @@ func TestJoinRefusesOutdatedRelease(t *testing.T) {
 	join.Node.CommandSet = ring.OldestCommandSet - 1
 	for _, path := range []string{"/v1/raft/join?dry_run=1", "/v1/raft/join"} {
 		e := wantReason(t, g.ask("n1", "POST", path, join), api.ReasonUnsupported)
-		if !strings.Contains(e.Message, "upgrade every node to 0.4.0 first") {
+		if !strings.Contains(e.Message, "upgrade every node to 0.5.0 first") {
 			t.Errorf("%s: got %q, want the steps to take", path, e.Message)
 		}
 	}

@@ -112,7 +112,7 @@ func TestSessionMessagesSurviveSilence(t *testing.T) {
 		b.live.HandleConnect()
 		return a.endpoint.FlushLanes(t.Context()) == nil && a.live.RepairsAll()
 	})
-	if err := a.BeginPause(t.Context(), true, noSessions); err != nil {
+	if err := a.BeginPause(t.Context(), noSessions); err != nil {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the pause is known", func() bool { return b.peers.State().AwaitsCatchUp })

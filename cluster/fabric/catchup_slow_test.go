@@ -26,7 +26,7 @@ func TestPauseKeepsOrderAcrossOrigins(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context())); err != nil {
+	if err := errors.Join(a.BeginPause(t.Context(), noSessions), a.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	const count = 6

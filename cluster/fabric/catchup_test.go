@@ -38,7 +38,7 @@ func TestPauseNeedsNoStandIn(t *testing.T) {
 	c, a, b := pausingPair(t)
 	backend, r := natstest.Connect(t, b.URL()), a.receiver.(*recorder)
 	for i, step := range []func() error{
-		func() error { return a.BeginPause(t.Context(), true, noSessions) },
+		func() error { return a.BeginPause(t.Context(), noSessions) },
 		func() error { return a.Close(t.Context()) },
 		func() error {
 			plan := a.ExportReplay()
@@ -78,7 +78,7 @@ func TestPauseNeedsNoStandIn(t *testing.T) {
 
 func TestPausedNodeIsAwaited(t *testing.T) {
 	c, a, b := pausingPair(t)
-	if err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context())); err != nil {
+	if err := errors.Join(a.BeginPause(t.Context(), noSessions), a.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the other node withholds its verdicts", func() bool {
@@ -100,7 +100,7 @@ func TestClosingNodeServesAPausedOne(t *testing.T) {
 	c, a, b := pausingPair(t)
 	other := c.open("n3", memberOf("n1", "n2")) // keeps a majority
 	eventuallyReady(t, other)
-	err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context()),
+	err := errors.Join(a.BeginPause(t.Context(), noSessions), a.Close(t.Context()),
 		publish(b, "demo", "news", []byte("last")))
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +135,7 @@ func TestPausesOverlap(t *testing.T) {
 	eventuallyReady(t, other)
 	pause := func(f *Fabric) *pausev1.Replay {
 		t.Helper()
-		if err := errors.Join(f.BeginPause(t.Context(), true, noSessions), f.Close(t.Context())); err != nil {
+		if err := errors.Join(f.BeginPause(t.Context(), noSessions), f.Close(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 		return f.ExportReplay()

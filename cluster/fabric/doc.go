@@ -8,7 +8,7 @@
 //   - rules tracks the channel classes, and changes them at run time.
 //   - storage keeps the streams within their disks and reservations.
 //   - core runs the node's NATS server, or chooses the core node whose server it uses.
-//   - unnumbered protects the messages of external NATS and of release 0.4.0 during an upgrade.
+//   - unnumbered protects the messages of external NATS and of republishing streams during an upgrade.
 //   - internal/bus manages NATS connections, subscriptions, requests and messages between
 //     nodes.
 //   - peers decides when the node accepts publications without history.

@@ -43,21 +43,21 @@ func (f *Fabric) ExportOnClose(on bool) { f.pause.exportsOnClose.Store(on) }
 func (f *Fabric) Export() *pausev1.Server { return f.pause.server.Load() }
 
 // BeginPause prepares for the node's next process to call EndPause. It must be called before Close, when the node's
-// subscriptions and sessions no longer change. canFetch must be false if the next process is of release 0.4.0. Each
-// element of the list names one session and its user, if any. After an error, the next process reports a loss.
-func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []live.Direct) error {
+// subscriptions and sessions no longer change. Each element of the list names one session and its user, if any.
+// After an error, the next process reports a loss.
+func (f *Fabric) BeginPause(ctx context.Context, list func() []live.Direct) error {
 	plan := &pausev1.Replay{Process: f.endpoint.Process, Unneeded: f.isAlone()}
 	defer f.pause.plan.Store(plan)
 	if plan.Unneeded {
 		return nil
 	}
-	f.pause.keepsSender.Store(canFetch)
+	f.pause.keepsSender.Store(true)
 	var err error
 	if plan.HasSubstitute, err = f.entry.HandOver(ctx); err != nil {
 		f.cfg.Logger.Warn("no other node has taken over the forwarding; NATS messages that need it are lost during the upgrade",
 			"err", err)
 	}
-	if canFetch && f.live.RepairsAll() {
+	if f.live.RepairsAll() {
 		f.live.BeginPause()
 		f.peers.Wake()
 		return nil

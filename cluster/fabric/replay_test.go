@@ -72,7 +72,7 @@ func listCarried() []live.Direct {
 }
 
 func (r *upgradeRig) record() {
-	if err := r.node.BeginPause(testkit.Context(r.t), true, listCarried); err != nil {
+	if err := r.node.BeginPause(testkit.Context(r.t), listCarried); err != nil {
 		r.t.Fatal(err)
 	}
 }

@@ -238,7 +238,7 @@ func TestStraysDuringUpgrade(t *testing.T) {
 	first, other := open("first", newHearer()), open("other", h)
 	subscribe(t, other, "acme", "h.room")
 	subscribe(t, other, "acme", "fire.x")
-	if err := errors.Join(first.BeginPause(t.Context(), true, noSessions), first.Close(t.Context())); err != nil {
+	if err := errors.Join(first.BeginPause(t.Context(), noSessions), first.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	heardInOrder(t, h, nc, "hw.fire.acme.h.room")
@@ -285,7 +285,7 @@ func TestExportDuringUpgrade(t *testing.T) {
 	natstest.Eventually(t, "the first node reports that it has no predecessor", func() bool {
 		return losses.Load() == 1
 	})
-	if err := errors.Join(first.BeginPause(t.Context(), true, noSessions), first.Close(t.Context())); err != nil {
+	if err := errors.Join(first.BeginPause(t.Context(), noSessions), first.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	if got := exporter(); got != "other" {

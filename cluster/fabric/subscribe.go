@@ -95,7 +95,7 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg, age time.Duration) {
 	switch kind, tenant, name := e.Subjects.Parse(m.Subject); kind {
 	case bus.KindFire, bus.KindUser, bus.KindSession:
 		switch {
-		case f.repeats.IsRepeat(m, kind, name) || f.replay.Intercept(m, kind, tenant, name):
+		case f.repeats.IsRepeat(m, kind) || f.replay.Intercept(m, kind, tenant, name):
 		case kind == bus.KindSession && f.live.HasAddressedCopy(m):
 			f.live.PassOver(m)
 		default:

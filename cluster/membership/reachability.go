@@ -75,7 +75,7 @@ func (m *Member) Reachability(ctx context.Context) []api.NodeReport {
 	return all
 }
 
-// requestReport returns false if the node does not respond, or runs release 0.4.0.
+// requestReport returns false if the node does not respond.
 func (m *Member) requestReport(ctx context.Context, node string) (r api.NodeReport, ok bool) {
 	response, err := m.requestPeer(ctx, http.MethodGet, node, pathReport, nil)
 	if err != nil {

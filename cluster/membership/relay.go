@@ -59,7 +59,7 @@ func (m *Member) HandleRelayedCalls(
 func (m *Member) CallOrRelay(ctx context.Context, node, path string, request []byte) ([]byte, error) {
 	if via := m.Intermediary(ctx, node); via != "" {
 		response, err := m.CallPeer(ctx, via, path+relaySuffix, slices.Concat([]byte(node+"\n"), request))
-		if !errors.Is(err, nodecall.ErrNotServed) { // release 0.4.0 does not relay
+		if !errors.Is(err, nodecall.ErrNotServed) { // a starting node does not relay yet
 			return response, err
 		}
 	}

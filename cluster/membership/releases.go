@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +46,7 @@ func checkRunningReleases(ctx context.Context, cfg Config, web *http.Client, las
 			}
 			ours := last.State.GetClusterId()
 			isForeign := ours != "" && h.Cluster != "" && h.Cluster != ours
-			if !isForeign && lacksRoute(ctx, web, url, rollout.Path) {
+			if !isForeign && rollout.IsOutdated(ctx, web, url) {
 				errs[i] = fmt.Errorf("%w; this node's data is unchanged, so its previous binary can be started again",
 					ring.OutdatedError(h.Node))
 			}
@@ -55,21 +54,6 @@ func checkRunningReleases(ctx context.Context, cfg Config, web *http.Client, las
 	}
 	requests.Wait()
 	return cmp.Or(errs...)
-}
-
-// lacksRoute reports whether the node at an admin URL responds to a path with status 404. Nodes do not tell
-// an unauthenticated caller their release, but 0.4.0 is the first one that serves rollout.Path.
-func lacksRoute(ctx context.Context, web *http.Client, url, path string) bool {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+path, nil)
-	if err != nil {
-		return false
-	}
-	response, err := web.Do(request)
-	if err != nil {
-		return false
-	}
-	response.Body.Close()
-	return response.StatusCode == http.StatusNotFound
 }
 
 // checkMemberReleases returns an error if the cluster that has accepted a dry run of the join has an

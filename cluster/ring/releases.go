@@ -11,15 +11,15 @@ import (
 // was stopped before the whole cluster was upgraded.
 
 // OldestCommandSet is the command set of the oldest release that can run in one cluster with this one.
-const OldestCommandSet = 4
+const OldestCommandSet = 5
 
 // IsOutdated reports whether n was registered by a release that cannot run in one cluster with this one.
 func IsOutdated(n *clusterv1.Node) bool { return n != nil && n.GetCommandSet() < OldestCommandSet }
 
 // OutdatedError returns the error for a node that runs such a release. It names the steps to take.
 func OutdatedError(node string) error {
-	return fmt.Errorf("node %s runs hawser 0.3.0 or earlier, but this release can share a cluster only with 0.4.0; "+
-		"upgrade every node to 0.4.0 first, or stop all nodes and then start them with this release", node)
+	return fmt.Errorf("node %s runs hawser 0.4.0 or earlier, but this release can share a cluster only with 0.5.0; "+
+		"upgrade every node to 0.5.0 first, or stop all nodes and then start them with this release", node)
 }
 
 // CheckReleases returns an OutdatedError if s lists an outdated node as running.

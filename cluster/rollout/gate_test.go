@@ -16,7 +16,7 @@ import (
 )
 
 // pods serves the admin ports of a cluster. Each state is a list of words: the revision, which is
-// "released" for a release without Path, and optionally "unready", or "behind" if only its replicas
+// "released" for an outdated release, and optionally "unready", or "behind" if only its replicas
 // are not up to date. A pod that does not respond has the state "silent", or "down" if the cluster knows it.
 type pods []string
 
@@ -27,9 +27,13 @@ func (p pods) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case state == "silent" || state == "down":
 		return nil, errors.New("connection refused")
-	case revision == "released" && r.URL.Path == Path:
-		w.WriteHeader(http.StatusNotFound)
-	case revision != "released":
+	case r.URL.Path == metricsPath:
+		fmt.Fprintln(w, commonMetric, 0)
+		if revision != "released" {
+			fmt.Fprintln(w, newerMetric, 0)
+		}
+		return w.Result(), nil
+	default:
 		w.Header().Set(RevisionHeader, revision)
 	}
 	reportsBehind := problem == "behind" && r.URL.Path == Path
@@ -136,7 +140,8 @@ func TestCheckFirstStop(t *testing.T) {
 		want string
 	}{
 		{pods{"old"}, ""},
-		{pods{"released", "released", "released"}, "upgrade every node to 0.4.0 first"},
+		{pods{"released", "released", "released"}, "upgrade every node to 0.5.0 first"},
+		{pods{"old", "silent", "released"}, "pod-2 runs hawser 0.4.0 or earlier"},
 		{pods{"silent", "old", "old"}, "cannot spare pod-2"},
 		{pods{"old", "old unready", "old unready"}, "pod-1 is not ready"},
 		{pods{"silent", "old behind", "old behind"}, "cannot spare pod-2"},

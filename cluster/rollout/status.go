@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"hawser/cluster/ring"
 	"hawser/proto/support/ticks"
 )
 
@@ -62,8 +61,6 @@ func fetchStatus(ctx context.Context, web *http.Client, p Peer, path string) sta
 	s := status{Peer: p, responds: true, revision: response.Header.Get(RevisionHeader)}
 	switch response.StatusCode {
 	case http.StatusOK:
-	case http.StatusNotFound: // release 0.4.0 has added Path
-		s.err = ring.OutdatedError(p.ID)
 	default:
 		var health struct{ Reason string }
 		body, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
@@ -74,12 +71,17 @@ func fetchStatus(ctx context.Context, web *http.Client, p Peer, path string) sta
 }
 
 func fetchAll(ctx context.Context, web *http.Client, peers []Peer, path string) []status {
-	all, slots := make([]status, len(peers)), make(chan struct{}, maxRequests)
+	return askAll(peers, func(p Peer) status { return fetchStatus(ctx, web, p, path) })
+}
+
+// askAll calls ask for the peers concurrently, and returns the results in their order.
+func askAll[T any](peers []Peer, ask func(Peer) T) []T {
+	all, slots := make([]T, len(peers)), make(chan struct{}, maxRequests)
 	var requests sync.WaitGroup
 	for i, p := range peers {
 		slots <- struct{}{}
 		requests.Go(func() {
-			all[i] = fetchStatus(ctx, web, p, path)
+			all[i] = ask(p)
 			<-slots
 		})
 	}
@@ -100,9 +102,13 @@ func checkOthers(id string, others []status) error {
 // CheckFirstStop returns an error if a rollout must not start, because the cluster cannot spare
 // the last of the given pods. A rollout may start if that pod is not running or if no pod is ready,
 // because it cannot cause an outage then, and may be the repair. That state must last for minOutage.
+// No rollout may start while a pod runs an outdated release.
 func CheckFirstStop(ctx context.Context, web *http.Client, pods []Peer) error {
 	if len(pods) == 0 {
 		return errors.New("no pods were given")
+	}
+	if err := checkReleases(ctx, web, pods); err != nil {
+		return err
 	}
 	last, began := len(pods)-1, time.Now()
 	for range ticks.Each(ctx, checkInterval) {

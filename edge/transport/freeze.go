@@ -17,9 +17,6 @@ var ErrCannotCarry = errors.New("transport: only the poll engine can pass its so
 // them over from the previous process. Only one goroutine may use it at a time. See "In-place
 // upgrades" in DESIGN.md.
 type Carrier interface {
-	// WithoutTLS12 returns a Carrier that treats the connections with TLS 1.2 as not carriable, because
-	// release 0.4.0 cannot adopt them.
-	WithoutTLS12() Carrier
 	// Listener returns the client listener's socket, or nil before Serve has started.
 	Listener() syscall.Conn
 	// Conns returns the connections that can be carried.

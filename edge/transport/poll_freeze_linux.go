@@ -15,25 +15,13 @@ import (
 // pollCarrier implements Carrier.
 type pollCarrier struct {
 	*pollEngine
-	front        *goroutineEngine // performs the TLS handshakes; nil without TLS
-	withoutTLS12 bool
+	front *goroutineEngine // performs the TLS handshakes; nil without TLS
 }
 
 func (e *pollEngine) carrier() Carrier { return pollCarrier{pollEngine: e} }
 
 func (e *tlsPollEngine) carrier() Carrier {
 	return pollCarrier{pollEngine: e.pollEngine, front: e.front}
-}
-
-// WithoutTLS12 implements Carrier.
-func (e pollCarrier) WithoutTLS12() Carrier {
-	e.withoutTLS12 = true
-	return e
-}
-
-// excludes reports whether a socket must stay behind. The caller must hold the lock of its loop.
-func (e pollCarrier) excludes(s *pollSocket) bool {
-	return e.withoutTLS12 && s.secure && s.tls().records.IsTLS12()
 }
 
 // Listener implements Carrier.
@@ -55,20 +43,7 @@ func (e pollCarrier) Handshakes() (n int) {
 }
 
 // Tunnels implements Carrier.
-func (e pollCarrier) Tunnels() int {
-	tunnels := int(e.kinds[kindTunnel].Load())
-	if !e.withoutTLS12 {
-		return tunnels
-	}
-	f := e.lockLoops()
-	defer f.unlock()
-	for _, s := range f.sockets() {
-		if s.isResumableTunnel() && e.excludes(s) {
-			tunnels--
-		}
-	}
-	return max(tunnels, 0)
-}
+func (e pollCarrier) Tunnels() int { return int(e.kinds[kindTunnel].Load()) }
 
 func (s *pollSocket) isResumableTunnel() bool {
 	return s.stage == stageRelayed && s.state.tunnel.line.IsResumable()
@@ -113,7 +88,7 @@ func (f *frozenLoops) Conns() map[*actors.Conn]bool {
 	e := f.engine
 	conns := make(map[*actors.Conn]bool, e.admission.Count())
 	for _, s := range f.sockets() {
-		if c := s.actor(); c != nil && !e.excludes(s) {
+		if c := s.actor(); c != nil {
 			conns[c] = true
 		}
 	}
@@ -228,8 +203,6 @@ func (f *frozenLoops) Export(into *handoverv1.Process, carry func(*actors.Conn) 
 	for _, s := range sockets {
 		var state *handoverv1.Socket
 		switch {
-		case e.excludes(s):
-			continue // it is closed with the engine
 		case s.stage == stageHandshake && !s.held:
 			state = s.exportHandshake()
 		case s.isResumableTunnel():

@@ -134,37 +134,3 @@ func sealRequest(t *testing.T, keyLog string, serverHello []byte) []byte {
 	additional := slices.Concat(sequence, appendRecord(nil, typeData, request)[:tlsrecord.HeaderBytes])
 	return appendRecord(nil, typeData, aead.Seal(sequence, append(secret[keyBytes:], sequence...), request, additional))
 }
-
-// TestTLS12_LeftOutForPreviousRelease verifies that the keys of neither a direct nor a relayed client are exported
-// for release 0.4.0, and that both clients are still served if the upgrade is abandoned.
-func TestTLS12_LeftOutForPreviousRelease(t *testing.T) {
-	p := newPair(t, overTLS, func(string) *peer.Files { return nil }, rigOptions{})
-	clients := []*testClient{p.relayed(t), p.home.connected(t)}
-	p.entry.tls, p.home.tls = tls12Client(gcmSuite), tls12Client(gcmSuite)
-	clients = append(clients, p.relayed(t), p.home.connected(t))
-	type result struct{ conns, tunnels, exported, closed int }
-	for r, want := range map[*rig]result{
-		p.entry: {tunnels: 1, exported: 1, closed: 1},
-		p.home:  {conns: 3, exported: 1}, // the home node does not encrypt for its two relayed clients
-	} {
-		carrier, _ := r.server.Carrier()
-		carrier = carrier.WithoutTLS12()
-		got := result{conns: len(carrier.Conns()), tunnels: carrier.Tunnels()}
-		frozen, state := carrier.Freeze(t.Context()), new(handoverv1.Process)
-		got.closed = frozen.Export(state, func(*actors.Conn) (uint32, bool) { return 0, true })
-		got.exported = len(state.GetSockets())
-		frozen.Thaw()
-		if got != want {
-			t.Fatalf("got %+v, want %+v", got, want)
-		}
-		if state.Sockets[0].GetTls().GetSuite() == uint32(gcmSuite) {
-			t.Error("the TLS 1.2 client was exported instead of the TLS 1.3 client")
-		}
-		for i, c := range clients {
-			c.send(`{"id":2,"ping":{}}`)
-			if m := c.next(); m.GetPong() == nil {
-				t.Errorf("client %d got %v, want pong", i, m)
-			}
-		}
-	}
-}

@@ -125,39 +125,30 @@ func TestPreviousRelease(t *testing.T) {
 	}
 }
 
-// TestTLS12AndPreviousRelease returns to the previous release, which cannot adopt TLS 1.2 connections. They must
-// be closed beforehand, so that the previous release logs no error.
+// TestTLS12AndPreviousRelease upgrades from the previous release and back. Direct and relayed clients with
+// TLS 1.2 must stay connected.
 func TestTLS12AndPreviousRelease(t *testing.T) {
 	t.Parallel()
 	_, old := harness.Previous.Build(t)
-	entry, home := startRelay(t, harness.HawserBinary(t))
-	config, kept := tls12(tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256), entry.connectRelayed(entry.tls)
+	entry, home := startRelay(t, old)
+	config := tls12(tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)
 	relayed, direct := entry.connectRelayed(config), home.dial(t, config)
 	must(t, direct.FinishHandshake(wsclient.Handshake(home.Edge, "")))
 	direct.MustCall(t, `"connect":{}`)
-	entry.awaitKinds("carriable", map[string]float64{"relayed": 2})
-	entry.upgrade(0, 0)
-	relayed.Ping(t, "a relayed TLS 1.2 client after an upgrade")
-
-	entry.install(old)
-	entry.upgrade(0, 1)
+	entry.awaitKinds("carriable", map[string]float64{"relayed": 1})
 	home.awaitKinds("carriable", map[string]float64{"relayed": 1, "websocket": 1})
-	home.install(old)
-	home.upgrade(1, 1)
-	kept.Ping(t, "a TLS 1.3 client")
-	for {
-		r, err := direct.Next()
-		must(t, err)
-		if r.Disconnect != nil {
-			if !r.Disconnect.Reconnect {
-				t.Errorf("the TLS 1.2 client received %s, want advice to reconnect", r.Text)
-			}
-			return
-		}
+	for _, binary := range []string{harness.HawserBinary(t), old} {
+		entry.install(binary)
+		entry.upgrade(0, 0)
+		home.install(binary)
+		home.upgrade(2, 0)
+		relayed.Ping(t, "a relayed TLS 1.2 client")
+		direct.Ping(t, "a direct TLS 1.2 client")
 	}
 }
 
-// TestRollbackAfterRevocation verifies that a binary that cannot read the Raft log is refused before the pause.
+// TestRollbackAfterRevocation verifies that the previous release can take over the newest Raft command set, and
+// that a binary that cannot read the Raft log is refused before the pause.
 func TestRollbackAfterRevocation(t *testing.T) {
 	t.Parallel()
 	_, old := harness.Previous.Build(t)
@@ -169,8 +160,10 @@ func TestRollbackAfterRevocation(t *testing.T) {
 		}
 	}
 	n.upgrade(0, 0)
-	n.install(old)
+	n.installScript(`echo '{"release":"other","command_set":4}'`)
 	n.wantRefusal("command set 5", "install the running release again")
+	n.install(old)
+	n.upgrade(0, 0)
 }
 
 func TestRollbackToOutdatedRelease(t *testing.T) {
@@ -179,7 +172,7 @@ func TestRollbackToOutdatedRelease(t *testing.T) {
 	_, home := startRelay(t, harness.HawserBinary(t))
 	c := home.connect(t)
 	home.install(outdated)
-	if _, stderr, code := home.tryUpgrade(home.id); code != 1 || !strings.Contains(stderr, "back to 0.4.0 first") {
+	if _, stderr, code := home.tryUpgrade(home.id); code != 1 || !strings.Contains(stderr, "back to 0.5.0 first") {
 		t.Errorf("got exit code %d and %q, want a refusal", code, stderr)
 	}
 	c.Ping(t, "a client of the node")

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +16,7 @@ import (
 )
 
 // steps is the advice in every refusal of an outdated release.
-const steps = "upgrade every node to 0.4.0 first, or stop all nodes"
+const steps = "upgrade every node to 0.5.0 first, or stop all nodes"
 
 // TestUpgradeTogether covers the releases that cannot share a cluster with the current version.
 // Upgrading a single node must be refused without harm, and stopping all nodes must work instead.
@@ -74,7 +75,7 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 		return err == nil && got.State == "down"
 	})
 	last.AwaitServing()
-	if release == harness.Outdated { // earlier releases report that they are ready without being registered
+	if slices.Index(harness.Releases, release) >= 2 { // releases before 0.3.0 report that they are ready regardless
 		testkit.Eventually(t, "the old node is not ready", func() bool {
 			return s.status(last, "/readyz") == http.StatusServiceUnavailable
 		})
@@ -161,7 +162,7 @@ func TestUnfinishedUpgrade(t *testing.T) {
 	for _, n := range c.Nodes {
 		install(n.ID, present)
 		_, stderr, code := harness.Run(t, nil, "node", "upgrade", n.ID, "--admin=http://"+n.Process.Admin)
-		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.3.0 or earlier") ||
+		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.4.0 or earlier") ||
 			!strings.Contains(stderr, steps) || !n.Ready() {
 			t.Errorf("upgrading %s in place: got exit code %d and %q, want a refusal that leaves it ready",
 				n.ID, code, stderr)

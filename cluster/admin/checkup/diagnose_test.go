@@ -201,7 +201,7 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
-// A node of release 0.4.0 cannot probe the others.
+// The node that responds does not provide the results of its probes.
 func TestDiagnoseWithoutProbes(t *testing.T) {
 	s := newCoreState(3)
 	s.node("n2").State = "down"

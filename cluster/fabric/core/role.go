@@ -179,9 +179,6 @@ func (m *Manager) Bypass(subject string) string {
 	if m.uplink == nil {
 		return subject
 	}
-	if !m.isDirect.Load() && len(m.cfg.Peers.State().Older.Cores) > 0 {
-		return subject // the control link may be on a server without the mapping
-	}
 	return m.endpoint.Subjects.Bypass(subject)
 }
 

@@ -12,9 +12,8 @@
 //  2. The node reads it from a connection that slows the backends down instead of dropping messages (port.go).
 //  3. The channel's class decides where it goes (route.go).
 //
-// No mapping applies on external NATS, on a server of release 0.4.0, or to a message that JetStream itself
-// republishes. One forwarding node subscribes to those of these messages that need help, and applies step 3
-// to them (forwarder.go).
+// No mapping applies on external NATS, or to a message that JetStream itself republishes. One forwarding node
+// subscribes to those of these messages that need help, and applies step 3 to them (forwarder.go).
 //
 // A stray is a publication on hw.fire for a channel with history, or on hw.pub for a channel without.
 //

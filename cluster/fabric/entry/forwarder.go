@@ -126,20 +126,13 @@ func (r *Router) forward(m *nats.Msg) {
 	if isCopy || r.cfg.Live.PassToRegions(m) {
 		return
 	}
-	rest, isMapped := strings.CutPrefix(m.Subject, r.olderStrays())
-	if isMapped {
-		m.Subject = r.subjects.Public + rest
-	}
 	kind, tenant, channel := r.subjects.Parse(m.Subject)
 	if kind != bus.KindFire && kind != bus.KindPub {
 		r.endpoint.Foreign.Add(1)
 		return
 	}
-	r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub, isMapped: isMapped})
+	r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub})
 }
-
-// olderStrays returns the prefix to which a server of release 0.4.0 maps some strays. See peers.Older.
-func (r *Router) olderStrays() string { return "_" + r.endpoint.Prefix + ".stray." }
 
 // updateForwarding subscribes to misdirected publications when this node gains the
 // forwarding role, and unsubscribes after it loses the role.
@@ -255,7 +248,7 @@ func (r *Router) HandOver(ctx context.Context) (hasSubstitute bool, err error) {
 	}
 	_, err = r.endpoint.Nodes.Ask(ctx, subjectSubstitute, nil)
 	if why, ok := errors.AsType[*status.Error](err); ok && why.NoResponders {
-		return false, nil // the node is alone, or the others run release 0.4.0
+		return false, nil // the node is alone
 	}
 	if err == nil {
 		err = ticks.Await(ctx, bus.FlushPoll, func() bool { return !s.isActive.Load() })

@@ -192,7 +192,7 @@ func TestPubOnlyClassNeedsNoRegularTraffic(t *testing.T) {
 	}{
 		{history.Classes{cache}, "hw.pub.*.>"},
 		{history.Classes{cache, all}, "hw.pub.*.>"},
-		{history.Classes{classOf("h.>", true), cache, all}, "_hw.stray.> hw.fire.*.h.>"},
+		{history.Classes{classOf("h.>", true), cache, all}, "hw.fire.*.h.>"},
 	} {
 		if got := strings.Join(newTestRouter(t, c.classes, new(fakeServer)).straySubjects(), " "); got != c.want {
 			t.Errorf("%v: got the subjects %q, want %q", c.classes, got, c.want)

@@ -40,8 +40,7 @@ type publication struct {
 	*nats.Msg
 	tenant, channel string
 	isPub           bool // it was sent to hw.pub instead of hw.fire
-	isMapped        bool // a mapping has kept it from the subscribers of its subject
-	hasEntered      bool // that mapping belongs to this node's server
+	hasEntered      bool // a mapping of this node's server has kept it from the subscribers of its subject
 	wasHeld         bool // it has waited for the new rule of its channel
 }
 
@@ -52,14 +51,7 @@ func (r *Router) enter(m *nats.Msg) {
 	case kind == bus.KindUser, kind == bus.KindSession, kind == bus.KindFire && !r.needsRoute(channel):
 		err = r.cfg.Live.Enter(m)
 	case kind == bus.KindFire || kind == bus.KindPub:
-		r.accept(publication{
-			Msg:        m,
-			tenant:     tenant,
-			channel:    channel,
-			isPub:      kind == bus.KindPub,
-			isMapped:   true,
-			hasEntered: true,
-		})
+		r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub, hasEntered: true})
 	case r.hasListeners(m.Subject): // the subject is not valid, but that is for its subscribers to decide
 		err = r.endpoint.Publisher.Write(m)
 	default:
@@ -95,7 +87,7 @@ func (r *Router) hasListeners(subject string) bool {
 func (r *Router) accept(p publication) {
 	book := r.cfg.Rules
 	switch {
-	case history.IsMarker(p.Header, p.Data) && !p.isMapped:
+	case history.IsMarker(p.Header, p.Data) && !p.hasEntered:
 		// It is meant only for the stream that listens on its subject.
 	case r.cfg.History.HasTenants() && r.cfg.Writer.Sheds(p.tenant):
 		// All tenants share one queue, so this must be quick.
@@ -120,7 +112,7 @@ func (r *Router) findStream(p publication) *history.Stream {
 
 // isRegular reports whether the publication has reached its subscribers or its stream without help.
 func (p publication) isRegular(s *history.Stream) bool {
-	if p.wasHeld || p.isMapped {
+	if p.wasHeld || p.hasEntered {
 		return false
 	}
 	if s == nil {
@@ -258,7 +250,7 @@ func (r *Router) deliver(p publication, header nats.Header) {
 		_ = r.endpoint.Publisher.Write(duplicate) // the publisher counts a failure
 	}
 	// In the other cases, the stream of a later class has responded.
-	if p.isMapped || p.wasHeld || !r.cfg.History.HasDirectStream(p.channel) {
+	if p.hasEntered || p.wasHeld || !r.cfg.History.HasDirectStream(p.channel) {
 		r.respond(p, writes.AckNotStored)
 	}
 }

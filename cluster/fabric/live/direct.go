@@ -135,10 +135,7 @@ func (d *Delivery) isArbiter(m *nats.Msg) bool {
 		origin, _ := d.stamps.OriginOf(m.Reply)
 		return origin == d.origin && !IsForArbiter(m)
 	}
-	if d.usesQueueGroup() {
-		return IsForArbiter(m)
-	}
-	return !d.cfg.Peers.State().Older.HasPeer // those nodes have the queue group, and otherwise this node is alone
+	return IsForArbiter(m) || !d.usesQueueGroup() // without the queue group, only a sole node sees such a request
 }
 
 // PassOver handles a message for a session without delivering it, because this node has its addressed copy. The

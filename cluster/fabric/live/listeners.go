@@ -22,7 +22,7 @@ const (
 	anySession = "-"
 )
 
-// listeners finds out whether anything but the nodes of this release subscribes to a tenant's hw.session
+// listeners finds out whether anything but the nodes subscribes to a tenant's hw.session
 // subjects, such as a backend, its stream or a stand-in. Such a listener would miss the messages that are
 // addressed to one node.
 //

@@ -1,7 +1,6 @@
 package live
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -128,7 +127,7 @@ func (l *lane) Breaks() uint64 { return l.Link.Dials.Load() + l.overflows }
 // Witness implements catchup.Lane.
 func (l *lane) Witness() string {
 	d := l.delivery
-	if core := d.cfg.Server.CoreInUse(); core != "" && !slices.Contains(d.cfg.Peers.State().Older.Cores, core) {
+	if core := d.cfg.Server.CoreInUse(); core != "" {
 		return core
 	}
 	return d.endpoint.Node

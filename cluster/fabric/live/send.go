@@ -97,9 +97,6 @@ func (r route) Carries(subject string) bool { return r.stamps.Carries(subject) }
 // MayWait implements bus.LiveRoute.
 func (r route) MayWait() bool { return r.MayRecover() }
 
-// IsFetched implements bus.LiveRoute.
-func (r route) IsFetched() bool { return !r.cfg.Peers.State().Older.HasPeer }
-
 // Send implements bus.LiveRoute.
 func (r route) Send(m *nats.Msg) error {
 	if r.endpoint.Subjects.IsDirect(m.Subject) && r.relayFor(m) != nil {

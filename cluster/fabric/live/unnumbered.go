@@ -47,7 +47,7 @@ func (u *unnumberedSubjects) mayInclude(subject string, now time.Time) bool {
 
 // repairsNothing reports whether unnumbered messages, which cannot be fetched again, may arrive on every subject.
 func (d *Delivery) repairsNothing() bool {
-	return d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer
+	return d.sender == nil || d.cfg.IsExternal
 }
 
 // unrepairable returns the subjects whose missed messages cannot be fetched. isAll is true if no subject

@@ -72,8 +72,8 @@ type Heartbeat struct {
 	// Inherited is how long earlier processes had used that ID when this process started.
 	Origin    string        `json:"origin,omitempty"`
 	Inherited time.Duration `json:"inherited,omitempty"`
-	// Numbers is true if the sender numbers its messages and fetches those that it has missed. Release
-	// 0.4.0 does neither.
+	// Numbers is always true. Release 0.5.0 assumes that a peer without it cannot fetch missed messages, and
+	// then treats each broken connection as a loss on all channels.
 	Numbers bool `json:"numbers,omitempty"`
 	// Announcement is opaque to this package.
 	Announcement []byte `json:"announcement,omitempty"`

@@ -85,7 +85,6 @@ type State struct {
 	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the
 	// messages of its pause.
 	AwaitsCatchUp bool
-	Older         Older
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
 	Cores map[string]Core
 	// Delayed holds the origins that have recently missed heartbeats, and whose publications may therefore

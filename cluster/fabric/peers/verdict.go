@@ -20,7 +20,6 @@ func (t *Table) evaluate(now time.Time) {
 	t.state.Delayed = t.findDelayed(now)
 	t.state.Cores = t.findCores()
 	t.state.HasStalledRoute = t.findStalledRoute(now)
-	t.state.Older = t.findOlder(now)
 	t.state.AwaitsCatchUp = t.findAwaited(now)
 	t.state.Failed = t.findFailed()
 	t.state.Broken = nil

@@ -1,6 +1,6 @@
 // Package unnumbered protects the messages that a node cannot fetch again, because no node has numbered them. They come
-// from backends on external NATS, and from nodes of release 0.4.0. A cluster with embedded servers that runs only
-// this release needs the package only if a backend's own stream republishes messages.
+// from backends on external NATS. A cluster with embedded servers needs the package only if a backend's own stream
+// republishes messages.
 //
 // Invariant: each message of a pause reaches the paused node once, or [Replay.Finish] returns an error.
 //

@@ -14,9 +14,9 @@ import (
 // rememberedStamps is the least number of messages that Repeats remembers.
 const rememberedStamps = 4096
 
-// Repeats recognizes the second copy of a publication on an exported channel, or of a direct message.
+// Repeats recognizes the second copy of a direct message.
 //
-// The forwarding node and the arbiter receive them through queue groups. If a message reaches a server
+// The arbiter receives such a message through a queue group. If a message reaches a server
 // just after that server's member has left the group, nats-server passes the message on to the
 // server of the next member. That server delivers it to its ordinary subscribers again (see
 // processMsgResults in nats-server). The two copies are identical, so the filter cannot restore the order if the
@@ -35,19 +35,12 @@ func NewRepeats(node Node) *Repeats {
 	return &Repeats{node: node, stamps: catchup.NewSubjects(node.Endpoint.Prefix)}
 }
 
-// IsRepeat reports whether m is the second copy of a message without a number. It recognizes a publication of release
-// 0.4.0 on an exported channel, and a direct message that expects a response. The latter is repeated when another node
-// has just left. Messages without a reply subject cannot be told from deliberate repetitions.
-func (r *Repeats) IsRepeat(m *nats.Msg, kind bus.Kind, name string) bool {
-	switch {
-	case m.Reply == "" || live.IsForArbiter(m):
-		return false
-	case kind == bus.KindFire:
-		if !r.node.Live.IsExported(name) || !r.stamps.IsStamp(m.Reply) || r.stamps.IsNumbered(m.Reply) {
-			return false
-		}
-		return r.record(m.Reply)
-	case !r.node.Peers.HasJustLostPeer() || r.stamps.IsNumbered(m.Reply):
+// IsRepeat reports whether m is the second copy of a direct message that has no number and expects a response. NATS
+// repeats it when another node has just left. Messages without a reply subject cannot be told from deliberate
+// repetitions.
+func (r *Repeats) IsRepeat(m *nats.Msg, kind bus.Kind) bool {
+	isDirectRequest := kind != bus.KindFire && m.Reply != "" && !live.IsForArbiter(m)
+	if !isDirectRequest || !r.node.Peers.HasJustLostPeer() || r.stamps.IsNumbered(m.Reply) {
 		return false
 	}
 	return r.record(strconv.FormatUint(fingerprint(m), 36))

@@ -165,7 +165,7 @@ func (s *StandIn) recordMessage(r *recording, b *backlog, m *nats.Msg) {
 	kind, tenant, name := s.Endpoint.Subjects.Parse(m.Subject)
 	recipients := r.subjects[hashSubject(&s.Endpoint.Subjects, m.Subject, kind, tenant, name)]
 	switch {
-	case recipients == 0 || r.isRecorded(kind, name, m):
+	case recipients == 0 || r.isRecorded(kind, m):
 	case !b.add(tenant, m):
 		s.Dropped.Add(1)
 	default:
@@ -177,11 +177,11 @@ func (s *StandIn) recordMessage(r *recording, b *backlog, m *nats.Msg) {
 }
 
 // isRecorded reports whether m is the second copy of a message. See Repeats.
-func (r *recording) isRecorded(kind bus.Kind, name string, m *nats.Msg) bool {
+func (r *recording) isRecorded(kind bus.Kind, m *nats.Msg) bool {
 	if r.repeats.stamps.IsNumbered(m.Reply) {
 		return r.repeats.record(m.Reply)
 	}
-	return r.repeats.IsRepeat(m, kind, name)
+	return r.repeats.IsRepeat(m, kind)
 }
 
 // collect completes a recording when it has everything that was published before the call.

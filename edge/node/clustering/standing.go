@@ -87,7 +87,6 @@ func nodeRecord(c config.Config, addrs machine.Addrs, version string) *clusterv1
 		CommandSet:    ring.CommandSet,
 		NatsRoute:     c.NATSRoute(),
 		RegionAddr:    c.RegionAddress(),
-		HonorsPauses:  true, // nodes of release 0.4.0 do not pause without it
 	}
 }
 

@@ -23,7 +23,7 @@ func (up *Upgrader) startBacklog(d *departure) {
 	defer endStep(d.state, "backlog")
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
-	if err := up.deps.Fabric.BeginPause(ctx, d.checked.Fetches, up.recipients); err != nil {
+	if err := up.deps.Fabric.BeginPause(ctx, up.recipients); err != nil {
 		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
 	}
 }

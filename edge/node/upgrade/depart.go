@@ -59,7 +59,6 @@ func (up *Upgrader) HandOver(ctx context.Context, r Request) bool {
 	d.report, _ = up.LastUpgrade()
 	d.report.Carried, d.report.Closed = 0, 0
 	d.carrier, _ = up.carrier() // checkUpgrade has seen any error
-	d.carrier = carrierFor(d.carrier, r.checked)
 	up.env.Log.Info("upgrading in place",
 		"node", up.env.Node, "program", d.report.Program, "from", d.report.From, "to", d.report.To)
 

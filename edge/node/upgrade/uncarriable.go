@@ -8,7 +8,6 @@ import (
 	"hawser/actors"
 	"hawser/edge/node/drain"
 	"hawser/edge/transport"
-	"hawser/edge/transport/handover"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -19,14 +18,6 @@ import (
 
 // maxMoveWait limits how long a handover waits for a client to move to another node.
 const maxMoveWait = 3 * time.Second
-
-// carrierFor restricts a carrier to the connections that the next binary can adopt.
-func carrierFor(carrier transport.Carrier, next handover.Checked) transport.Carrier {
-	if next.TLS12 {
-		return carrier
-	}
-	return carrier.WithoutTLS12()
-}
 
 // uncarriable returns the connections that cannot be carried.
 func (up *Upgrader) uncarriable(carrier transport.Carrier) []*actors.Conn {

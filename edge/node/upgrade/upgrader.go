@@ -148,7 +148,6 @@ func (up *Upgrader) checkUpgrade(ctx context.Context) (u api.Upgrade, checked ha
 	if checked, err = handover.Check(ctx, program, request); err != nil {
 		return u, checked, err
 	}
-	carrier = carrierFor(carrier, checked)
 	others, tunnels := len(up.uncarriable(carrier)), carrier.Tunnels()
 	u.To = checked.Release
 	u.Carried = max(up.system.Conns()-others, 0)

@@ -37,16 +37,12 @@ type reply struct {
 	Release     string `json:"release"`
 	Refusal     string `json:"refusal,omitempty"`
 	Unsupported bool   `json:"unsupported,omitempty"`
-	// Release 0.4.0 closes connections or loses messages unless all of these are true. Earlier
-	// releases do not set Raw.
-	Replays  bool `json:"replays,omitempty"`
-	AllKinds bool `json:"all_kinds,omitempty"`
-	Raw      bool `json:"raw,omitempty"`
-	// Fetches is false in release 0.4.0. See Checked.Fetches.
+	// Raw, Fetches and TLS12 are always true. Release 0.5.0 refuses a binary without Raw, and closes
+	// connections or loses messages unless the other two are set.
+	Raw     bool `json:"raw,omitempty"`
 	Fetches bool `json:"fetches,omitempty"`
-	// TLS12 is false in release 0.4.0. See Checked.TLS12.
-	TLS12 bool `json:"tls12,omitempty"`
-	// CommandSet is the highest Raft command set that the binary supports. Release 0.4.0 omits it.
+	TLS12   bool `json:"tls12,omitempty"`
+	// CommandSet is the highest Raft command set that the binary supports. Releases before 0.5.0 omit it.
 	CommandSet uint32 `json:"command_set,omitempty"`
 }
 
@@ -55,8 +51,6 @@ const (
 	checkTimeout = 30 * time.Second
 	// maxOutputBytes limits how much of each of the binary's output streams is kept.
 	maxOutputBytes = 16 << 10
-	// unreportedCommandSet is the command set of release 0.4.0.
-	unreportedCommandSet = 4
 )
 
 // Check runs the binary at p.Path with the process's own arguments, and asks it whether it can
@@ -93,9 +87,9 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 			p.Path, err, cmp.Or(said, "no output"))
 	case json.Unmarshal(stdout.kept, &answer) != nil || answer.Release == "":
 		return Checked{}, fmt.Errorf("%s did not respond like a hawser binary", p.Path)
-	case !answer.Raw:
+	case answer.CommandSet == 0:
 		return Checked{}, outdatedError(p.Path)
-	case cmp.Or(answer.CommandSet, unreportedCommandSet) < r.CommandSet:
+	case answer.CommandSet < r.CommandSet:
 		// The error is not ErrUnsupported, because the node could not be restarted with this binary either.
 		return Checked{}, fmt.Errorf("%s is hawser %s, which does not support the cluster's Raft command set %d; "+
 			"the cluster can no longer be rolled back, so install the running release again",
@@ -105,14 +99,14 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 	case answer.Refusal != "":
 		return Checked{}, fmt.Errorf("the new binary %s rejects the configuration: %s", p.Path, answer.Refusal)
 	}
-	checked := Checked{Release: answer.Release, Fetches: answer.Fetches, TLS12: answer.TLS12, path: p.Path, file: file}
+	checked := Checked{Release: answer.Release, path: p.Path, file: file}
 	return checked, checked.Unchanged()
 }
 
 // outdatedError is not ErrUnsupported, because the cluster would also refuse the node after a restart.
 func outdatedError(path string) error {
-	return fmt.Errorf("%s is hawser 0.3.0 or earlier, but this release can roll back only to 0.4.0; "+
-		"roll every node back to 0.4.0 first", path)
+	return fmt.Errorf("%s is hawser 0.4.0 or earlier, but this release can roll back only to 0.5.0; "+
+		"roll every node back to 0.5.0 first", path)
 }
 
 // Answer is the new binary's side of Check. It reads the request from in, and writes the result of
@@ -125,8 +119,6 @@ func Answer(in io.Reader, out io.Writer, release string, commandSet uint32, chec
 	answer := reply{
 		Release:    release,
 		CommandSet: commandSet,
-		Replays:    true,
-		AllKinds:   true,
 		Raw:        true,
 		Fetches:    true,
 		TLS12:      true,

@@ -54,8 +54,6 @@ func isSameFile(a, b string) bool {
 // Checked identifies the file that has passed Check.
 type Checked struct {
 	Release string // the version of hawser in the binary
-	TLS12   bool   // the binary can adopt connections with TLS 1.2
-	Fetches bool   // the binary can fetch the messages of the pause from the nodes that have accepted them
 	path    string
 	file    os.FileInfo
 }

@@ -20,8 +20,6 @@ type LiveRoute interface {
 	Err() *status.Error
 	// MayWait reports whether a message should wait for the end of a failure instead of being refused.
 	MayWait() bool
-	// IsFetched reports whether all other nodes fetch the messages that a broken connection has lost.
-	IsFetched() bool
 	// Send writes a message to the Publisher's link, and takes ownership of its header and data.
 	Send(*nats.Msg) error
 }
@@ -103,7 +101,7 @@ func (p *Publisher) resumeWaiting() {
 // awaitRecovery reports whether the messages that a broken connection has lost will be delivered nevertheless. It
 // waits until the other nodes can fetch them from this one.
 func (p *Publisher) awaitRecovery() bool {
-	for p.Live != nil && p.Live.MayWait() && p.Live.IsFetched() {
+	for p.Live != nil && p.Live.MayWait() {
 		if p.Live.Err() == nil {
 			if err := p.link.Flush(context.Background()); err == nil {
 				return true

@@ -162,7 +162,7 @@ func upgradeTable(w io.Writer, u *api.Upgrade) {
 	}
 	command.Row(w, closed, strconv.Itoa(u.Closed))
 	if u.Closed > 0 {
-		command.Row(w, "usual causes", "HTTP/2, HTTP/3, a CBC cipher suite, TLS 1.2 with release 0.4.0")
+		command.Row(w, "usual causes", "HTTP/2, HTTP/3, a CBC cipher suite")
 	}
 	if u.State != api.UpgradeChecked {
 		command.Row(w, "pause", (time.Duration(u.PauseMs) * time.Millisecond).String())
