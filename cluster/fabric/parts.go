@@ -132,6 +132,7 @@ func (f *Fabric) openStreams() {
 		History:    f.history,
 		MaxWrites:  cfg.PendingPublishes,
 		MaxBytes:   cfg.PendingPublishBytes,
+		APIPrefix:  streams.APIPrefix(cfg.JetStreamDomain),
 		CheckDisk:  f.checkDisk,
 		Explain:    f.explainPublishError,
 		WakeExpiry: f.wakeExpiry,

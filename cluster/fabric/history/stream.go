@@ -580,6 +580,13 @@ func (s *Stream) IsReplicated() bool {
 	return s.replicas.Want > 1
 }
 
+// Leader returns the server that led the stream at its last check.
+func (s *Stream) Leader() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.replicas.Leader
+}
+
 // DuplicateWindow returns for how long the stream recognizes a Nats-Msg-Id.
 func (s *Stream) DuplicateWindow() time.Duration { return s.Class().duplicateWindow() }
 

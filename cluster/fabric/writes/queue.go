@@ -5,32 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 )
-
-// A write is a publication that has not been acknowledged yet.
-type write struct {
-	// Immutable.
-	out           bus.Outgoing
-	done          ackFunc
-	queuedAt, due time.Time
-
-	attempts    int
-	refusals    int           // the attempts that certainly did not reach the stream
-	refusal     *status.Error // the latest of their errors
-	sentAt      time.Time     // of the latest attempt
-	isOvertaken bool          // see rule 4
-	isFinished  bool
-}
-
-// failure returns the error for a write that is given up. It says whether the write may have been stored.
-func (w *write) failure(otherwise *status.Error) *status.Error {
-	if w.refusals < w.attempts {
-		return status.ErrAckUnknown
-	}
-	return cmp.Or(w.refusal, otherwise)
-}
 
 // A queue holds the pending writes of one stream. It is guarded by repeater.mu.
 //
@@ -45,7 +21,10 @@ type queue struct {
 	sent      int      // the number of leading writes that are in flight or finished
 	dials     uint64   // identifies the connection that carries them
 	isBroken  bool     // one of them is lost, or the oldest is being probed
-	hasFailed bool     // see rule 5
+	hasFailed bool     // see rule 6
+
+	ackedAt time.Time // when the stream last acknowledged a write
+	watch   leaderWatch
 
 	calls     []func() // attempts and results that must be passed on in this order, without the lock
 	spare     []func() // empty; its array is reused for calls
@@ -114,12 +93,18 @@ func (q *queue) attempt(w *write, isProbe bool, now time.Time) {
 	if w.attempts > 0 {
 		q.repeater.Repeated.Add(1)
 	}
-	w.attempts++
-	w.sentAt = now
-	number, dials := w.attempts, q.dials
+	w.beginAttempt(q.dials, now)
+	number, dials, needsReceipt := w.attempts, q.dials, w.isInTransit
 	q.calls = append(q.calls, func() {
 		o := w.out
-		o.Dials = dials
+		o.Dials, o.IsDelayed = dials, outlastMaxWait
+		if needsReceipt {
+			o.Received = func(error) {
+				q.repeater.mu.Lock()
+				defer q.repeater.mu.Unlock()
+				w.endTransit(number, time.Now())
+			}
+		}
 		q.repeater.cfg.Send(o, func(ack []byte, err error) {
 			q.repeater.mu.Lock()
 			q.handleResult(w, number, isProbe, ack, err)
@@ -127,6 +112,10 @@ func (q *queue) attempt(w *write, isProbe bool, now time.Time) {
 		})
 	})
 }
+
+// outlastMaxWait doubles ackTimeout. An attempt that timed out before maxWait could no longer receive its
+// acknowledgement, so a write that is only slow would have to be sent again.
+func outlastMaxWait() bool { return true }
 
 // handleResult handles the outcome of the attempt with the given number.
 func (q *queue) handleResult(w *write, number int, isProbe bool, ack []byte, err error) {
@@ -146,6 +135,8 @@ func (q *queue) handleResult(w *write, number int, isProbe bool, ack []byte, err
 		}
 		earlier.isOvertaken = earlier.isOvertaken || earlier.out.Subject == w.out.Subject
 	}
+	q.ackedAt = time.Now()
+	q.watch.reset()
 	q.finish(w, ack, nil)
 	if isProbe {
 		q.sent = 0
@@ -164,6 +155,7 @@ func (q *queue) handleFailure(w *write, number int, err error) {
 		q.finish(w, nil, why)
 	case number == w.attempts:
 		q.isBroken = true
+		w.recordFailure(time.Now())
 		q.calls = append(q.calls, q.stream.ScheduleCheck)
 	}
 }
@@ -210,13 +202,26 @@ func (q *queue) checkOldest(now time.Time) {
 	case !now.Before(w.due):
 		q.hasFailed = true
 		q.failAll(cmp.Or(w.refusal, status.ErrNoStream))
-	case now.Sub(w.sentAt) < probeInterval:
 	case w.isOvertaken:
-		q.finish(w, nil, w.failure(status.ErrAckUnknown))
+		if now.Sub(w.sentAt) >= probeInterval { // its acknowledgement could still arrive
+			q.finish(w, nil, w.failure(status.ErrAckUnknown))
+		}
+	case w.isLost(q.repeater.cfg.Dials(), now):
+		w.doublings = 0
+		q.probe(w, now)
+	case w.isInTransit || !w.retryAt.IsZero():
+	case w.silence(q.ackedAt, now) >= w.patience():
+		w.doublings++
+		q.probe(w, now)
 	default:
-		q.dials, q.isBroken = q.repeater.cfg.Dials(), true
-		q.attempt(w, true, now)
+		q.watchLeader(w, now)
 	}
+}
+
+// probe repeats the oldest write.
+func (q *queue) probe(w *write, now time.Time) {
+	q.dials, q.isBroken = q.repeater.cfg.Dials(), true
+	q.attempt(w, true, now)
 }
 
 // finishSingleAttempt passes on the result of a write to a stream that has failed.

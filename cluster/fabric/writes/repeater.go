@@ -13,8 +13,15 @@ import (
 const (
 	// stallAfter is less than the shortest time in which a stream can replace its leader.
 	stallAfter = 100 * time.Millisecond
-	// probeInterval is the time between two attempts of a stalled stream's oldest write.
+	// probeInterval is the time between the attempts of a write that keeps being refused. It is also the shortest
+	// silence after which a write is repeated without a sign of loss.
 	probeInterval = 250 * time.Millisecond
+	// timePerByte is the time that a large write gets to reach its replicas before it is repeated without a sign of
+	// loss. It corresponds to 4 Mbit/s.
+	timePerByte = 2 * time.Microsecond
+	// minReceiptBytes is the size from which the first attempt of a write asks the node's NATS server for a
+	// receipt. A receipt costs a round trip, which is more than a needless copy of a smaller write.
+	minReceiptBytes = 16 << 10
 	// maxWait is less than the clients' timeout.
 	maxWait = 8 * time.Second
 	// checkInterval is how often a stream with pending writes is checked for these deadlines.
@@ -27,6 +34,8 @@ type destination interface {
 	ScheduleCheck()
 	// DuplicateWindow returns for how long the stream recognizes a Nats-Msg-Id.
 	DuplicateWindow() time.Duration
+	// Leader returns the server that led the stream at its last check.
+	Leader() string
 }
 
 // ackFunc receives a stream's acknowledgement, which can itself report an error, or a *status.Error. It must not block.
@@ -36,6 +45,8 @@ type ackFunc func(ack []byte, err error)
 type repeaterConfig struct {
 	// Send makes one attempt. It must not block, must keep the order of its calls, and must call done once.
 	Send func(o bus.Outgoing, done func(ack []byte, err error))
+	// FindLeader asks a stream for its leader. It must not block, and calls found only if the leader responds.
+	FindLeader func(s destination, found func(leader string))
 	// Dials returns the value of bus.Link.Dials for the connection that Send uses.
 	Dials func() uint64
 	// IsPending reports whether an acknowledgement says that an earlier attempt is still being replicated.

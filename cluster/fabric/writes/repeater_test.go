@@ -1,9 +1,11 @@
 package writes
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -35,22 +37,27 @@ type bench struct {
 	stored  []int
 	results map[int]error
 	next    int
+	leader  string
 }
 
 func newBench() *bench {
-	b := &bench{ids: map[string]bool{}, results: map[int]error{}}
+	b := &bench{ids: map[string]bool{}, results: map[int]error{}, leader: firstLeader}
 	b.dials.Store(1)
 	b.repeater = newRepeater(repeaterConfig{
-		Send:      b.send,
-		Dials:     b.dials.Load,
-		IsPending: func([]byte) bool { return false },
-		IDPrefix:  "p",
-		MaxWrites: 1000,
-		MaxBytes:  1 << 20,
+		Send:       b.send,
+		FindLeader: b.findLeader,
+		Dials:      b.dials.Load,
+		IsPending:  func([]byte) bool { return false },
+		IDPrefix:   "p",
+		MaxWrites:  1000,
+		MaxBytes:   1 << 20,
 	})
 	return b
 }
 
+const firstLeader = "n1"
+
+func (*bench) Leader() string                 { return firstLeader }
 func (*bench) ScheduleCheck()                 {}
 func (*bench) DuplicateWindow() time.Duration { return time.Minute }
 
@@ -60,12 +67,23 @@ func (b *bench) set(f fate) {
 	b.fate = f
 }
 
+func (b *bench) findLeader(_ destination, found func(string)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if leader := b.leader; b.fate == acknowledged {
+		time.AfterFunc(time.Millisecond, func() { found(leader) })
+	}
+}
+
 func (b *bench) send(o bus.Outgoing, done func([]byte, error)) {
+	if o.Received != nil {
+		o.Received(nil)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	reachesStream := b.fate == acknowledged || b.fate == unanswered
 	if id := o.MessageID(); reachesStream && !b.ids[id] {
-		n, _ := strconv.Atoi(string(o.Data))
+		n, _ := strconv.Atoi(strings.TrimSpace(string(o.Data[:8])))
 		b.ids[id], b.stored = true, append(b.stored, n)
 	}
 	switch b.fate {
@@ -79,8 +97,19 @@ func (b *bench) send(o bus.Outgoing, done func([]byte, error)) {
 	}
 }
 
-func (b *bench) store(n int) {
-	b.Store(b, bus.Outgoing{Subject: "room", Data: []byte(strconv.Itoa(n))}, func(_ []byte, err error) {
+func (b *bench) elect(leader string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fate, b.leader = acknowledged, leader
+}
+
+func (b *bench) store(n int) { b.storeSized(n, 0) }
+
+// storeSized stores a write of at least the given size, whose first bytes are the number.
+func (b *bench) storeSized(n, size int) {
+	data := make([]byte, max(size, 8))
+	copy(data, fmt.Sprintf("%-8d", n))
+	b.Store(b, bus.Outgoing{Subject: "room", Data: data}, func(_ []byte, err error) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if _, isRepeated := b.results[n]; isRepeated {
@@ -159,6 +188,54 @@ func TestShortElection(t *testing.T) {
 		advance(probeInterval)
 		b.expect(t, append(all, lost), make([]error, lost+1)...)
 	})
+}
+
+// However long an election takes, and whichever server wins it, a write of any size must follow it within the
+// interval of the queries.
+func TestWriteFollowsAnElectionAtOnce(t *testing.T) {
+	for _, winner := range []string{firstLeader, "n2"} {
+		for _, size := range []int{1, 1 << 20} {
+			for length := 410 * time.Millisecond; length < maxWait-time.Second; length += 130 * time.Millisecond {
+				runBench(t, func(t *testing.T, b *bench) {
+					b.set(dropped)
+					b.storeSized(0, size)
+					advance(length)
+					b.elect(winner)
+					advance(probeInterval + checkInterval) // the worst case of a repeat every probeInterval
+					b.expect(t, []int{0}, nil)
+					if n := b.Repeated.Load(); n > 5 {
+						t.Errorf("an election of %v has caused %d repeats", length, n)
+					}
+				})
+			}
+		}
+	}
+}
+
+// A leader that steps down is replaced before the first query, so only its name reveals the loss.
+func TestWriteFollowsAHandover(t *testing.T) {
+	runBench(t, func(t *testing.T, b *bench) {
+		b.set(dropped)
+		b.storeSized(0, 1<<20)
+		b.elect("n2")
+		advance(probeInterval)
+		b.expect(t, []int{0}, nil)
+	})
+}
+
+func TestSignOfLossIsRepeatedAtOnce(t *testing.T) {
+	for _, first := range []fate{refused, dropped} {
+		runBench(t, func(t *testing.T, b *bench) {
+			b.set(first)
+			b.storeSized(0, 1<<20)
+			if first == dropped {
+				b.dials.Add(1)
+			}
+			b.set(acknowledged)
+			advance(checkInterval + 2*time.Millisecond)
+			b.expect(t, []int{0}, nil)
+		})
+	}
 }
 
 func TestNewConnectionDoesNotReorder(t *testing.T) {

@@ -27,6 +27,8 @@ type Config struct {
 	Endpoint            *bus.Endpoint
 	History             *history.History
 	MaxWrites, MaxBytes int
+	// APIPrefix is the subject prefix of the JetStream API.
+	APIPrefix string
 	// CheckDisk returns an error if a stream's disks cannot take more data of a tenant. It must not block.
 	CheckDisk func(stream, tenant string) *status.Error
 	// Explain may replace the error of a failed write with one that names its cause. It must not block.
@@ -63,12 +65,13 @@ func New(cfg Config) *Writer {
 	}
 	w.acks.NoResponders = func(string) *status.Error { return status.ErrNoStream }
 	w.repeater = newRepeater(repeaterConfig{
-		Send:      w.sendOnce,
-		Dials:     e.Control.Dials.Load,
-		IsPending: isDuplicatePending,
-		IDPrefix:  rand.Text()[:idPrefixLength],
-		MaxWrites: cfg.MaxWrites,
-		MaxBytes:  cfg.MaxBytes,
+		Send:       w.sendOnce,
+		FindLeader: w.findLeader,
+		Dials:      e.Control.Dials.Load,
+		IsPending:  isDuplicatePending,
+		IDPrefix:   rand.Text()[:idPrefixLength],
+		MaxWrites:  cfg.MaxWrites,
+		MaxBytes:   cfg.MaxBytes,
 	})
 	e.Control.OnDown = func() { w.acks.FailAll(status.ErrAckLost) }
 	return w
