@@ -110,7 +110,7 @@ func TestSessionMessagesSurviveSilence(t *testing.T) {
 	first.hold("demo", "n1-paused", 1)
 	natstest.Eventually(t, "the nodes have exchanged marks", func() bool {
 		b.live.HandleConnect()
-		return a.endpoint.FlushLanes(t.Context()) == nil && a.live.RepairsAll()
+		return a.endpoint.FlushLanes(t.Context()) == nil && a.live.RepairsAll(testkit.Context(t))
 	})
 	if err := a.BeginPause(t.Context(), noSessions); err != nil {
 		t.Fatal(err)

@@ -6,12 +6,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/nats-io/nats.go"
-
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
-	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/writes"
 	"hawser/proto/support/channelrule"
 	pausev1 "hawser/proto/support/pause/v1"
@@ -26,7 +23,7 @@ func pausingPair(t *testing.T) (c *inside, a, b *Fabric) {
 	subscribe(t, a, "demo", "news")
 	natstest.Eventually(t, "the nodes have exchanged marks", func() bool {
 		b.live.HandleConnect()
-		return a.endpoint.FlushLanes(t.Context()) == nil && a.live.RepairsAll()
+		return a.endpoint.FlushLanes(t.Context()) == nil && a.live.RepairsAll(testkit.Context(t))
 	})
 	return c, a, b
 }
@@ -172,10 +169,8 @@ func TestPausesOverlap(t *testing.T) {
 	}
 }
 
-// TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides
-// on its direct messages.
-func TestOriginNeedsNoOtherNode(t *testing.T) {
-	t.Parallel()
+// pairWithoutForwarder returns two nodes with embedded servers and a rule without history for all channels.
+func pairWithoutForwarder(t *testing.T) (a, b *Fabric) {
 	c := &inside{t: t}
 	open := func(id, other string) *Fabric {
 		return c.open(id, func(cfg *Config) {
@@ -184,9 +179,17 @@ func TestOriginNeedsNoOtherNode(t *testing.T) {
 			cfg.Forward = func() bool { return false }
 		})
 	}
-	a, b := open("n1", "n2"), open("n2", "n1")
+	a, b = open("n1", "n2"), open("n2", "n1")
 	eventuallyReady(t, a)
 	eventuallyReady(t, b)
+	return a, b
+}
+
+// TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides
+// on its direct messages.
+func TestOriginNeedsNoOtherNode(t *testing.T) {
+	t.Parallel()
+	a, b := pairWithoutForwarder(t)
 	subscribe(t, a, "demo", "news")
 	backend := natstest.Connect(t, b.URL())
 	const requests = 20
@@ -203,21 +206,5 @@ func TestOriginNeedsNoOtherNode(t *testing.T) {
 	natstest.Eventually(t, "the subscriber has everything", func() bool { return len(received(a)) == 2*requests })
 	if gone := [2]uint64{a.Stats().GoneAnswers, b.Stats().GoneAnswers}; gone != [2]uint64{0, requests} {
 		t.Errorf("the nodes have responded %v times, want only the backend's node to respond", gone)
-	}
-}
-
-// A backend's own stream can republish on hw.fire, and no node numbers those messages.
-func TestUnnumberedMessagesAffectOnlyTheirChannels(t *testing.T) {
-	_, a, b := pausingPair(t)
-	subscribe(t, a, "demo", "republished")
-	if err := b.endpoint.Publisher.Write(&nats.Msg{Subject: "hw.fire.demo.republished"}); err != nil {
-		t.Fatal(err)
-	}
-	natstest.Take(t, "the publication", received(a))
-	state := a.peers.State()
-	a.live.HandlePeers(state, &peers.State{Losses: state.Losses + 1})
-	isAffected := a.live.TakeLosses()
-	if isAffected == nil || !isAffected("demo", "republished") || isAffected("demo", "news") {
-		t.Error("want a loss only on the channel with the unnumbered message")
 	}
 }

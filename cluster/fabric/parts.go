@@ -161,21 +161,22 @@ func (f *Fabric) newRole() *core.Manager {
 func (f *Fabric) newLive() *live.Delivery {
 	cfg := &f.cfg
 	return live.New(f.ctx, live.Config{
-		Endpoint:   f.endpoint,
-		Receiver:   f.receiver,
-		Peers:      f.peers,
-		Server:     f.role,
-		Export:     cfg.Export,
-		Sender:     cfg.Replay.GetSender(),
-		IsExternal: f.isExternal(),
-		IsNumbered: f.isExternal() || cfg.isClustered(),
-		Start:      f.peers.table.Start(),
-		Interval:   cfg.CanaryInterval,
-		Timeout:    cfg.CanaryTimeout,
-		GoneDelay:  cfg.GoneDelay,
-		Home:       cfg.Home,
-		Dispatch:   f.dispatch,
-		WakeExpiry: f.wakeExpiry,
+		Endpoint:     f.endpoint,
+		Receiver:     f.receiver,
+		Peers:        f.peers,
+		Server:       f.role,
+		Export:       cfg.Export,
+		Sender:       cfg.Replay.GetSender(),
+		IsExternal:   f.isExternal(),
+		IsNumbered:   f.isExternal() || cfg.isClustered(),
+		HasJetStream: cfg.Embedded.JetStream,
+		Start:        f.peers.table.Start(),
+		Interval:     cfg.CanaryInterval,
+		Timeout:      cfg.CanaryTimeout,
+		GoneDelay:    cfg.GoneDelay,
+		Home:         cfg.Home,
+		Dispatch:     f.dispatch,
+		WakeExpiry:   f.wakeExpiry,
 	})
 }
 

@@ -18,8 +18,13 @@ import (
 // of the pause from their origins. If some messages have no origin, another node records them
 // instead. See package unnumbered.
 
-// pausePoll is how often a closing node checks the paused nodes.
-const pausePoll = 10 * time.Millisecond
+const (
+	// pausePoll is how often a closing node checks the paused nodes.
+	pausePoll = 10 * time.Millisecond
+	// streamsWait is how long a pause waits to learn whether a backend's stream republishes messages. Without a
+	// response, it uses a stand-in.
+	streamsWait = 500 * time.Millisecond
+)
 
 // The reasons why messages of a pause can be missing, apart from those of the parts.
 var (
@@ -57,7 +62,9 @@ func (f *Fabric) BeginPause(ctx context.Context, list func() []live.Direct) erro
 		f.cfg.Logger.Warn("no other node has taken over the forwarding; NATS messages that need it are lost during the upgrade",
 			"err", err)
 	}
-	if f.live.RepairsAll() {
+	asking, cancel := context.WithTimeout(ctx, streamsWait)
+	defer cancel()
+	if f.live.RepairsAll(asking) {
 		f.live.BeginPause()
 		f.peers.Wake()
 		return nil

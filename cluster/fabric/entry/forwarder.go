@@ -122,6 +122,9 @@ func (r *Router) forward(m *nats.Msg) {
 		wakeup.Send(r.forwarder.flushed)
 		return
 	}
+	if r.cfg.Live.RemoveForeignStamp(m) {
+		delete(m.Header, headerForwarded)
+	}
 	isCopy := m.Header.Get(headerForwarded) == forwardedCopy && strings.HasPrefix(m.Subject, r.subjects.Pub)
 	if isCopy || r.cfg.Live.PassToRegions(m) {
 		return

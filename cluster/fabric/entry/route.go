@@ -46,6 +46,8 @@ type publication struct {
 
 // enter handles a message that this node's server has mapped, and whose subject has been restored.
 func (r *Router) enter(m *nats.Msg) {
+	r.cfg.Live.RemoveStamp(m)
+	delete(m.Header, headerForwarded) // a backend has copied it from a message that it received
 	var err error
 	switch kind, tenant, channel := r.subjects.Parse(m.Subject); {
 	case kind == bus.KindUser, kind == bus.KindSession, kind == bus.KindFire && !r.needsRoute(channel):

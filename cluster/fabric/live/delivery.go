@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/live/catchup"
 	"hawser/cluster/fabric/live/locate"
+	"hawser/cluster/fabric/live/republish"
 	"hawser/cluster/fabric/peers"
 	clientv1 "hawser/proto/client/v1"
 	pausev1 "hawser/proto/support/pause/v1"
@@ -64,6 +65,8 @@ type Config struct {
 	Sender *pausev1.Sender
 	// IsExternal is true if NATS is external, and IsNumbered is false if the server is standalone.
 	IsExternal, IsNumbered bool
+	// HasJetStream is true if the embedded servers can have streams.
+	HasJetStream bool
 	// Start is the time from which the heartbeats count the uptime.
 	Start time.Time
 	// Interval and Timeout are those of the heartbeats.
@@ -80,22 +83,22 @@ type Config struct {
 // A Delivery sends and receives a node's messages. It is safe for concurrent use.
 type Delivery struct {
 	// Immutable after New.
-	ctx      context.Context // ends when the node begins to stop
-	cfg      Config
-	endpoint *bus.Endpoint
-	stamps   *catchup.Subjects
-	origin   string          // the sender ID in this node's stamps
-	sender   *catchup.Sender // nil unless Config.IsNumbered
-	lanes    []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
-	verdicts *verdicts
-	locator  *locate.Router
+	ctx         context.Context // ends when the node begins to stop
+	cfg         Config
+	endpoint    *bus.Endpoint
+	stamps      *catchup.Subjects
+	origin      string          // the sender ID in this node's stamps
+	sender      *catchup.Sender // nil unless Config.IsNumbered
+	lanes       []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
+	verdicts    *verdicts
+	locator     *locate.Router
+	republished *republish.Watcher // runs only if watchesStreams is true
 
-	counters   catchup.Counters
-	listeners  listeners
-	losses     losses
-	unnumbered unnumberedSubjects
-	relay      atomic.Pointer[DirectRelay]
-	stop       func() // stops the loops and waits for them; set by Run
+	counters  catchup.Counters
+	listeners listeners
+	losses    losses
+	relay     atomic.Pointer[DirectRelay]
+	stop      func() // stops the loops and waits for them; set by Run
 
 	isBehind   atomic.Bool  // see IsBehind
 	acceptedAt atomic.Int64 // when the node was last accepting, in nanoseconds since Endpoint.Start
@@ -111,7 +114,7 @@ func New(ctx context.Context, cfg Config) *Delivery {
 		stamps:   catchup.NewSubjects(e.Prefix),
 		verdicts: newVerdicts(cfg.GoneDelay, cfg.WakeExpiry),
 	}
-	d.origin = e.Process
+	d.origin, d.republished = e.Process, d.newWatcher()
 	d.listeners.endpoint, d.listeners.server = e, cfg.Server
 	d.locator = locate.New(locate.Config{Transport: sessionTransport{d}, Patience: cfg.GoneDelay, StallWait: stallWait})
 	for _, n := range e.Lanes {
@@ -121,12 +124,13 @@ func New(ctx context.Context, cfg Config) *Delivery {
 		return d
 	}
 	numbering := catchup.Config{
-		Subjects: d.stamps,
-		Node:     e.Node,
-		Process:  e.Process,
-		Start:    cfg.Start,
-		Interval: cfg.Interval,
-		Counters: &d.counters,
+		Subjects:   d.stamps,
+		Node:       e.Node,
+		Process:    e.Process,
+		Start:      cfg.Start,
+		Interval:   cfg.Interval,
+		Counters:   &d.counters,
+		IsExternal: cfg.IsExternal,
 	}
 	d.sender, e.Publisher.Live = catchup.NewSender(numbering, route{d}), route{d}
 	if cfg.Sender != nil {
@@ -148,6 +152,9 @@ func (d *Delivery) Open() (err error) {
 	if d.sender != nil {
 		err = d.sender.Open(d.endpoint.Control.Connection)
 	}
+	if d.watchesStreams() {
+		err = errors.Join(err, d.republished.Open(d.endpoint.Control.Connection))
+	}
 	for _, l := range d.lanes {
 		for _, subject := range l.tracker.Subjects() {
 			_, e := l.Link.Connection.ChanSubscribe(subject, l.In)
@@ -164,6 +171,9 @@ func (d *Delivery) Run() {
 	var loops sync.WaitGroup
 	if d.sender != nil {
 		loops.Go(func() { d.sender.Loop(ctx) })
+	}
+	if d.watchesStreams() {
+		loops.Go(func() { d.republished.Loop(ctx) })
 	}
 	for _, l := range d.lanes {
 		loops.Go(func() { l.tracker.RequestLoop(ctx, l.Link.Connection) })
@@ -201,6 +211,9 @@ func (d *Delivery) HandlePeers(before, after *peers.State) {
 		d.RecordLossOfAll()
 	} else if before.Losses != after.Losses {
 		d.handleBreak()
+	}
+	if before.Losses != after.Losses {
+		d.republished.ScanSoon()
 	}
 }
 

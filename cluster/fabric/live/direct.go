@@ -200,7 +200,7 @@ func (d *Delivery) Reject(m *nats.Msg) {
 	if !IsForArbiter(m) {
 		d.endpoint.Foreign.Add(1)
 	}
-	if why := d.endpoint.Subjects.CheckDirect(m.Subject); why != nil && bus.IsInbox(m.Reply) && d.isArbiter(m) {
+	if why := d.endpoint.Subjects.CheckDirect(m.Subject); why != nil && d.IsRequest(m) && d.isArbiter(m) {
 		// Encoding strings cannot fail.
 		response, _ := json.Marshal(map[string]string{"status": "invalid", "error": why.Error()})
 		d.endpoint.Respond(m.Reply, string(response))

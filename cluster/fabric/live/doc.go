@@ -17,11 +17,11 @@
 //
 // A node with a standalone server skips the numbers, because nothing can break between its publishers and
 // its subscribers. The messages of backends on external NATS have no origin, so a queue group selects their
-// arbiter. See also package unnumbered.
+// arbiter. Neither have those that a backend's stream republishes. See the packages republish and unnumbered.
 //
 // # Goroutines
 //
-// [Delivery.Run] starts one goroutine, and one more for each lane. [Delivery.Close] waits for them.
+// [Delivery.Run] starts two goroutines, and one more for each lane. [Delivery.Close] waits for them.
 //
 // # Limits
 //

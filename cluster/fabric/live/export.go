@@ -48,7 +48,7 @@ func (d *Delivery) export(m *nats.Msg) bool {
 // ReportMissedExports is called if PassToRegions may not have received every message. That matters only
 // if some messages have no origin.
 func (d *Delivery) ReportMissedExports() {
-	if d.cfg.Export != nil && !d.RepairsAll() {
+	if d.cfg.Export != nil && d.hasUnnumbered() {
 		d.cfg.Export.Lost()
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/live/republish"
+	"hawser/proto/names"
 )
 
 // maxDroppedChannels limits the channels that are remembered between two calls of TakeLosses. Beyond
@@ -19,6 +21,7 @@ type channelName struct{ tenant, channel string }
 type losses struct {
 	mu       sync.Mutex
 	channels map[channelName]bool // guarded by mu
+	filters  map[string]bool      // subject filters, at most one for each stream of a backend; guarded by mu
 	// The arguments of ReportImportLoss, where the zero key stands for all tenants; guarded by mu.
 	imports       map[channelName]bool
 	affectsAll    bool      // guarded by mu
@@ -52,6 +55,33 @@ func (d *Delivery) RecordLoss(subject string) {
 	} else if s := &d.endpoint.Subjects; s.IsDirect(subject) || strings.HasPrefix(subject, s.Addressed) {
 		d.losses.recordDirects()
 	}
+}
+
+// recordLossOn records that messages may have been lost on all subjects that match a filter.
+func (d *Delivery) recordLossOn(filter string) {
+	s, l := &d.endpoint.Subjects, &d.losses
+	if republish.Overlap(filter, s.User+">") || republish.Overlap(filter, s.Session+">") {
+		l.recordDirects()
+	}
+	if !republish.Overlap(filter, s.Fire+">") {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.filters == nil {
+		l.filters = make(map[string]bool)
+	}
+	l.last, l.filters[filter] = time.Now(), true
+}
+
+// matchesAny reports whether the subject of a channel without history matches one of the filters.
+func (d *Delivery) matchesAny(filters map[string]bool, tenant, channel string) bool {
+	for filter := range filters {
+		if republish.Overlap(filter, d.endpoint.Subjects.Fire+tenant+"."+names.Subject(channel)) {
+			return true
+		}
+	}
+	return false
 }
 
 // RecordLossOfAll records that every channel without history may have lost publications.
@@ -101,17 +131,18 @@ func (d *Delivery) TakeLosses() (isAffected func(tenant, channel string) bool) {
 	l := &d.losses
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	channels, imports := l.channels, l.imports
+	channels, filters, imports := l.channels, l.filters, l.imports
 	affectsAll := l.affectsAll || len(channels) > maxDroppedChannels
-	l.channels, l.imports, l.affectsAll = nil, nil, false
-	if !affectsAll && len(channels) == 0 && len(imports) == 0 {
+	l.channels, l.filters, l.imports, l.affectsAll = nil, nil, nil, false
+	if !affectsAll && len(channels)+len(filters)+len(imports) == 0 {
 		return nil
 	}
 	return func(tenant, channel string) bool {
 		name, wholeTenant := channelName{tenant, channel}, channelName{tenant: tenant}
 		hasLostImports := imports[name] || imports[wholeTenant] || imports[channelName{}]
 		lacksImports := hasLostImports && d.IsExported(channel)
-		return affectsAll || channels[name] || channels[wholeTenant] || lacksImports
+		return affectsAll || channels[name] || channels[wholeTenant] || lacksImports ||
+			d.matchesAny(filters, tenant, channel)
 	}
 }
 

@@ -36,6 +36,7 @@ func (d *Delivery) CheckQueue(index int) {
 // Admit reports whether a lane must handle m now. If m has been fetched, it also returns a lower bound for
 // its age. Like CheckQueue, it must be called on the lane's dispatch goroutine.
 func (d *Delivery) Admit(index int, m *nats.Msg) (isNext bool, age time.Duration) {
+	d.RemoveForeignStamp(m)
 	if d.lanes == nil || IsForArbiter(m) {
 		return true, 0
 	}
@@ -131,13 +132,6 @@ func (l *lane) Witness() string {
 		return core
 	}
 	return d.endpoint.Node
-}
-
-// Unnumbered implements catchup.Lane.
-func (l *lane) Unnumbered(subject string) {
-	if d := l.delivery; !d.cfg.IsExternal { // otherwise, every channel counts as having such messages
-		d.unnumbered.record(subject, time.Now())
-	}
 }
 
 // Lost implements catchup.Lane.

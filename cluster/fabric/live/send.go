@@ -30,10 +30,7 @@ func (d *Delivery) Enter(m *nats.Msg) error {
 	if d.export(m) {
 		setHeader(m, headerExported, "1")
 	}
-	// Only an inbox fits into a stamp, because the sender publishes the responses with the node's permissions.
-	hasPlainInbox := bus.IsInbox(m.Reply) && !d.stamps.IsStamp(m.Reply)
-	canStamp := m.Reply == "" || hasPlainInbox
-	if d.sender == nil || !canStamp {
+	if d.sender == nil {
 		return d.endpoint.Publisher.Write(m)
 	}
 	err := route{d}.Send(m)

@@ -1,85 +1,57 @@
 package live
 
 import (
-	"maps"
+	"context"
 	"slices"
-	"sync"
-	"time"
+
+	"hawser/cluster/fabric/live/republish"
 )
 
-// unnumberedMemory is how long a node expects further messages without a number on a subject that has had one.
-const unnumberedMemory = time.Minute
+// This file decides which missed messages cannot be fetched, because no node has numbered them. On external NATS,
+// that can be any message. On embedded servers, it is only what a backend's own stream republishes.
 
-// unnumberedSubjects remembers where messages without a number have recently arrived. On embedded servers,
-// they come from a backend's own stream, because nats-server does not map what JetStream republishes.
-type unnumberedSubjects struct {
-	mu           sync.Mutex
-	seenAt       map[string]time.Time // at most maxDroppedChannels; guarded by mu
-	overflowedAt time.Time            // when a subject last did not fit; guarded by mu
+// newWatcher returns the value of Delivery.republished.
+func (d *Delivery) newWatcher() *republish.Watcher {
+	s := &d.endpoint.Subjects
+	return republish.New(republish.Config{
+		OwnPrefix: s.Stream,
+		Subjects:  []string{s.Fire + "*.>", s.User + "*.>", s.Session + "*.>"},
+		OnMissed:  d.recordLossOn,
+	})
 }
 
-func (u *unnumberedSubjects) record(subject string, now time.Time) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if len(u.seenAt) >= maxDroppedChannels && u.seenAt[subject].IsZero() {
-		u.overflowedAt, u.seenAt = now, nil // no list is needed for the next minute
-	}
-	if u.seenAt == nil {
-		u.seenAt = make(map[string]time.Time)
-	}
-	u.seenAt[subject] = now
+// repairsNothing reports whether unnumbered messages may arrive on every subject.
+func (d *Delivery) repairsNothing() bool { return !d.cfg.IsNumbered || d.cfg.IsExternal }
+
+// watchesStreams reports whether the node must know the backends' streams.
+func (d *Delivery) watchesStreams() bool { return d.cfg.HasJetStream && !d.repairsNothing() }
+
+// hasUnnumbered reports whether a source of unnumbered messages is known.
+func (d *Delivery) hasUnnumbered() bool {
+	return d.repairsNothing() || len(d.republished.Filters()) > 0
 }
 
-// recent returns the subjects. If isComplete is false, there were too many to list.
-func (u *unnumberedSubjects) recent(now time.Time) (subjects []string, isComplete bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	maps.DeleteFunc(u.seenAt, func(_ string, at time.Time) bool { return now.Sub(at) > unnumberedMemory })
-	return slices.Collect(maps.Keys(u.seenAt)), now.Sub(u.overflowedAt) > unnumberedMemory
-}
-
-// mayInclude reports whether a subject may have had such a message recently.
-func (u *unnumberedSubjects) mayInclude(subject string, now time.Time) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return now.Sub(u.seenAt[subject]) <= unnumberedMemory || now.Sub(u.overflowedAt) <= unnumberedMemory
-}
-
-// repairsNothing reports whether unnumbered messages, which cannot be fetched again, may arrive on every subject.
-func (d *Delivery) repairsNothing() bool {
-	return d.sender == nil || d.cfg.IsExternal
-}
-
-// unrepairable returns the subjects whose missed messages cannot be fetched. isAll is true if no subject
-// can be repaired.
-func (d *Delivery) unrepairable() (subjects []string, isAll bool) {
-	if d.repairsNothing() {
-		return nil, true
-	}
-	subjects, isComplete := d.unnumbered.recent(time.Now())
-	return subjects, !isComplete
-}
-
-// RepairsAll reports whether every message that may have been sent to this node can be fetched again.
-func (d *Delivery) RepairsAll() bool {
-	subjects, isAll := d.unrepairable()
-	return !isAll && len(subjects) == 0
+// RepairsAll reports whether every message that can be sent to this node can be fetched again. It waits for
+// JetStream if the node has not read all streams yet, and returns false if ctx ends first.
+func (d *Delivery) RepairsAll(ctx context.Context) bool {
+	isKnown := !d.watchesStreams() || d.republished.Complete(ctx) == nil
+	return isKnown && !d.hasUnnumbered()
 }
 
 // handleBreak is called when a broken connection may have dropped messages on any subject.
 func (d *Delivery) handleBreak() {
-	subjects, isAll := d.unrepairable()
-	if isAll {
+	if d.repairsNothing() {
 		d.RecordLossOfAll()
 	}
-	for _, subject := range subjects {
-		d.RecordLoss(subject)
+	for _, filter := range d.republished.Filters() {
+		d.recordLossOn(filter)
 	}
 }
 
 // handleOverflow is called when a full lane drops messages on a subject.
 func (d *Delivery) handleOverflow(subject string) {
-	if d.repairsNothing() || d.unnumbered.mayInclude(subject, time.Now()) {
+	matches := func(filter string) bool { return republish.Overlap(filter, subject) }
+	if d.repairsNothing() || slices.ContainsFunc(d.republished.Filters(), matches) {
 		d.RecordLoss(subject)
 	}
 }

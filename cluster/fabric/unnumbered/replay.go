@@ -66,7 +66,7 @@ func (r *Replay) Intercept(m *nats.Msg, kind bus.Kind, tenant, name string) bool
 	defer r.mu.Unlock()
 	switch {
 	case r.delayed != nil:
-		if r.delayed.add(tenant, m) && kind != bus.KindFire && bus.IsInbox(m.Reply) {
+		if r.delayed.add(tenant, m) && kind != bus.KindFire && r.Live.IsRequest(m) {
 			if n := r.recipients[hashSubject(&r.Endpoint.Subjects, m.Subject, kind, tenant, name)]; n > 0 {
 				// The replay can take longer than GoneDelay.
 				r.Endpoint.Respond(m.Reply, live.ResponseDelivered(n))

@@ -162,6 +162,7 @@ func (s *StandIn) recordLoop(ctx context.Context, r *recording, subs []*nats.Sub
 // recordMessage adds m to the backlog if it is meant for the paused node. It confirms a direct message on that
 // node's behalf, because the sender would otherwise be told that the recipient is gone.
 func (s *StandIn) recordMessage(r *recording, b *backlog, m *nats.Msg) {
+	s.Live.RemoveForeignStamp(m)
 	kind, tenant, name := s.Endpoint.Subjects.Parse(m.Subject)
 	recipients := r.subjects[hashSubject(&s.Endpoint.Subjects, m.Subject, kind, tenant, name)]
 	switch {
@@ -170,7 +171,7 @@ func (s *StandIn) recordMessage(r *recording, b *backlog, m *nats.Msg) {
 		s.Dropped.Add(1)
 	default:
 		s.Recorded.Add(1)
-		if kind != bus.KindFire && bus.IsInbox(m.Reply) {
+		if kind != bus.KindFire && s.Live.IsRequest(m) {
 			s.Endpoint.Respond(m.Reply, live.ResponseDelivered(recipients))
 		}
 	}

@@ -11,7 +11,7 @@
 //     tenant's users share one key, and so do those to its sessions, because every node receives them all.
 //     The messages that are addressed to one node have a key for each node and tenant.
 //   - A stamp contains the sender, the number, and the number of the key's previous message. It is the
-//     message's reply subject.
+//     message's reply subject. On external NATS, it ends with a seal, which is a hash of the message's subject.
 //   - A lane is a receiving NATS connection. Each lane has a [Tracker].
 //   - A mark is a message that each [Sender] publishes to all lanes once per second.
 //   - The witness of a lane is the node that runs the lane's NATS server. With external NATS, it is the

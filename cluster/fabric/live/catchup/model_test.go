@@ -83,7 +83,6 @@ func (l witnessLink) RouteResets() uint64 { return l.w.resets }
 
 func (w *world) Breaks() uint64        { return w.breaks }
 func (w *world) Witness() string       { return "witness" }
-func (w *world) Unnumbered(string)     { w.t.Error("a message has no number") }
 func (w *world) Lost(key string)       { w.lost = append(w.lost, key) }
 func (w *world) LostAny(tenant string) { w.lost = append(w.lost, "tenant "+tenant) }
 

@@ -33,6 +33,9 @@ type Config struct {
 	// Interval is the time between two marks.
 	Interval time.Duration
 	Counters *Counters
+	// IsExternal is true if NATS is external. No node then sees a backend's message first and can remove a stamp that
+	// the backend has copied, so the stamps are sealed. Backends may also have fewer permissions than the node.
+	IsExternal bool
 }
 
 // Counters holds the metrics of a node's Sender and Trackers.
@@ -100,7 +103,7 @@ func (s *Sender) Open(conn *nats.Conn) error {
 // Send numbers a message and publishes it. It takes ownership of the message's header and data, and may block
 // on the socket. After an error, the message has not been sent and never will be.
 //
-// The subject must be one for which Subjects.Carries is true, and the reply subject must be empty or an inbox.
+// The subject must be one for which Subjects.Carries is true.
 func (s *Sender) Send(m *nats.Msg) error { return s.send(m, time.Now()) }
 
 func (s *Sender) send(m *nats.Msg, now time.Time) error {
@@ -139,7 +142,11 @@ func (s *Sender) write(subject string, m *message) error {
 }
 
 func (s *Sender) stampOf(m *message) string {
-	return s.cfg.Subjects.format(stamp{process: s.cfg.Process, number: m.number, previous: m.previous, inbox: m.inbox})
+	st := stamp{process: s.cfg.Process, number: m.number, previous: m.previous, inbox: m.inbox}
+	if s.cfg.IsExternal {
+		return s.cfg.Subjects.formatSealed(st, m.subject)
+	}
+	return s.cfg.Subjects.format(st)
 }
 
 // ReportLoss tells all lanes that messages on unknown channels were lost before they could be numbered.
@@ -232,7 +239,10 @@ func (s *Sender) expire(now time.Time) {
 // receive handles a lane's request, or passes a subscriber's response on to the inbox in its subject.
 func (s *Sender) receive(m *nats.Msg, now time.Time) {
 	if st, isResponse := s.cfg.Subjects.parse(m.Subject); isResponse {
-		if bus.IsInbox(st.inbox) {
+		// The response is published with the node's permissions. On embedded servers, a backend that can choose
+		// another reply subject than an inbox has those permissions too.
+		isAllowed := bus.IsInbox(st.inbox) || !s.cfg.IsExternal
+		if st.inbox != "" && isAllowed {
 			// If publishing fails, the request times out.
 			_ = s.conn.PublishMsg(&nats.Msg{Subject: st.inbox, Header: m.Header, Data: m.Data})
 		}

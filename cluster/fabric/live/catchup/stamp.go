@@ -1,8 +1,12 @@
 package catchup
 
 import (
+	"encoding/binary"
+	"encoding/hex"
 	"strconv"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // Subjects builds and parses the subjects and stamps under one prefix. It is immutable.
@@ -56,8 +60,8 @@ func (s *Subjects) keyOf(subject string) (tenant, key string) {
 	return tenant, subject[:len(prefix)+len(tenant)]
 }
 
-// A stamp is sent as the reply subject of a message. A header would be slower to parse, would count toward
-// max_payload, and would be copied by a backend that forwards the message.
+// A stamp is sent as the reply subject of a message. A header would be slower to parse, and would count toward
+// max_payload.
 type stamp struct {
 	process          string
 	number, previous uint64 // previous is 0 if the sender remembers no earlier message of the key
@@ -81,7 +85,48 @@ func (s *Subjects) format(st stamp) string {
 	return string(text)
 }
 
-// parse reverses format. It fails for the stamps of release 0.4.0, which have no predecessor.
+// A seal binds a stamp to the subject of its message. It is sealMark and a hash in hexadecimal digits, at the end of
+// the stamp. Release 0.5.0 takes it for the end of the inbox, so a node's inbox must ignore it (see bus.Requests).
+const (
+	sealMark  = "~s"
+	sealBytes = len(sealMark) + 8
+)
+
+func sealOf(subject string) (seal [sealBytes]byte) {
+	var hash [4]byte
+	binary.BigEndian.PutUint32(hash[:], uint32(xxhash.Sum64String(subject)))
+	hex.Encode(seal[copy(seal[:], sealMark):], hash[:])
+	return seal
+}
+
+// formatSealed is like format, but adds the seal of a subject.
+func (s *Subjects) formatSealed(st stamp, subject string) string {
+	seal := sealOf(subject)
+	if st.inbox == "" {
+		return s.format(st) + "." + string(seal[:])
+	}
+	return s.format(st) + string(seal[:])
+}
+
+// cutSeal returns the text before the seal, and the seal if there is one.
+func cutSeal(text string) (before, seal string) {
+	if i := len(text) - sealBytes; i >= 0 && strings.HasPrefix(text[i:], sealMark) {
+		return text[:i], text[i:]
+	}
+	return text, ""
+}
+
+// IsForOtherSubject reports whether a reply subject is a stamp that was sealed for another subject.
+func (s *Subjects) IsForOtherSubject(reply, subject string) bool {
+	_, seal := cutSeal(reply)
+	if seal == "" || strings.HasPrefix(subject, s.internal) {
+		return false // a fetched message is sent to the lane's inbox, but keeps its seal
+	}
+	own := sealOf(subject)
+	return seal != string(own[:]) && s.IsNumbered(reply)
+}
+
+// parse reverses format and formatSealed.
 func (s *Subjects) parse(reply string) (st stamp, ok bool) {
 	rest, ok := s.cutStampPrefix(reply)
 	if !ok {
@@ -93,7 +138,7 @@ func (s *Subjects) parse(reply string) (st stamp, ok bool) {
 	var errNumber, errPrevious error
 	st.number, errNumber = strconv.ParseUint(number, 10, 63)
 	st.previous, errPrevious = strconv.ParseUint(previous, 10, 63)
-	st.inbox = inbox
+	st.inbox, _ = cutSeal(inbox)
 	return st, errNumber == nil && errPrevious == nil && st.previous < st.number
 }
 
@@ -102,12 +147,6 @@ func (s *Subjects) cutStampPrefix(reply string) (rest string, ok bool) {
 		return rest, true
 	}
 	return strings.CutPrefix(reply, s.inboxStamp)
-}
-
-// IsStamp reports whether a reply subject was written by a node of this release or of release 0.4.0.
-func (s *Subjects) IsStamp(reply string) bool {
-	_, ok := s.cutStampPrefix(reply)
-	return ok
 }
 
 // IsNumbered reports whether the message with the given reply subject can be fetched again.
@@ -127,12 +166,9 @@ func (s *Subjects) ReplyOf(reply string) string {
 // OriginOf returns the process that has stamped a message, and its uptime in microseconds at that moment.
 // The process is empty if the message has no stamp.
 func (s *Subjects) OriginOf(reply string) (process string, uptime uint64) {
-	rest, isStamp := s.cutStampPrefix(reply)
-	process, rest, _ = strings.Cut(rest, ".")
-	number, _, _ := strings.Cut(rest, ".")
-	uptime, err := strconv.ParseUint(number, 10, 63)
-	if !isStamp || err != nil {
+	st, ok := s.parse(reply)
+	if !ok {
 		return "", 0
 	}
-	return process, uptime
+	return st.process, st.number
 }

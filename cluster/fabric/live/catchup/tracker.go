@@ -34,8 +34,6 @@ type Lane interface {
 	Breaks() uint64
 	// Witness returns the ID of the node whose marks report the routes of the lane's server.
 	Witness() string
-	// Unnumbered reports the subject of a message that has no number, and could not have been fetched.
-	Unnumbered(subject string)
 	// Lost reports that messages of a key cannot be fetched.
 	Lost(key string)
 	// LostAny reports that messages of a tenant cannot be fetched, and that their keys are unknown. An empty
@@ -145,7 +143,6 @@ func (t *Tracker) Receive(m *nats.Msg, now time.Time) (deliver bool, age time.Du
 func (t *Tracker) admit(m *nats.Msg, elapsed uint64, now time.Time) bool {
 	st, isNumbered := t.cfg.Subjects.parse(m.Reply)
 	if !isNumbered {
-		t.lane.Unnumbered(m.Subject)
 		return true
 	}
 	s := t.findSource(st, now)

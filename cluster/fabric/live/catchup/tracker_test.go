@@ -2,6 +2,7 @@ package catchup
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -232,12 +233,22 @@ func TestStamps(t *testing.T) {
 		if got, ok := s.parse(reply); !ok || got != want || s.ReplyOf(reply) != want.inbox {
 			t.Errorf("%s: got %+v, want %+v", reply, got, want)
 		}
+		sealed := s.formatSealed(want, "hw.user.demo.ann")
+		if got, ok := s.parse(sealed); !ok || got != want || !strings.HasPrefix(sealed, reply) {
+			t.Errorf("%s: got %+v, want %+v and the format of release 0.5.0 before the seal", sealed, got, want)
+		}
+		for subject, isOther := range map[string]bool{
+			"hw.user.demo.ann":           false,
+			"hw.user.demo.bob":           true,
+			"hw.pub.demo.ann":            true,
+			s.laneInbox("p", 0) + "1.hw": false,
+		} {
+			if s.IsForOtherSubject(sealed, subject) != isOther || s.IsForOtherSubject(reply, subject) {
+				t.Errorf("%s on %s: want %v, and false without the seal", sealed, subject, isOther)
+			}
+		}
 	}
-	const older = "_hw.sent.p.7" // as written by release 0.4.0
-	if process, uptime := s.OriginOf(older); s.IsNumbered(older) || !s.IsStamp(older) || process != "p" || uptime != 7 {
-		t.Errorf("got the origin %q at %d", process, uptime)
-	}
-	for _, reply := range []string{"", "_INBOX.x.1.0", "_hw.sent.p.7.7", "_hw.sent.p.x.1"} {
+	for _, reply := range []string{"", "_hw.sent.p.7", "_INBOX.x.1.0", "_hw.sent.p.7.7", "_hw.sent.p.x.1"} {
 		if s.IsNumbered(reply) {
 			t.Errorf("%q counts as numbered", reply)
 		}

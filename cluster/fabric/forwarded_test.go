@@ -1,0 +1,141 @@
+package fabric
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/live"
+	"hawser/cluster/fabric/natstest"
+	"hawser/tests/testkit"
+)
+
+// onEachNATS runs a test with two nodes on embedded servers, and with two on external servers.
+func onEachNATS(t *testing.T, test func(t *testing.T, a, b *Fabric)) {
+	t.Parallel()
+	t.Run("embedded", func(t *testing.T) {
+		t.Parallel()
+		_, a, b := embeddedPair(t)
+		test(t, a, b)
+	})
+	t.Run("external", func(t *testing.T) {
+		t.Parallel()
+		a, b := externalPair(t)
+		test(t, a, b)
+	})
+}
+
+// listenAsBackend subscribes on the server of the node that publishes, so that no route is needed.
+func listenAsBackend(t *testing.T, f *Fabric, subject string) (*nats.Conn, chan *nats.Msg) {
+	backend, in := natstest.Connect(t, f.URL()), make(chan *nats.Msg, 64)
+	if _, err := backend.ChanSubscribe(subject, in); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Flush(t, backend)
+	return backend, in
+}
+
+func forwardAsBackend(t *testing.T, backend *nats.Conn, m *nats.Msg, subject string) {
+	t.Helper()
+	m.Subject = subject
+	if err := backend.PublishMsg(m); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestForwardedPublicationsArrive passes every second publication on to another channel, with its reply
+// subject. It does so in reverse order, which makes the numbers of the first channel look like duplicates.
+func TestForwardedPublicationsArrive(t *testing.T) {
+	onEachNATS(t, func(t *testing.T, a, b *Fabric) {
+		subscribe(t, a, "demo", "alerts")
+		backend, in := listenAsBackend(t, b, "hw.fire.demo.prices")
+		var prices []*nats.Msg
+		for n := range 10 {
+			if err := publish(b, "demo", "prices", []byte(strconv.Itoa(n))); err != nil {
+				t.Fatal(err)
+			}
+			prices = append(prices, natstest.Take(t, "a price", in))
+		}
+		for n := 9; n > 0; n -= 2 {
+			forwardAsBackend(t, backend, prices[n], "hw.fire.demo.alerts")
+			if got := natstest.Take(t, "an alert", received(a)); got.data != strconv.Itoa(n) {
+				t.Fatalf("got %q, want %d", got.data, n)
+			}
+		}
+		if a.live.TakeLosses() != nil {
+			t.Error("the node has reported a loss")
+		}
+	})
+}
+
+// TestForwardedRequestArrives passes a direct message on to another user. All users of a tenant share
+// their numbers.
+func TestForwardedRequestArrives(t *testing.T) {
+	onEachNATS(t, func(t *testing.T, a, b *Fabric) {
+		for _, user := range []string{"ann", "bob"} {
+			a.receiver.(*recorder).hold("demo", user, 1)
+		}
+		backend, in := listenAsBackend(t, b, "hw.user.demo.ann")
+		result := make(chan error, 1)
+		b.live.SendDirect(live.Direct{Tenant: "demo", User: "ann", Data: []byte("1")},
+			func(_ int, err error) { result <- err })
+		if err := natstest.Take(t, "the response", result); err != nil {
+			t.Fatal(err)
+		}
+		first := natstest.Take(t, "the message", received(a))
+		forwardAsBackend(t, backend, natstest.Take(t, "the backend's copy", in), "hw.user.demo.bob")
+		if second := natstest.Take(t, "the forwarded message", received(a)); first.name != "ann" || second.name != "bob" {
+			t.Errorf("got messages for %s and %s, want ann and bob", first.name, second.name)
+		}
+	})
+}
+
+// TestForwardedStrayArrives passes on a publication that a node has itself forwarded, again to the wrong subject.
+func TestForwardedStrayArrives(t *testing.T) {
+	t.Parallel()
+	a, b := pairWithoutForwarder(t)
+	subscribe(t, a, "demo", "news")
+	backend, in := listenAsBackend(t, b, "hw.fire.demo.prices")
+	forwardAsBackend(t, backend, &nats.Msg{Data: []byte("1")}, "hw.pub.demo.prices")
+	forwardAsBackend(t, backend, natstest.Take(t, "the price", in), "hw.pub.demo.news")
+	if got := natstest.Take(t, "the publication", received(a)); got.name != "news" {
+		t.Errorf("got %+v, want the publication on news", got)
+	}
+}
+
+// TestAnyReplySubjectIsNumbered uses a reply subject that is not an inbox. The message must outlast a pause,
+// and another backend must be able to respond to it.
+func TestAnyReplySubjectIsNumbered(t *testing.T) {
+	c, a, b := pausingPair(t)
+	responder, requests := listenAsBackend(t, b, "hw.fire.demo.news")
+	backend, responses := listenAsBackend(t, b, "my.replies")
+	upgradeNode(t, c, a, func() {
+		forwardAsBackend(t, backend, &nats.Msg{Reply: "my.replies", Data: []byte("1")}, "hw.fire.demo.news")
+		forwardAsBackend(t, responder, &nats.Msg{Data: []byte("seen")}, natstest.Take(t, "the request", requests).Reply)
+		if got := natstest.Take(t, "the response", responses); string(got.Data) != "seen" {
+			t.Errorf("got the response %q", got.Data)
+		}
+	})
+	if got := natstest.Take(t, "the publication", c.receiver.(*recorder).got); got.data != "1" {
+		t.Errorf("got %+v, want the publication of the pause", got)
+	}
+}
+
+// upgradeNode replaces the first node of a pausingPair, and calls duringPause while neither process runs.
+func upgradeNode(t *testing.T, c *inside, a *Fabric, duringPause func()) {
+	t.Helper()
+	if err := a.BeginPause(testkit.Context(t), listCarried); err != nil {
+		t.Fatal(err)
+	}
+	closeFabric(t, a)
+	duringPause()
+	plan := a.ExportReplay()
+	c.receiver = a.receiver.(*recorder)
+	a = c.open("n1", func(cfg *Config) { memberOf("n2")(cfg); cfg.Replay = plan })
+	eventuallyReady(t, a)
+	subscribe(t, a, "demo", "news")
+	if err := a.EndPause(testkit.Context(t), listCarried, true); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,15 @@
+// Package republish finds the subjects on which the backends' own streams republish messages. An embedded server does
+// not map such messages to a node, so they have no number and cannot be fetched again.
+//
+// A [Watcher] lists the streams once, and then follows JetStream's advisories. It lists them again after a
+// broken connection, because advisories may have been lost.
+//
+// # Goroutines
+//
+// The owner runs [Watcher.Loop] and waits for it.
+//
+// # Limits
+//
+//	resource    limit          behavior at the limit
+//	advisories  maxAdvisories  further ones are dropped, and all streams are listed again
+package republish

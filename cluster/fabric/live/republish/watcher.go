@@ -1,0 +1,204 @@
+package republish
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/backoff"
+	"hawser/proto/support/wakeup"
+)
+
+const (
+	// advisoryPrefix is followed by the event and the name of the stream.
+	advisoryPrefix = "$JS.EVENT.ADVISORY.STREAM."
+	maxAdvisories  = 1024
+	// scanEvery limits how long a lost advisory goes unnoticed if the node has seen no broken connection.
+	scanEvery = 5 * time.Minute
+)
+
+// scanBackoff is the pause after a failed request. It can be long, because a stream may be offline for days.
+var scanBackoff = backoff.Policy{First: streams.Backoff.First, Max: time.Minute}
+
+// Config configures a Watcher.
+type Config struct {
+	// OwnPrefix begins the names of hawser's streams, which the Watcher ignores.
+	OwnPrefix string
+	// Subjects lists filters for the subjects that matter.
+	Subjects []string
+	// OnMissed is called with the filter of a stream whose creation or change the node has missed, so that it
+	// may have missed the stream's messages too. It must not block.
+	OnMissed func(filter string)
+}
+
+// A Watcher knows which of the backends' streams republish on Config.Subjects. It is safe for concurrent use.
+type Watcher struct {
+	// Immutable after Open.
+	cfg        Config
+	api        jetstream.JetStream
+	advisories chan *nats.Msg // never closed
+	kick       chan struct{}  // requests a scan; capacity 1, never closed
+
+	filters    atomic.Pointer[[]string] // the values of byStream; written with mu held
+	isComplete atomic.Bool              // a scan has read every stream
+
+	mu       sync.Mutex
+	byStream map[string]string // has the streams that republish on Config.Subjects; guarded by mu
+}
+
+// New returns a Watcher that knows no streams.
+func New(cfg Config) *Watcher {
+	w := &Watcher{
+		cfg:        cfg,
+		advisories: make(chan *nats.Msg, maxAdvisories),
+		kick:       make(chan struct{}, 1),
+		byStream:   make(map[string]string),
+	}
+	w.filters.Store(new([]string))
+	return w
+}
+
+// Open subscribes to the advisories. It must be called before Loop and Complete.
+func (w *Watcher) Open(conn *nats.Conn) (err error) {
+	w.api, err = streams.NewJetStream(conn, "")
+	for _, event := range []string{"CREATED", "UPDATED", "DELETED", "RESTORE_COMPLETE"} {
+		_, e := conn.ChanSubscribe(advisoryPrefix+event+".*", w.advisories)
+		err = errors.Join(err, e)
+	}
+	return err
+}
+
+// Filters returns a filter for each known stream that republishes on Config.Subjects. The caller must not modify it.
+func (w *Watcher) Filters() []string { return *w.filters.Load() }
+
+// Complete returns nil if Filters covers all streams. If Loop has not been able to read all of them yet, Complete
+// tries to.
+func (w *Watcher) Complete(ctx context.Context) error {
+	if w.isComplete.Load() {
+		return nil
+	}
+	return w.scan(ctx)
+}
+
+// ScanSoon must be called when advisories may have been lost.
+func (w *Watcher) ScanSoon() { wakeup.Send(w.kick) }
+
+// Loop keeps Filters up to date until ctx is done.
+func (w *Watcher) Loop(ctx context.Context) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var pause time.Duration // 0 unless a scan is to be retried
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case m := <-w.advisories:
+			isOverflowing := len(w.advisories) >= maxAdvisories-1
+			name := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
+			if _, err := w.refresh(ctx, name); (err != nil || isOverflowing) && pause == 0 {
+				pause = scanBackoff.First
+				timer.Reset(pause)
+			}
+		case <-w.kick:
+			pause = 0
+			timer.Reset(0)
+		case <-timer.C:
+			if w.scan(ctx) != nil {
+				pause = scanBackoff.Next(pause)
+				timer.Reset(pause)
+			} else {
+				pause = 0
+				timer.Reset(scanEvery)
+			}
+		}
+	}
+}
+
+// scan reads all streams. A stream that does not respond keeps its last known filter.
+func (w *Watcher) scan(ctx context.Context) error {
+	wasComplete := w.isComplete.Load()
+	names, err := w.listStreams(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		added, e := w.refresh(ctx, name)
+		err = errors.Join(err, e)
+		if added != "" && wasComplete {
+			w.cfg.OnMissed(added)
+		}
+	}
+	if err == nil {
+		w.isComplete.Store(true)
+	}
+	return err
+}
+
+// listStreams returns the names of the streams that exist, and of the known ones, which may have been deleted.
+func (w *Watcher) listStreams(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
+	defer cancel()
+	w.mu.Lock()
+	names := slices.Collect(maps.Keys(w.byStream))
+	w.mu.Unlock()
+	list := w.api.StreamNames(ctx)
+	for name := range list.Name() {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), list.Err()
+}
+
+// refresh reads the configuration of a stream. It returns the stream's filter if that is new.
+func (w *Watcher) refresh(ctx context.Context, name string) (added string, err error) {
+	if strings.HasPrefix(name, w.cfg.OwnPrefix) {
+		return "", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
+	defer cancel()
+	stream, err := w.api.Stream(ctx, name)
+	switch {
+	case errors.Is(err, jetstream.ErrStreamNotFound):
+		return w.record(name, ""), nil
+	case err != nil:
+		return "", err
+	}
+	return w.record(name, w.filterFor(stream.CachedInfo().Config.RePublish)), nil
+}
+
+// filterFor returns "" unless a stream with the given setting can republish on Config.Subjects.
+func (w *Watcher) filterFor(setting *jetstream.RePublish) string {
+	if setting == nil {
+		return ""
+	}
+	filter := filterOf(setting.Destination)
+	if !slices.ContainsFunc(w.cfg.Subjects, func(subject string) bool { return Overlap(subject, filter) }) {
+		return ""
+	}
+	return filter
+}
+
+// record stores the filter of a stream, which may be empty. It returns the filter if it has changed.
+func (w *Watcher) record(name, filter string) (added string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch filter {
+	case w.byStream[name]:
+		return ""
+	case "":
+		delete(w.byStream, name)
+	default:
+		w.byStream[name] = filter
+	}
+	w.filters.Store(new(slices.Compact(slices.Sorted(maps.Values(w.byStream)))))
+	return filter
+}
