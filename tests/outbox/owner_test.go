@@ -54,7 +54,7 @@ func TestUpgradeFromPreviousRelease(t *testing.T) {
 	t.Parallel()
 	_, previous := harness.Previous.Build(t)
 	db := startDatabase(t)
-	db.Run(t, "DROP SCHEMA hawser CASCADE;"+harness.MustRead(t, "testdata/schema-1.sql"))
+	db.Run(t, "DROP SCHEMA hawser CASCADE;"+harness.MustRead(t, "testdata/schema-2.sql"))
 	binary := previous
 	setup := clusterSetup(3, db.URL())
 	setup.Binary = func(*harness.Node) string { return binary }

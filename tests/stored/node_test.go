@@ -21,9 +21,10 @@ import (
 
 // The releases that have added stored formats, as indexes into harness.Releases.
 const (
-	sinceWebhooks = 1 // also ticket keys
-	sinceTenants  = 2 // also state channels, regions and backups
-	sinceSettings = 3
+	sinceWebhooks    = 1 // also ticket keys
+	sinceTenants     = 2 // also state channels, regions and backups
+	sinceSettings    = 3
+	sinceRevocations = 4
 )
 
 // The contents of an archive.
@@ -44,6 +45,9 @@ type record struct {
 	TenantKey   string // API key of the tenant acme
 	TenantSigns string // its signing secret
 }
+
+// revokedSecret is a signing secret that the releases since sinceRevocations have revoked.
+const revokedSecret = "a-signing-secret-that-has-been-revoked"
 
 // node is a standalone node with the features of one release.
 type node struct {
@@ -122,11 +126,21 @@ func (n *node) run(args ...string) string {
 }
 
 // apply stores shared settings in the cluster.
-func (n *node) apply(config string) {
+func (n *node) apply(config string, flags ...string) {
 	n.t.Helper()
+	n.run(append([]string{"config", "apply", n.writeSettings(config)}, flags...)...)
+}
+
+// writeSettings returns the path of a file with the given contents.
+func (n *node) writeSettings(config string) string {
 	file := filepath.Join(n.t.TempDir(), "settings.yml")
 	must(n.t, os.WriteFile(file, []byte(config), 0o600))
-	n.run("config", "apply", file)
+	return file
+}
+
+// withRevokedSecret adds revokedSecret to the result of sharedConfig.
+func withRevokedSecret(config string) string {
+	return strings.Replace(config, "auth: {", "auth: {hmac_secret: "+revokedSecret+", ", 1)
 }
 
 // call calls the application API, and repeats the call while the node is unavailable.

@@ -41,6 +41,9 @@ func TestDataDirectories(t *testing.T) {
 			if i >= sinceSettings {
 				n.checkSettings()
 			}
+			if i >= sinceRevocations {
+				n.checkRevocation()
+			}
 			if i >= sinceWebhooks {
 				n.checkWebhook(r)
 			}
@@ -112,6 +115,15 @@ func (n *node) checkSession(r record) {
 func (n *node) checkSettings() {
 	n.wantOutput("config show", "pattern: applied")
 	n.apply(n.sharedConfig(true, "applied"))
+}
+
+// checkRevocation checks that the secret that the release has revoked cannot return.
+func (n *node) checkRevocation() {
+	file := n.writeSettings(withRevokedSecret(n.sharedConfig(true, "applied")))
+	stdout, stderr, code := harness.Run(n.t, nil, "config", "apply", file, "--admin=http://"+n.Admin)
+	if code == 0 || !strings.Contains(stderr, "revoked") {
+		n.t.Errorf("applying a revoked secret: got exit code %d and %q, want a refusal", code, stdout+stderr)
+	}
 }
 
 // checkWebhook checks that the webhook continues after the events that the release has delivered.

@@ -41,8 +41,12 @@ func writeArchive(t *testing.T, release int, archive string) {
 		n.writeRegionLink()
 	}
 	n.writeSession(&r)
-	if release >= sinceSettings {
-		n.apply(n.sharedConfig(false, "applied")) // the receiver's address will not be valid later
+	settings := n.sharedConfig(false, "applied") // the receiver's address will not be valid later
+	if release >= sinceRevocations {
+		n.apply(withRevokedSecret(settings))
+		n.apply(settings, "--revoke")
+	} else if release >= sinceSettings {
+		n.apply(settings)
 	}
 	if release >= sinceTenants {
 		n.run("backup", filepath.Join(n.dir, backupFile))
