@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"hawser/edge/auth"
 	"hawser/edge/node/config"
 	"hawser/proto/support/channelrule"
+	"hawser/proto/support/statemap"
 	"hawser/tests/harness"
 )
 
@@ -61,10 +63,36 @@ func TestSDKTokens(t *testing.T) {
 func TestSDKState(t *testing.T) {
 	t.Parallel()
 	runSDK := buildSDKTests(t)
+	environ := startStateNode(t, "", statemap.MaxBytes)
+	for _, name := range []string{"state", "app", "yjs", "ycost", "yformat", "mirror"} {
+		runSDK("integration-"+name+".test.js", environ...)
+	}
+	t.Run("documents of earlier releases", func(t *testing.T) {
+		// 0.4.0 reads only the first format, and 0.5.0 writes the second one even if the first one fits.
+		buildSDKTests(t)("integration-yrelease.test.js", append(environ,
+			"HAWSER_TREE_0_4_0="+harness.Releases[3].Tree(t), "HAWSER_TREE_0_5_0="+harness.Releases[4].Tree(t))...)
+	})
+}
+
+// TestSDKDocumentsOnExternalNATS checks the format of Yjs documents in channels that are
+// smaller than the provider assumes at first.
+func TestSDKDocumentsOnExternalNATS(t *testing.T) {
+	t.Parallel()
+	runSDK := buildSDKTests(t)
+	const channelBytes = 750 << 10 // with the default max_payload
+	runSDK("integration-yformat.test.js", startStateNode(t, harness.StartNATS(t).URL(), channelBytes)...)
+}
+
+// startStateNode starts a node for the SDK's tests of state channels, and returns their
+// environment variables. If natsURL is empty, the node embeds NATS. The size limit of a
+// channel follows from that choice, and channelBytes tells it to the tests.
+func startStateNode(t *testing.T, natsURL string, channelBytes int) []string {
+	t.Helper()
 	api := harness.FreeAddresses(t, 1)[0]
 	n := startNode(t, func(c *config.Config) {
 		c.Auth.HMACSecret = harness.Secret
 		c.Applications.Listen = api
+		c.NATS.URL = natsURL
 		private := c.Channels[slices.IndexFunc(c.Channels, func(r config.ChannelRule) bool {
 			return r.Class == config.State
 		})]
@@ -74,18 +102,12 @@ func TestSDKState(t *testing.T) {
 		small.StateAge, small.StateBytes = channelrule.Forever, 8*config.MiB
 		c.Channels = slices.Insert(c.Channels, 0, private, small)
 	})
-	environ := []string{
+	return []string{
 		"HAWSER_URL=" + n.addrs.WebSocket("demo"),
 		"HAWSER_API=http://" + api,
 		"HAWSER_SECRET=" + harness.Secret,
+		"HAWSER_STATE_BYTES=" + strconv.Itoa(channelBytes),
 	}
-	for _, name := range []string{"state", "app", "yjs", "ycost", "mirror"} {
-		runSDK("integration-"+name+".test.js", environ...)
-	}
-	t.Run("documents and 0.4.0", func(t *testing.T) {
-		release := harness.Releases[3] // the only one that reads just the first format
-		buildSDKTests(t)("integration-yrelease.test.js", append(environ, "HAWSER_RELEASE_TREE="+release.Tree(t))...)
-	})
 }
 
 func mint(t *testing.T, o auth.MintOptions) string {

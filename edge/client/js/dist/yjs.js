@@ -302,6 +302,22 @@ function rewrite(updates, source) {
   const all = updates.map(outline);
   return all.every(({ ranges }) => includes(source, ranges)) ? encode(all, source) : Y.mergeUpdates(updates);
 }
+function divide(update, maxBytes) {
+  if (update.length <= maxBytes) return [update];
+  const source = toDocument([update], false);
+  const { ranges, deletions } = outline(update);
+  if (!includes(source, ranges)) return [update];
+  const halve = (edits) => {
+    const whole = encode(edits, source);
+    const middle = edits.length >> 1;
+    return whole.length <= maxBytes || middle === 0 ? [whole] : [...halve(edits.slice(0, middle)), ...halve(edits.slice(middle))];
+  };
+  const structs = ranges.flatMap((range) => structsIn(source, range));
+  return halve([
+    ...structs.map(({ id, length }) => ({ ranges: [{ client: id.client, from: id.clock, to: id.clock + length }], deletions: [] })),
+    ...deletions.map((range) => ({ ranges: [], deletions: [range] }))
+  ]);
+}
 var deletionsIn = (update, source) => encode([{ ...outline(update), ranges: [] }], source);
 function countAlive(ranges, source) {
   if (!includes(source, ranges)) return -1;
@@ -370,7 +386,7 @@ function withContent({ id, origin, rightOrigin, parent, parentSub }, content) {
 // src/yformat.ts
 var KEY2 = /^(y2?:[\w-]+):(\d+):(\d+)$/;
 var MAX_STATE_BYTES = 960 << 10;
-var UPGRADE_GAIN_BYTES = 8 << 10;
+var DEFAULT_PART_BYTES = 24 << 10;
 var MIN_GAIN_BYTES = 256;
 var GUARDS = /* @__PURE__ */ new Map([
   // This update decodes, but cannot be applied, because its only item follows an item that does not exist. Before
@@ -389,11 +405,10 @@ function parseKey(key) {
 }
 var isUpgraded = (entries) => [...GUARDS.keys()].every((key) => entries.has(key));
 function pack(update, smallest) {
-  const needed = smallest ? MIN_GAIN_BYTES : Math.max(UPGRADE_GAIN_BYTES, update.length * 3 / 4);
-  const bytes = update.length > needed ? Y2.convertUpdateFormatV1ToV2(update) : update;
-  return update.length - bytes.length >= needed ? { version: 2, bytes } : { version: 1, bytes: update };
+  const bytes = smallest && update.length > MIN_GAIN_BYTES ? Y2.convertUpdateFormatV1ToV2(update) : update;
+  return update.length - bytes.length >= MIN_GAIN_BYTES ? { version: 2, bytes } : { version: 1, bytes: update };
 }
-var fitsInChannel = (update) => pack(update, true).bytes.length * 4 / 3 <= MAX_STATE_BYTES;
+var fitsInChannel = (update, smallest) => pack(update, smallest).bytes.length * 4 / 3 <= MAX_STATE_BYTES;
 function split({ version, bytes }, partBytes) {
   const record = { name: `${version === 1 ? "y" : "y2"}:${randomId(12)}`, count: Math.ceil(bytes.length / partBytes) };
   const parts = Array.from({ length: record.count }, (_, i) => {
@@ -423,18 +438,33 @@ function readUpdates(entries) {
 function readDocument(entries) {
   return Y2.mergeUpdates(readUpdates(entries));
 }
+function storeWhole(packed) {
+  const { parts, guards } = split(packed, packed.bytes.length);
+  return [...guards, ...parts];
+}
+async function unlessTooLarge(write) {
+  try {
+    await write;
+    return true;
+  } catch (error) {
+    if (error.code !== 413) throw error;
+    return false;
+  }
+}
 async function initDocument(app, channel, content) {
+  let pieces;
   try {
     Y2.decodeUpdate(content);
+    if (fitsInChannel(content, false)) pieces = divide(content, DEFAULT_PART_BYTES);
   } catch (cause) {
     throw new HawserError2("usage", 400, "initDocument: the content must be a Yjs update, such as the result of Y.encodeStateAsUpdate", false, { cause });
   }
   if (readUpdates((await app.state(channel)).entries).length > 0) return false;
-  const packed = pack(content, content.length > MAX_STATE_BYTES / 2);
-  const { parts, guards } = split(packed, packed.bytes.length);
   const once = [{ op: "check", key: INITIALIZED_KEY, version: 0 }, { op: "set", key: INITIALIZED_KEY, data: true }];
+  const store = (records) => app.update(channel, [...once, ...records.flatMap(storeWhole)]);
   try {
-    await app.update(channel, [...once, ...guards, ...parts]);
+    const isStored = !!pieces && await unlessTooLarge(store(pieces.map((piece) => pack(piece, false))));
+    if (!isStored) await store([pack(content, true)]);
     return true;
   } catch (error) {
     const { kind, code } = error;
@@ -499,13 +529,56 @@ function plan(records, source, limits, occasion, smallest) {
   return replacements.sort((a, b) => b.gain - a.gain);
 }
 
-// src/ylog.ts
+// src/yroom.ts
 var KEY_BYTES = 18;
+var PART_KEY_BYTES = 27;
+var HEADROOM = 1 / 16;
+var sizeOfKey = (key, value) => KEY_BYTES + key.length + (typeof value === "string" ? value : JSON.stringify(value)).length;
+function sizeOfKeys(entries, ops = []) {
+  const values = new Map([...entries].map(([key, { value }]) => [key, value]));
+  for (const op of ops) {
+    if (op.op === "set") values.set(op.key, op.data);
+    else if (op.op === "delete") values.delete(op.key);
+  }
+  return [...values].reduce((sum, [key, value]) => sum + sizeOfKey(key, value), 0);
+}
+var roomFor = (bytes, { partBytes }) => bytes + Math.ceil(bytes / partBytes) * PART_KEY_BYTES;
+var roomForCopy = (bytes, limits) => roomFor((Math.ceil(bytes / limits.partBytes) - 1) * limits.partBytes, limits);
+var upgradedSizes = /* @__PURE__ */ new WeakMap();
+function sizeOfLargeCopy(update, { partBytes }) {
+  if (update.length <= 4 * partBytes) return 0;
+  if (!upgradedSizes.has(update)) upgradedSizes.set(update, pack(update, true).bytes.length);
+  const bytes = upgradedSizes.get(update);
+  return bytes > partBytes && bytes <= update.length / 4 ? bytes : 0;
+}
+function reserveFor(update, room) {
+  const copies = room.records.map((record) => sizeOfLargeCopy(record.update, room)).filter((bytes) => roomForCopy(bytes, room) <= room.free);
+  const largest = Math.max(sizeOfLargeCopy(update, room), ...copies);
+  return largest && roomForCopy(largest, room) + room.partBytes;
+}
+function roomAfter(update, source, room, smallest) {
+  let { free } = room;
+  for (const { records, bytes } of plan(room.records, source, room, "full", smallest).sort((a, b) => a.bytes - b.bytes)) {
+    const replaced = records.reduce((sum, record) => sum + roomFor(record.bytes, room), 0);
+    if (roomForCopy(bytes, room) <= free) free += replaced - roomFor(bytes, room);
+  }
+  return free - roomFor(pack(update, smallest).bytes.length, room);
+}
+function chooseVersion(update, source, room, hasFailed) {
+  const left = hasFailed ? -1 : roomAfter(update, source, room, false) - reserveFor(update, room);
+  if (left >= room.capacity * HEADROOM) return 1;
+  if (roomAfter(update, source, room, true) > 2 * Math.max(0, left)) return 2;
+  return left >= 0 ? 1 : void 0;
+}
+
+// src/ylog.ts
+var EXTERNAL_STATE_BYTES = 750 << 10;
 var REPLACE_BYTES = 200;
 var ABANDONED_MS = 6e4;
 var STALLED_MS = 1e4;
 var SPACE_POLL_MS = 250;
 var deletionsOf = (keys) => [...keys].map((key) => ({ op: "delete", key }));
+var tooLarge = () => new HawserError3("usage", 413, `a state channel holds at most ${MAX_STATE_BYTES >> 10} KiB`, false);
 var keysOf = (record) => Array.from({ length: record.count }, (_, index) => keyOf(record, index));
 var UpdateLog = class {
   /** The position of this client's last write. */
@@ -521,6 +594,8 @@ var UpdateLog = class {
   #source;
   #unfinished = false;
   // the last compaction has made way for an edit
+  /** The size limit of the channel. It depends on NATS, so it is estimated from the last write that the server has refused. */
+  #maxBytes;
   constructor(client, shared, gc) {
     this.#client = client;
     this.#shared = shared;
@@ -532,6 +607,10 @@ var UpdateLog = class {
     const hasManyRecords = records.filter((record) => isSmall(record, record.bytes, limits)).length > this.#maxSmall;
     const hasGrown = sizeOf(records.filter(({ measured }) => !measured)) > this.#maxUnmeasuredBytes;
     return hasManyRecords || hasGrown || this.#unfinished || this.#abandoned.length > 0;
+  }
+  /** True if `chooseVersion` can only assume that the channel has the largest size. */
+  get needsMeasurement() {
+    return this.#maxBytes === void 0 && !this.#isUpgraded;
   }
   /** Reads changed keys. It returns the updates that are now complete, and the first key of each invalid record. */
   read(keys) {
@@ -569,70 +648,95 @@ var UpdateLog = class {
     applyExactly(stored, [Y4.encodeStateAsUpdate(doc, Y4.encodeStateVector(stored))]);
     return missing;
   }
+  /** Stores an update. It fails with code 413 if that requires a compaction or an upgrade of the other records. */
+  async append(update) {
+    const smallest = this.#isUpgraded || !fitsInChannel(update, false);
+    if (!smallest && this.#takesReserve(update)) throw tooLarge();
+    await this.#store(update, [], smallest);
+  }
+  /** Returns the version of the update format in which a full channel has room for an update, if there is one. */
+  chooseVersion(update, hasFailed) {
+    return this.#isUpgraded ? 2 : chooseVersion(update, this.#load(update), this.#readRoom(), hasFailed);
+  }
+  /** Finds the size limit, which the server does not announce, by uploading a record that is never completed. */
+  async measureLimit() {
+    const { partBytes, free } = this.#readRoom();
+    const { record, parts } = split({ version: 1, bytes: new Uint8Array(Math.ceil(free) + 2 * partBytes) }, partBytes);
+    parts.pop();
+    try {
+      for (const [index, part] of parts.entries()) await this.#write([part], parts.slice(0, index));
+    } catch (error) {
+      if (error.code !== 413) throw error;
+    } finally {
+      await this.#discard(record, parts.map(({ key }) => key)).catch(() => {
+      });
+    }
+  }
   /** Stores an update, and deletes the records that it replaces in the same step. With `smallest`, it uses the smaller format. */
-  async append(update, replaced = [], smallest = isUpgraded(this.#shared.entries)) {
+  async #store(update, replaced, smallest) {
     const { partBytes } = this.#limits;
     const packed = pack(update, smallest);
     const { record, parts, guards } = split(packed, partBytes);
-    if (record.count > 1 && (sizeOf(this.#complete) + packed.bytes.length - partBytes) * 4 / 3 > MAX_STATE_BYTES) {
-      throw new HawserError3("usage", 413, `a state channel holds at most ${MAX_STATE_BYTES >> 10} KiB`, false);
-    }
+    if (record.count > 1 && (sizeOf(this.#complete) + packed.bytes.length - partBytes) * 4 / 3 > MAX_STATE_BYTES) throw tooLarge();
     const last = parts.pop();
     const checks = replaced.map((old) => ({ op: "check", key: keyOf(old, 0), version: this.#shared.position.seq }));
     const deletions = deletionsOf(replaced.flatMap(keysOf));
     try {
-      for (const [index, part] of parts.entries()) await this.#writePart(record.name, index, [{ op: "check", key: last.key, version: 0 }, part]);
+      for (const [index, part] of parts.entries()) await this.#writePart(record.name, parts.slice(0, index), [{ op: "check", key: last.key, version: 0 }, part]);
       if (parts.length > 0) checks.push({ op: "check", key: parts[0].key, version: this.written.seq });
-      await this.#writePart(record.name, parts.length, [...checks, ...deletions, ...guards, last]);
+      await this.#writePart(record.name, parts, [...checks, ...deletions, ...guards, last]);
     } catch (error) {
       if (parts.length > 0) await this.#discard(record, parts.map(({ key }) => key)).catch(() => {
       });
       throw error;
     }
   }
-  /** Stores an update in a full channel, in exchange for the content that the update deletes. */
-  appendInPlace(update) {
+  /** Stores an update in a full channel, in exchange for the content that the update deletes. With `upgrade`, it may use version 2. */
+  appendInPlace(update, upgrade) {
+    const smallest = upgrade || this.#isUpgraded;
     const { partBytes, maxKeys } = this.#limits;
     const updates = [update];
     const replaced = [];
-    let room = partBytes - pack(update, true).bytes.length % partBytes;
-    for (const candidate of plan(this.#complete, this.#load(update), this.#limits, "full", true)) {
+    let room = partBytes - pack(update, smallest).bytes.length % partBytes;
+    for (const candidate of plan(this.#complete, this.#load(update), this.#limits, "full", smallest)) {
       if (candidate.gain <= 0 || candidate.bytes > room || replaced.length + candidate.records.length > maxKeys) continue;
       room -= candidate.bytes;
       updates.push(candidate.update);
       replaced.push(...candidate.records);
     }
-    return this.append(Y4.mergeUpdates(updates), replaced, true);
+    return this.#store(Y4.mergeUpdates(updates), replaced, smallest);
   }
   /** Returns the deletions of an update if the update fits in the channel once they are stored and compacted. */
-  findRoomFor(update) {
+  findRoomFor(update, upgrade) {
+    const smallest = upgrade || this.#isUpgraded;
     const source = this.#load(update);
-    let used = 0;
-    for (const [key, { value }] of this.#shared.entries) used += KEY_BYTES + key.length + (typeof value === "string" ? value : JSON.stringify(value)).length;
-    const free = (MAX_STATE_BYTES - used) * 3 / 4;
+    const { free } = this.#readRoom();
     let freed = 0;
     for (const record of this.#complete) {
-      const bytes = measure(record, source, true);
+      const bytes = measure(record, source, smallest);
       if (bytes <= free + this.#limits.partBytes) freed += record.bytes - bytes;
     }
-    const needed = pack(update, true).bytes.length * 1.01;
+    const needed = pack(update, smallest).bytes.length * 1.01;
     return needed > free && needed <= free + freed ? deletionsIn(update, source) : void 0;
   }
-  /** Merges small records, and removes deleted content and abandoned uploads. After each step, it stops if `mustYield` returns true. */
-  async compact(occasion, mustYield = () => false) {
+  /**
+   * Merges small records, and removes deleted content and abandoned uploads. With `upgrade`, it may use version 2.
+   * After each step, it stops if `mustYield` returns true.
+   */
+  async compact(occasion, upgrade, mustYield = () => false) {
     const skip = (error) => {
       if (error.code !== 409 && error.code !== 413) throw error;
     };
     this.#unfinished = false;
     for (const record of this.#abandoned) await this.#discard(record, record.keys).catch(skip);
     const epoch = this.#shared.position?.incarnation;
-    const smallest = occasion === "full" || isUpgraded(this.#shared.entries);
+    const smallest = upgrade || this.#isUpgraded;
     const steps = plan(this.#complete, this.#updateSource(), this.#limits, occasion, smallest);
     if (occasion === "full") steps.sort((a, b) => a.bytes - b.bytes);
     for (const [index, { records, update }] of steps.entries()) {
       this.#unfinished = index > 0 && mustYield();
       if (this.#unfinished || this.#shared.position?.incarnation !== epoch) return;
-      await this.append(update, records, smallest).catch(skip);
+      await this.#store(update, records, smallest).catch(skip);
     }
   }
   /** Half of a message is for one part in base64, and the other half is for replacing keys. */
@@ -640,11 +744,30 @@ var UpdateLog = class {
     const half = Math.min(this.#client.session?.limits?.messageBytes || Infinity, 65536) / 2;
     return { partBytes: Math.floor(half / 4) * 3, maxKeys: Math.max(2, Math.floor(half / REPLACE_BYTES) - 2) };
   }
+  get #isUpgraded() {
+    return isUpgraded(this.#shared.entries);
+  }
+  #readRoom(assumedBytes = MAX_STATE_BYTES) {
+    const maxBytes = this.#maxBytes ?? assumedBytes;
+    const free = Math.max(0, maxBytes - sizeOfKeys(this.#shared.entries));
+    return { ...this.#limits, records: this.#complete, capacity: maxBytes * 3 / 4, free: free * 3 / 4 };
+  }
+  /** Reports whether an update in version 1 may take the room that a later upgrade needs. */
+  #takesReserve(update) {
+    const limits = this.#limits;
+    const updates = [update, ...this.#complete.map((record) => record.update)];
+    if (!updates.some((candidate) => sizeOfLargeCopy(candidate, limits) > 0)) return false;
+    const reserve = reserveFor(update, this.#readRoom());
+    return reserve > 0 && roomFor(update.length, limits) + reserve > this.#readRoom(EXTERNAL_STATE_BYTES).free;
+  }
   get #complete() {
     return [...this.#records.values()].flatMap(({ stored }) => stored ?? []);
   }
   get #uploads() {
     return [...this.#records.values()].filter((record) => !record.keys.has(keyOf(record, record.count - 1)));
+  }
+  get #storedBytes() {
+    return sizeOf(this.#complete) + this.#uploads.reduce((sum, { keys }) => sum + keys.size, 0) * this.#limits.partBytes;
   }
   get #abandoned() {
     return this.#uploads.filter(({ changedAt }) => performance.now() - changedAt > ABANDONED_MS);
@@ -661,12 +784,13 @@ var UpdateLog = class {
     return doc;
   }
   /** Stores one part of a record. If uploads compete for the remaining space, the one with the most parts continues. */
-  async #writePart(name, index, ops) {
+  async #writePart(name, earlier, ops) {
+    const index = earlier.length;
     const findRivals = () => this.#uploads.filter((record) => record.name !== name);
     for (const deadline = performance.now() + ABANDONED_MS; ; ) {
       const hadRivals = findRivals().length > 0;
       try {
-        return await this.#write(ops);
+        return await this.#write(ops, earlier);
       } catch (error) {
         if (error.code !== 413 || !hadRivals && findRivals().length === 0 || performance.now() > deadline) throw error;
       }
@@ -682,8 +806,18 @@ var UpdateLog = class {
   #discard(record, keys) {
     return this.#write([{ op: "check", key: keyOf(record, record.count - 1), version: 0 }, ...deletionsOf(keys)]);
   }
-  async #write(ops) {
-    this.written = await this.#shared.update(ops);
+  /** @param earlier The stored parts of the same record, whose changes may not have arrived yet. */
+  async #write(ops, earlier = []) {
+    const before = this.#storedBytes;
+    try {
+      this.written = await this.#shared.update(ops);
+    } catch (error) {
+      if (error.code === 413) {
+        const removed = Math.max(0, before - this.#storedBytes) * 4 / 3;
+        this.#maxBytes = Math.min(MAX_STATE_BYTES, removed + sizeOfKeys(this.#shared.entries, [...earlier, ...ops]));
+      }
+      throw error;
+    }
   }
 };
 
@@ -692,6 +826,7 @@ var MAX_QUEUED = 4096;
 var MIN_RETRY_MS = 1e3;
 var MAX_RETRY_MS = 3e4;
 var IDLE_MS = 2e3;
+var VERSION_1_ATTEMPTS = 2;
 var DocumentSync = class {
   #options;
   #shared;
@@ -870,29 +1005,50 @@ var DocumentSync = class {
   }
   async #compact(occasion) {
     if (!this.synced || performance.now() < this.#compactAt) return;
-    await this.#log.compact(occasion, () => this.#hasWork).catch(() => this.#compactAt = performance.now() + MAX_RETRY_MS);
+    await this.#log.compact(occasion, false, () => this.#hasWork).catch(() => this.#compactAt = performance.now() + MAX_RETRY_MS);
   }
   /** Stores an update, and makes room for it if the channel is full. */
   async #append(update) {
     try {
       return await this.#log.append(update);
     } catch (error) {
-      if (error.code !== 413 || !fitsInChannel(update)) throw error;
+      if (error.code !== 413 || !fitsInChannel(update, true)) throw error;
     }
-    try {
-      return await this.#appendToFull(update);
-    } catch (error) {
-      const deletions = error.code === 413 && this.#log.findRoomFor(update);
-      if (!deletions) throw error;
-      await this.#log.appendInPlace(deletions);
+    for (let failures = 0; ; failures++) {
+      const version = await this.#chooseVersion(update, failures >= VERSION_1_ATTEMPTS);
+      try {
+        return await this.#makeRoomAndAppend(update, version === 2);
+      } catch (error) {
+        if (error.code !== 413 || version !== 1) throw error;
+      }
     }
-    await this.#appendToFull(update);
   }
-  async #appendToFull(update) {
+  async #chooseVersion(update, hasFailed) {
     await this.#awaitOwnWrites();
-    await this.#log.compact("full");
+    const version = this.#log.chooseVersion(update, hasFailed);
+    if (!version || !this.#log.needsMeasurement) return version;
+    await this.#log.measureLimit();
     await this.#awaitOwnWrites();
-    await this.#log.appendInPlace(update);
+    return this.#log.chooseVersion(update, hasFailed);
+  }
+  /** Stores an update in a full channel. With `upgrade`, it may use version 2 of the update format. */
+  async #makeRoomAndAppend(update, upgrade) {
+    try {
+      return await this.#compactAndAppend(update, upgrade);
+    } catch (error) {
+      if (error.code !== 413) throw error;
+      await this.#awaitOwnWrites();
+      const deletions = this.#log.findRoomFor(update, upgrade);
+      if (!deletions) throw error;
+      await this.#log.appendInPlace(deletions, upgrade);
+    }
+    await this.#awaitOwnWrites();
+    await this.#compactAndAppend(update, upgrade);
+  }
+  async #compactAndAppend(update, upgrade) {
+    await this.#log.compact("full", upgrade);
+    await this.#awaitOwnWrites();
+    await this.#log.appendInPlace(update, upgrade);
   }
   /** A response can arrive before its change. Continuing without the change is safe, but repeats work. */
   #awaitOwnWrites() {

@@ -3,19 +3,23 @@
 // them exist. Its name is `y:<id>` for version 1 of the Yjs update format, and `y2:<id>` for version 2.
 // The keys of a record never change. Its last key is written in the same atomic update that deletes the
 // records that it replaces, so every state of the channel is a whole document.
+//
+// Release 0.4.0 reads only version 1, so a document is upgraded to version 2 only if it does not fit otherwise.
+// It is never downgraded. Without GUARDS, a provider of 0.4.0 that has failed to load the document would store
+// the edits that were made in its empty copy, and a provider of 0.5.0 would upgrade the document again.
 import * as Y from "yjs";
 import { HawserError, type Entry, type Operation } from "./hawser.js";
 import { randomId } from "./random.js";
 import { fromPayload, toPayload } from "./wire.js";
-import { outline } from "./yrewrite.js";
+import { divide, outline } from "./yrewrite.js";
 
 const KEY = /^(y2?:[\w-]+):(\d+):(\d+)$/;
 
 /** No state channel holds more than this many bytes. */
 export const MAX_STATE_BYTES = 960 << 10;
 
-/** Version 2 is used for the first time only if it saves this many bytes and three quarters of the size. */
-const UPGRADE_GAIN_BYTES = 8 << 10;
+/** The size of a part with the default `edge.max_message_bytes`, before base64. */
+const DEFAULT_PART_BYTES = 24 << 10;
 
 /** The smallest saving that is worth writing GUARDS again, in bytes. */
 const MIN_GAIN_BYTES = 256;
@@ -61,17 +65,16 @@ export function parseKey(key: string): (RecordName & { index: number }) | undefi
 export const isUpgraded = (entries: ReadonlyMap<string, Entry>): boolean => [...GUARDS.keys()].every((key) => entries.has(key));
 
 /**
- * Chooses the stored form of an update of version 1. Version 2 is far smaller for the traces that overwritten values
- * leave. Unless `smallest` is set, it is used only for those, so that release 0.4.0 can still open most documents.
+ * Returns the stored form of an update of version 1. With `smallest`, it has version 2 if that is smaller.
+ * Version 2 is far smaller for the traces that overwritten values leave.
  */
 export function pack(update: Uint8Array, smallest: boolean): Packed {
-  const needed = smallest ? MIN_GAIN_BYTES : Math.max(UPGRADE_GAIN_BYTES, (update.length * 3) / 4);
-  const bytes = update.length > needed ? Y.convertUpdateFormatV1ToV2(update) : update;
-  return update.length - bytes.length >= needed ? { version: 2, bytes } : { version: 1, bytes: update };
+  const bytes = smallest && update.length > MIN_GAIN_BYTES ? Y.convertUpdateFormatV1ToV2(update) : update;
+  return update.length - bytes.length >= MIN_GAIN_BYTES ? { version: 2, bytes } : { version: 1, bytes: update };
 }
 
-/** Reports whether an empty channel has room for an update. */
-export const fitsInChannel = (update: Uint8Array): boolean => (pack(update, true).bytes.length * 4) / 3 <= MAX_STATE_BYTES;
+/** Reports whether an empty channel of the largest size has room for an update. */
+export const fitsInChannel = (update: Uint8Array, smallest: boolean): boolean => (pack(update, smallest).bytes.length * 4) / 3 <= MAX_STATE_BYTES;
 
 /** Returns a new record, the operations that store its parts, and the operations that must accompany its last part. */
 export function split({ version, bytes }: Packed, partBytes: number): { record: RecordName; parts: Operation[]; guards: Operation[] } {
@@ -109,6 +112,23 @@ export function readDocument(entries: ReadonlyMap<string, Entry>): Uint8Array {
   return Y.mergeUpdates(readUpdates(entries));
 }
 
+/** Returns the operations that store an update as a record with one part. */
+function storeWhole(packed: Packed): Operation[] {
+  const { parts, guards } = split(packed, packed.bytes.length);
+  return [...guards, ...parts];
+}
+
+/** Resolves with true if a write succeeds, and with false if it fails with code 413. */
+async function unlessTooLarge(write: Promise<unknown>): Promise<boolean> {
+  try {
+    await write;
+    return true;
+  } catch (error) {
+    if ((error as HawserError).code !== 413) throw error;
+    return false;
+  }
+}
+
 /** The methods of `App` that `initDocument` uses. */
 export interface DocumentStore {
   state(channel: string): Promise<{ entries: ReadonlyMap<string, Entry> }>;
@@ -124,18 +144,21 @@ export interface DocumentStore {
  * await initDocument(app, "doc:1", Y.encodeStateAsUpdate(template));
  */
 export async function initDocument(app: DocumentStore, channel: string, content: Uint8Array): Promise<boolean> {
+  let pieces: Uint8Array[] | undefined;
   try {
     Y.decodeUpdate(content);
+    // Unlike one large record, small records can be upgraded when the channel is full.
+    if (fitsInChannel(content, false)) pieces = divide(content, DEFAULT_PART_BYTES);
   } catch (cause) {
     throw new HawserError("usage", 400, "initDocument: the content must be a Yjs update, such as the result of Y.encodeStateAsUpdate", false, { cause });
   }
   if (readUpdates((await app.state(channel)).entries).length > 0) return false;
-  const packed = pack(content, content.length > MAX_STATE_BYTES / 2);
-  const { parts, guards } = split(packed, packed.bytes.length);
   // The record cannot serve as the condition, because a compaction may replace it at any time.
   const once: Operation[] = [{ op: "check", key: INITIALIZED_KEY, version: 0 }, { op: "set", key: INITIALIZED_KEY, data: true }];
+  const store = (records: Packed[]): Promise<unknown> => app.update(channel, [...once, ...records.flatMap(storeWhole)]);
   try {
-    await app.update(channel, [...once, ...guards, ...parts]);
+    const isStored = !!pieces && (await unlessTooLarge(store(pieces.map((piece) => pack(piece, false)))));
+    if (!isStored) await store([pack(content, true)]);
     return true;
   } catch (error) {
     const { kind, code } = error as HawserError;

@@ -1,12 +1,13 @@
 // Reads, writes and compacts the records of a Yjs document. yformat.ts describes their format.
 import * as Y from "yjs";
 import { HawserError, type Hawser, type Operation, type Position, type SharedState } from "./hawser.js";
-import { isUpgraded, keyOf, MAX_STATE_BYTES, pack, parseKey, split, unpack, type RecordName } from "./yformat.js";
+import { fitsInChannel, isUpgraded, keyOf, MAX_STATE_BYTES, pack, parseKey, split, unpack, type RecordName } from "./yformat.js";
 import { isSmall, measure, plan, sizeOf, type Limits, type Occasion, type StoredRecord } from "./yplan.js";
 import { applyExactly, deletionsIn, toDocument } from "./yrewrite.js";
+import { chooseVersion, reserveFor, roomFor, sizeOfKeys, sizeOfLargeCopy, type Room } from "./yroom.js";
 
-/** The bytes that a key takes besides its name and its value, including the quotes of a string. */
-const KEY_BYTES = 18;
+/** The size limit of a channel with the default settings of an external NATS server, in bytes. */
+const EXTERNAL_STATE_BYTES = 750 << 10;
 
 /** The room in a message for checking and deleting one key, in bytes. */
 const REPLACE_BYTES = 200;
@@ -29,6 +30,7 @@ interface LogRecord extends RecordName {
 }
 
 const deletionsOf = (keys: Iterable<string>): Operation[] => [...keys].map((key) => ({ op: "delete", key }));
+const tooLarge = (): HawserError => new HawserError("usage", 413, `a state channel holds at most ${MAX_STATE_BYTES >> 10} KiB`, false);
 const keysOf = (record: RecordName): string[] => Array.from({ length: record.count }, (_, index) => keyOf(record, index));
 
 /** @internal The stored updates of one document. Only one of its asynchronous methods may run at a time. */
@@ -45,6 +47,8 @@ export class UpdateLog {
   /** The stored document. It is kept between compactions, so that they need not decode all records. */
   #source: { readonly doc: Y.Doc; readonly applied: WeakSet<StoredRecord> } | undefined;
   #unfinished = false; // the last compaction has made way for an edit
+  /** The size limit of the channel. It depends on NATS, so it is estimated from the last write that the server has refused. */
+  #maxBytes: number | undefined;
 
   constructor(client: Hawser, shared: SharedState, gc: boolean) {
     this.#client = client;
@@ -58,6 +62,11 @@ export class UpdateLog {
     const hasManyRecords = records.filter((record) => isSmall(record, record.bytes, limits)).length > this.#maxSmall;
     const hasGrown = sizeOf(records.filter(({ measured }) => !measured)) > this.#maxUnmeasuredBytes;
     return hasManyRecords || hasGrown || this.#unfinished || this.#abandoned.length > 0;
+  }
+
+  /** True if `chooseVersion` can only assume that the channel has the largest size. */
+  get needsMeasurement(): boolean {
+    return this.#maxBytes === undefined && !this.#isUpgraded;
   }
 
   /** Reads changed keys. It returns the updates that are now complete, and the first key of each invalid record. */
@@ -100,63 +109,90 @@ export class UpdateLog {
     return missing;
   }
 
+  /** Stores an update. It fails with code 413 if that requires a compaction or an upgrade of the other records. */
+  async append(update: Uint8Array): Promise<void> {
+    const smallest = this.#isUpgraded || !fitsInChannel(update, false);
+    if (!smallest && this.#takesReserve(update)) throw tooLarge();
+    await this.#store(update, [], smallest);
+  }
+
+  /** Returns the version of the update format in which a full channel has room for an update, if there is one. */
+  chooseVersion(update: Uint8Array, hasFailed: boolean): 1 | 2 | undefined {
+    return this.#isUpgraded ? 2 : chooseVersion(update, this.#load(update), this.#readRoom(), hasFailed);
+  }
+
+  /** Finds the size limit, which the server does not announce, by uploading a record that is never completed. */
+  async measureLimit(): Promise<void> {
+    const { partBytes, free } = this.#readRoom();
+    const { record, parts } = split({ version: 1, bytes: new Uint8Array(Math.ceil(free) + 2 * partBytes) }, partBytes);
+    parts.pop();
+    try {
+      for (const [index, part] of parts.entries()) await this.#write([part], parts.slice(0, index));
+    } catch (error) {
+      if ((error as HawserError).code !== 413) throw error;
+    } finally {
+      await this.#discard(record, parts.map(({ key }) => key)).catch(() => {}); // a later compaction tries again
+    }
+  }
+
   /** Stores an update, and deletes the records that it replaces in the same step. With `smallest`, it uses the smaller format. */
-  async append(update: Uint8Array, replaced: readonly StoredRecord[] = [], smallest = isUpgraded(this.#shared.entries)): Promise<void> {
+  async #store(update: Uint8Array, replaced: readonly StoredRecord[], smallest: boolean): Promise<void> {
     const { partBytes } = this.#limits;
     const packed = pack(update, smallest);
     const { record, parts, guards } = split(packed, partBytes);
     // An upload that cannot succeed would take the remaining space from other users.
-    if (record.count > 1 && ((sizeOf(this.#complete) + packed.bytes.length - partBytes) * 4) / 3 > MAX_STATE_BYTES) {
-      throw new HawserError("usage", 413, `a state channel holds at most ${MAX_STATE_BYTES >> 10} KiB`, false);
-    }
+    if (record.count > 1 && ((sizeOf(this.#complete) + packed.bytes.length - partBytes) * 4) / 3 > MAX_STATE_BYTES) throw tooLarge();
     const last = parts.pop()!;
     const checks = replaced.map((old): Operation => ({ op: "check", key: keyOf(old, 0), version: this.#shared.position!.seq }));
     const deletions = deletionsOf(replaced.flatMap(keysOf));
     try {
       // The parts are sent one at a time, so that a slow connection does not time out. The check makes
       // an older node refuse the first part, because such a node could neither complete nor discard the record.
-      for (const [index, part] of parts.entries()) await this.#writePart(record.name, index, [{ op: "check", key: last.key, version: 0 }, part]);
+      for (const [index, part] of parts.entries()) await this.#writePart(record.name, parts.slice(0, index), [{ op: "check", key: last.key, version: 0 }, part]);
       // Another client may have discarded the parts during an outage.
       if (parts.length > 0) checks.push({ op: "check", key: parts[0]!.key, version: this.written!.seq });
-      await this.#writePart(record.name, parts.length, [...checks, ...deletions, ...guards, last]);
+      await this.#writePart(record.name, parts, [...checks, ...deletions, ...guards, last]);
     } catch (error) {
       if (parts.length > 0) await this.#discard(record, parts.map(({ key }) => key)).catch(() => {}); // a later compaction tries again
       throw error;
     }
   }
 
-  /** Stores an update in a full channel, in exchange for the content that the update deletes. */
-  appendInPlace(update: Uint8Array): Promise<void> {
+  /** Stores an update in a full channel, in exchange for the content that the update deletes. With `upgrade`, it may use version 2. */
+  appendInPlace(update: Uint8Array, upgrade: boolean): Promise<void> {
+    const smallest = upgrade || this.#isUpgraded;
     const { partBytes, maxKeys } = this.#limits;
     const updates = [update];
     const replaced: StoredRecord[] = [];
-    let room = partBytes - (pack(update, true).bytes.length % partBytes);
-    for (const candidate of plan(this.#complete, this.#load(update), this.#limits, "full", true)) {
+    let room = partBytes - (pack(update, smallest).bytes.length % partBytes);
+    for (const candidate of plan(this.#complete, this.#load(update), this.#limits, "full", smallest)) {
       if (candidate.gain <= 0 || candidate.bytes > room || replaced.length + candidate.records.length > maxKeys) continue;
       room -= candidate.bytes;
       updates.push(candidate.update);
       replaced.push(...candidate.records);
     }
-    return this.append(Y.mergeUpdates(updates), replaced, true);
+    return this.#store(Y.mergeUpdates(updates), replaced, smallest);
   }
 
   /** Returns the deletions of an update if the update fits in the channel once they are stored and compacted. */
-  findRoomFor(update: Uint8Array): Uint8Array | undefined {
+  findRoomFor(update: Uint8Array, upgrade: boolean): Uint8Array | undefined {
+    const smallest = upgrade || this.#isUpgraded;
     const source = this.#load(update);
-    let used = 0;
-    for (const [key, { value }] of this.#shared.entries) used += KEY_BYTES + key.length + (typeof value === "string" ? value : JSON.stringify(value)).length;
-    const free = ((MAX_STATE_BYTES - used) * 3) / 4;
+    const { free } = this.#readRoom();
     let freed = 0;
     for (const record of this.#complete) {
-      const bytes = measure(record, source, true);
+      const bytes = measure(record, source, smallest);
       if (bytes <= free + this.#limits.partBytes) freed += record.bytes - bytes; // otherwise there is no room for its copy
     }
-    const needed = pack(update, true).bytes.length * 1.01; // the names of the parts take less than 1%
+    const needed = pack(update, smallest).bytes.length * 1.01; // the names of the parts take less than 1%
     return needed > free && needed <= free + freed ? deletionsIn(update, source) : undefined;
   }
 
-  /** Merges small records, and removes deleted content and abandoned uploads. After each step, it stops if `mustYield` returns true. */
-  async compact(occasion: Occasion, mustYield = (): boolean => false): Promise<void> {
+  /**
+   * Merges small records, and removes deleted content and abandoned uploads. With `upgrade`, it may use version 2.
+   * After each step, it stops if `mustYield` returns true.
+   */
+  async compact(occasion: Occasion, upgrade: boolean, mustYield = (): boolean => false): Promise<void> {
     // Error 409 means that another client was faster. Error 413 means that a large record has no room for its copy.
     const skip = (error: HawserError): void => {
       if (error.code !== 409 && error.code !== 413) throw error;
@@ -164,13 +200,13 @@ export class UpdateLog {
     this.#unfinished = false;
     for (const record of this.#abandoned) await this.#discard(record, record.keys).catch(skip);
     const epoch = this.#shared.position?.incarnation;
-    const smallest = occasion === "full" || isUpgraded(this.#shared.entries);
+    const smallest = upgrade || this.#isUpgraded;
     const steps = plan(this.#complete, this.#updateSource(), this.#limits, occasion, smallest);
     if (occasion === "full") steps.sort((a, b) => a.bytes - b.bytes); // the small ones make room for the large ones
     for (const [index, { records, update }] of steps.entries()) {
       this.#unfinished = index > 0 && mustYield();
       if (this.#unfinished || this.#shared.position?.incarnation !== epoch) return;
-      await this.append(update, records, smallest).catch(skip);
+      await this.#store(update, records, smallest).catch(skip);
     }
   }
 
@@ -180,12 +216,35 @@ export class UpdateLog {
     return { partBytes: Math.floor(half / 4) * 3, maxKeys: Math.max(2, Math.floor(half / REPLACE_BYTES) - 2) };
   }
 
+  get #isUpgraded(): boolean {
+    return isUpgraded(this.#shared.entries);
+  }
+
+  #readRoom(assumedBytes = MAX_STATE_BYTES): Room {
+    const maxBytes = this.#maxBytes ?? assumedBytes;
+    const free = Math.max(0, maxBytes - sizeOfKeys(this.#shared.entries));
+    return { ...this.#limits, records: this.#complete, capacity: (maxBytes * 3) / 4, free: (free * 3) / 4 };
+  }
+
+  /** Reports whether an update in version 1 may take the room that a later upgrade needs. */
+  #takesReserve(update: Uint8Array): boolean {
+    const limits = this.#limits;
+    const updates = [update, ...this.#complete.map((record) => record.update)];
+    if (!updates.some((candidate) => sizeOfLargeCopy(candidate, limits) > 0)) return false; // spares most edits the measurement
+    const reserve = reserveFor(update, this.#readRoom());
+    return reserve > 0 && roomFor(update.length, limits) + reserve > this.#readRoom(EXTERNAL_STATE_BYTES).free;
+  }
+
   get #complete(): StoredRecord[] {
     return [...this.#records.values()].flatMap(({ stored }) => stored ?? []);
   }
 
   get #uploads(): LogRecord[] {
     return [...this.#records.values()].filter((record) => !record.keys.has(keyOf(record, record.count - 1)));
+  }
+
+  get #storedBytes(): number {
+    return sizeOf(this.#complete) + this.#uploads.reduce((sum, { keys }) => sum + keys.size, 0) * this.#limits.partBytes;
   }
 
   get #abandoned(): LogRecord[] {
@@ -206,12 +265,13 @@ export class UpdateLog {
   }
 
   /** Stores one part of a record. If uploads compete for the remaining space, the one with the most parts continues. */
-  async #writePart(name: string, index: number, ops: Operation[]): Promise<void> {
+  async #writePart(name: string, earlier: readonly Operation[], ops: Operation[]): Promise<void> {
+    const index = earlier.length;
     const findRivals = (): LogRecord[] => this.#uploads.filter((record) => record.name !== name);
     for (const deadline = performance.now() + ABANDONED_MS; ; ) {
       const hadRivals = findRivals().length > 0;
       try {
-        return await this.#write(ops);
+        return await this.#write(ops, earlier);
       } catch (error) {
         if ((error as HawserError).code !== 413 || (!hadRivals && findRivals().length === 0) || performance.now() > deadline) throw error;
       }
@@ -229,7 +289,18 @@ export class UpdateLog {
     return this.#write([{ op: "check", key: keyOf(record, record.count - 1), version: 0 }, ...deletionsOf(keys)]);
   }
 
-  async #write(ops: Operation[]): Promise<void> {
-    this.written = await this.#shared.update(ops);
+  /** @param earlier The stored parts of the same record, whose changes may not have arrived yet. */
+  async #write(ops: Operation[], earlier: readonly Operation[] = []): Promise<void> {
+    const before = this.#storedBytes;
+    try {
+      this.written = await this.#shared.update(ops);
+    } catch (error) {
+      if ((error as HawserError).code === 413) {
+        // Another client's compaction, or the removal of its upload, can arrive before the response.
+        const removed = (Math.max(0, before - this.#storedBytes) * 4) / 3;
+        this.#maxBytes = Math.min(MAX_STATE_BYTES, removed + sizeOfKeys(this.#shared.entries, [...earlier, ...ops]));
+      }
+      throw error;
+    }
   }
 }

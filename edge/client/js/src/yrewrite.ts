@@ -75,6 +75,24 @@ export function rewrite(updates: Uint8Array[], source: Y.Doc): Uint8Array {
   return all.every(({ ranges }) => includes(source, ranges)) ? encode(all, source) : Y.mergeUpdates(updates);
 }
 
+/** Divides an update into updates of at most `maxBytes`. It does not divide a single item, or an update that depends on another. */
+export function divide(update: Uint8Array, maxBytes: number): Uint8Array[] {
+  if (update.length <= maxBytes) return [update];
+  const source = toDocument([update], false);
+  const { ranges, deletions } = outline(update);
+  if (!includes(source, ranges)) return [update];
+  const halve = (edits: Outline[]): Uint8Array[] => {
+    const whole = encode(edits, source);
+    const middle = edits.length >> 1;
+    return whole.length <= maxBytes || middle === 0 ? [whole] : [...halve(edits.slice(0, middle)), ...halve(edits.slice(middle))];
+  };
+  const structs = ranges.flatMap((range) => structsIn(source, range));
+  return halve([
+    ...structs.map(({ id, length }) => ({ ranges: [{ client: id.client, from: id.clock, to: id.clock + length }], deletions: [] })),
+    ...deletions.map((range) => ({ ranges: [], deletions: [range] })),
+  ]);
+}
+
 /** Returns only the deletions of an update. */
 export const deletionsIn = (update: Uint8Array, source: Y.Doc): Uint8Array => encode([{ ...outline(update), ranges: [] }], source);
 

@@ -20,6 +20,9 @@ const MAX_RETRY_MS = 30_000;
 /** The pause in editing after which deleted content is removed from the channel, in milliseconds. */
 const IDLE_MS = 2_000;
 
+/** How often room is made in version 1 of the update format before version 2 is used. Other users can take the room first. */
+const VERSION_1_ATTEMPTS = 2;
+
 /** What a DocumentSync needs from its provider. */
 export interface SyncOptions {
   readonly client: Hawser;
@@ -232,7 +235,7 @@ export class DocumentSync {
   async #compact(occasion: Occasion): Promise<void> {
     if (!this.synced || performance.now() < this.#compactAt) return;
     // A failed compaction loses nothing. If the channel fills up as a result, saving reports that.
-    await this.#log.compact(occasion, () => this.#hasWork).catch(() => (this.#compactAt = performance.now() + MAX_RETRY_MS));
+    await this.#log.compact(occasion, false, () => this.#hasWork).catch(() => (this.#compactAt = performance.now() + MAX_RETRY_MS));
   }
 
   /** Stores an update, and makes room for it if the channel is full. */
@@ -240,24 +243,47 @@ export class DocumentSync {
     try {
       return await this.#log.append(update);
     } catch (error) {
-      if ((error as HawserError).code !== 413 || !fitsInChannel(update)) throw error;
+      if ((error as HawserError).code !== 413 || !fitsInChannel(update, true)) throw error;
     }
-    try {
-      return await this.#appendToFull(update);
-    } catch (error) {
-      const deletions = (error as HawserError).code === 413 && this.#log.findRoomFor(update);
-      if (!deletions) throw error;
-      // The new content fits only instead of the old content, so other users see the edit in two steps.
-      await this.#log.appendInPlace(deletions);
+    for (let failures = 0; ; failures++) {
+      const version = await this.#chooseVersion(update, failures >= VERSION_1_ATTEMPTS);
+      try {
+        return await this.#makeRoomAndAppend(update, version === 2);
+      } catch (error) {
+        if ((error as HawserError).code !== 413 || version !== 1) throw error;
+      }
     }
-    await this.#appendToFull(update);
   }
 
-  async #appendToFull(update: Uint8Array): Promise<void> {
+  async #chooseVersion(update: Uint8Array, hasFailed: boolean): Promise<1 | 2 | undefined> {
     await this.#awaitOwnWrites();
-    await this.#log.compact("full");
+    const version = this.#log.chooseVersion(update, hasFailed);
+    if (!version || !this.#log.needsMeasurement) return version;
+    await this.#log.measureLimit();
     await this.#awaitOwnWrites();
-    await this.#log.appendInPlace(update);
+    return this.#log.chooseVersion(update, hasFailed);
+  }
+
+  /** Stores an update in a full channel. With `upgrade`, it may use version 2 of the update format. */
+  async #makeRoomAndAppend(update: Uint8Array, upgrade: boolean): Promise<void> {
+    try {
+      return await this.#compactAndAppend(update, upgrade);
+    } catch (error) {
+      if ((error as HawserError).code !== 413) throw error;
+      await this.#awaitOwnWrites(); // the discarded parts must not count as used
+      const deletions = this.#log.findRoomFor(update, upgrade);
+      if (!deletions) throw error;
+      // The new content fits only instead of the old content, so other users see the edit in two steps.
+      await this.#log.appendInPlace(deletions, upgrade);
+    }
+    await this.#awaitOwnWrites();
+    await this.#compactAndAppend(update, upgrade);
+  }
+
+  async #compactAndAppend(update: Uint8Array, upgrade: boolean): Promise<void> {
+    await this.#log.compact("full", upgrade);
+    await this.#awaitOwnWrites();
+    await this.#log.appendInPlace(update, upgrade);
   }
 
   /** A response can arrive before its change. Continuing without the change is safe, but repeats work. */

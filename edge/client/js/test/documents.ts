@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import * as Y from "yjs";
 import type { Options } from "../src/hawser.js";
 import { readDocument, YjsProvider } from "../src/yjs.js";
+import { seeded } from "./editors.js";
 import { connect, eventually, Network, newApp } from "./real.js";
 
 export async function open(t: TestContext, channel: string, options: Partial<Options> = {}, doc = new Y.Doc()) {
@@ -32,6 +33,9 @@ export async function checkStored(t: TestContext, channel: string, want: string)
 
 export const recordKeys = async (channel: string): Promise<string[]> => [...(await newApp().state(channel)).entries.keys()].filter((key) => key.startsWith("y:"));
 
+/** Reports whether a document has a key that release 0.4.0 cannot read. */
+export const hasVersion2 = async (channel: string): Promise<boolean> => [...(await newApp().state(channel)).entries.keys()].some((key) => /^y2:|^y:guard:/.test(key));
+
 /** Returns the bytes that a document takes in its channel. */
 export async function storedBytes(channel: string): Promise<number> {
   const entries = [...(await newApp().state<string>(channel)).entries].filter(([key]) => /^y2?:/.test(key));
@@ -45,4 +49,10 @@ export function drag(doc: Y.Doc, moves: number, name = "shape"): void {
     shape.set("x", i % 800);
     shape.set("y", i % 600);
   }
+}
+
+/** Leaves as many traces as `drag`, but in an order that version 2 of the update format cannot compress as well. */
+export function dragUnevenly(doc: Y.Doc, moves: number): void {
+  const [shape, pick] = [doc.getMap<number>("shape"), seeded(moves)];
+  for (let i = 0; i < 2 * moves; i++) shape.set(`${(i % 2) * 8 + pick(8)}`, i);
 }

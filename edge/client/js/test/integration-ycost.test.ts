@@ -8,7 +8,7 @@ import { eventually, needsNode, newApp, newChannel } from "./real.js";
 test("two users drag shapes for eleven minutes, and the document stays small", needsNode, async (t) => {
   const channel = newChannel();
   const users = await Promise.all([open(t, channel), open(t, channel)]);
-  // Short drags are stored in the old format and merged later. Long drags are stored in the new format at once.
+  // Short drags are merged later. The long drags fill the channel, which upgrades the document.
   for (const moves of [...Array<number>(100).fill(20), ...Array<number>(19).fill(2_000)]) {
     for (const [index, { provider }] of users.entries()) provider.doc.transact(() => drag(provider.doc, moves, `shape${index}`));
     await Promise.all(users.map(({ saved }) => saved()));

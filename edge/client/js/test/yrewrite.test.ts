@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as Y from "yjs";
-import { encode, outlineTransaction, rewrite, toDocument, type Outline } from "../src/yrewrite.js";
+import { divide, encode, outlineTransaction, rewrite, toDocument, type Outline } from "../src/yrewrite.js";
 import { seeded } from "./editors.js";
 
 function edit(doc: Y.Doc, pick: (n: number) => number): void {
@@ -58,6 +58,22 @@ test("compaction keeps the document for new, connected and returning readers", (
     for (let round = 0; round < 4; round++) users.forEach(sync);
     const want = contentOf(toDocument(original, true));
     for (const doc of [toDocument(log, true), ...users.map((user) => user.doc)]) assert.deepEqual(contentOf(doc), want, `seed ${seed}`);
+  }
+});
+
+test("the pieces of a divided update are small, and form the same document", () => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const [pick, doc] = [seeded(seed), new Y.Doc({ gc: seed % 2 === 0 })];
+    for (let step = 0; step < 300; step++) {
+      if (step % 100 === 0) doc.clientID = 1 + step;
+      edit(doc, pick);
+    }
+    const whole = Y.encodeStateAsUpdate(doc);
+    const pieces = divide(whole, 200);
+    assert.ok(pieces.every(({ length }) => length <= 200), `seed ${seed}`);
+    assert.deepEqual(Y.encodeStateAsUpdate(toDocument(pieces, false)), Y.encodeStateAsUpdate(toDocument([whole], false)), `seed ${seed}`);
+    const dependent = Y.encodeStateAsUpdate(doc, Y.encodeStateVector(new Map([[1, 5]])));
+    assert.deepEqual(divide(dependent, 200), [dependent]);
   }
 });
 

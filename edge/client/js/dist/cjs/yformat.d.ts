@@ -19,12 +19,12 @@ export declare function parseKey(key: string): (RecordName & {
 /** Reports whether the document has ever had a record of version 2. */
 export declare const isUpgraded: (entries: ReadonlyMap<string, Entry>) => boolean;
 /**
- * Chooses the stored form of an update of version 1. Version 2 is far smaller for the traces that overwritten values
- * leave. Unless `smallest` is set, it is used only for those, so that release 0.4.0 can still open most documents.
+ * Returns the stored form of an update of version 1. With `smallest`, it has version 2 if that is smaller.
+ * Version 2 is far smaller for the traces that overwritten values leave.
  */
 export declare function pack(update: Uint8Array, smallest: boolean): Packed;
-/** Reports whether an empty channel has room for an update. */
-export declare const fitsInChannel: (update: Uint8Array) => boolean;
+/** Reports whether an empty channel of the largest size has room for an update. */
+export declare const fitsInChannel: (update: Uint8Array, smallest: boolean) => boolean;
 /** Returns a new record, the operations that store its parts, and the operations that must accompany its last part. */
 export declare function split({ version, bytes }: Packed, partBytes: number): {
     record: RecordName;
