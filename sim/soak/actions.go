@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -60,7 +59,7 @@ func (r *run) perform(ctx context.Context, s Step) error {
 	}
 	if disruptive {
 		defer r.ledger.Except(r.disruption())()
-		defer r.exceptDirectMessages(s)()
+		defer r.exceptOlderRelease(s)()
 	}
 	s, err := r.aimAtTarget(ctx, s)
 	if err != nil {
@@ -105,19 +104,6 @@ func (r *run) disruption() ledger.Exception {
 		Gap:  func(*ledger.Feed) bool { return r.config.has(ShortRetention) },
 		Lead: cutOffLead,
 	}
-}
-
-func isDirect(f *ledger.Feed) bool { return strings.HasSuffix(f.Name, directChannel) }
-
-// exceptDirectMessages allows the loss of direct messages in every step but an upgrade, because a direct message
-// is confirmed as soon as one session has it.
-func (r *run) exceptDirectMessages(s Step) (end func()) {
-	return r.ledger.Except(ledger.Exception{
-		Loss: func(_ ledger.Client, f *ledger.Feed, _ string) bool {
-			return s.Action != Upgrade && isDirect(f)
-		},
-		Lead: cutOffLead,
-	})
 }
 
 // exceptFailure applies the exception for publications that the given nodes confirm just before they fail.

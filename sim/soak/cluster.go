@@ -255,7 +255,7 @@ func (r *run) rules() (all []testbed.Settings) {
 	add("feed.*", "history", nil)
 	add("live.*", "fire", nil)
 	add("room.*", "fire", testbed.Settings{"presence": true})
-	add(chatChannel, "fire", testbed.Settings{"publish": "allow", "publish_to": "channel"})
+	add(chatChannel, "fire", testbed.Settings{"publish": "allow", "publish_to": "channel", "tags": true})
 	if r.config.Combination == nil {
 		add("board.*", "state", nil)
 		return all

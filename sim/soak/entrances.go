@@ -20,6 +20,8 @@ type entrance struct {
 	send    func(l *link, ctx context.Context, c call) error
 	// onClientPort is true for a gateway that is called on the port for clients instead of the API port.
 	onClientPort bool
+	// lacksEvent and lacksTags are true for a gateway whose protocol cannot express that part of the metadata.
+	lacksEvent, lacksTags bool
 }
 
 // call is a request to the application API. An entrance translates it to its own protocol.
@@ -38,31 +40,52 @@ var entrances = []*entrance{
 	{name: "gRPC", credential: apiKey, carries: anyFeed, send: (*link).sendGRPC},
 	{name: "gRPC-Web", credential: apiKey, carries: anyFeed, send: (*link).sendGRPCWeb},
 	{name: "Connect", credential: apiKey, carries: anyFeed, send: (*link).sendConnect},
-	{name: "the Centrifugo API", credential: apiKey, carries: fitsCentrifugo, send: (*link).sendCentrifugo},
+	{
+		name:       "the Centrifugo API",
+		credential: apiKey,
+		carries:    fitsCentrifugo,
+		send:       (*link).sendCentrifugo,
+		lacksEvent: true,
+	},
 	{
 		name:         "the Centrifugo API on the client port",
 		credential:   apiKey,
 		carries:      fitsCentrifugo,
 		send:         (*link).sendCentrifugo,
 		onClientPort: true,
+		lacksEvent:   true,
 	},
 	{
 		name:       "the Centrifugo API with its own key",
 		credential: centrifugoKey,
 		carries:    fitsCentrifugo,
 		send:       (*link).sendCentrifugo,
+		lacksEvent: true,
 	},
-	{name: "the Pusher API", credential: pusherSecret, carries: fitsPusher, send: (*link).sendPusher},
+	{name: "the Pusher API", credential: pusherSecret, carries: fitsPusher, send: (*link).sendPusher, lacksTags: true},
 	{
 		name:         "the Pusher API on the client port",
 		credential:   pusherSecret,
 		carries:      fitsPusher,
 		send:         (*link).sendPusher,
 		onClientPort: true,
+		lacksTags:    true,
 	},
 	{name: "the NATS subject hw.app", credential: natsPassword, carries: anyFeed, send: (*link).sendNATSCall},
 	{name: "the NATS subject hw.pub", credential: natsPassword, carries: fitsStream, send: (*link).sendNATSStored},
 	{name: "the NATS subject hw.fire", credential: natsPassword, carries: fitsFire, send: (*link).sendNATSFire},
+}
+
+// metadataOf returns as much of a number's metadata as the entrance can send.
+func (e *entrance) metadataOf(n uint64) ledger.Metadata {
+	m := ledger.MetadataOf(n)
+	if e.lacksEvent {
+		m.Event = ""
+	}
+	if e.lacksTags {
+		m.Tags = nil
+	}
+	return m
 }
 
 func anyFeed(*feed) bool { return true }
@@ -71,8 +94,11 @@ func hasPublications(f *feed) bool { return f.Class != ledger.State && f.channel
 
 func fitsCentrifugo(f *feed) bool { return hasPublications(f) && f.tenant == mainTenant }
 
-// fitsPusher excludes history, because the Pusher API has no idempotency keys.
-func fitsPusher(f *feed) bool { return fitsCentrifugo(f) && f.Class == ledger.Fire }
+// fitsPusher excludes the feeds that repeat a number, because the Pusher API has no idempotency keys.
+func fitsPusher(f *feed) bool {
+	neverRepeats := f.Class == ledger.Fire || f.Keyless
+	return fitsCentrifugo(f) && neverRepeats
+}
 
 // fitsStream excludes the channels whose rules change, because P16 does not apply to direct writes.
 func fitsStream(f *feed) bool { return f.Class == ledger.History && !f.changesRule() }

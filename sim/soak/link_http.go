@@ -59,6 +59,7 @@ func (l *link) sendBroadcast(ctx context.Context, c call) error {
 		Tenant:         p.Tenant,
 		Channels:       []string{p.Channel},
 		Event:          p.Event,
+		Tags:           p.Tags,
 		Data:           p.Data,
 		IdempotencyKey: p.IdempotencyKey,
 	}
@@ -153,7 +154,8 @@ func (l *link) sendFramed(ctx context.Context, c call, t *http.Transport, conten
 
 func (l *link) sendCentrifugo(ctx context.Context, c call) error {
 	p := c.request.(*appv1.PublishRequest)
-	request := fmt.Appendf(nil, `{"channel":%q,"data":%s,"idempotency_key":%q}`, p.Channel, p.Data, p.IdempotencyKey)
+	request := fmt.Appendf(nil, `{"channel":%q,"data":%s,"tags":%s,"idempotency_key":%q}`,
+		p.Channel, p.Data, encodeTags(p.Tags), p.IdempotencyKey)
 	header := http.Header{"X-Api-Key": {l.secret}}
 	if l.entrance.onClientPort {
 		header = http.Header{"Authorization": {"apikey " + l.secret}}
@@ -174,6 +176,12 @@ func (l *link) sendPusher(ctx context.Context, c call) error {
 	signature := subscriber.SignPusher(l.secret, "POST\n"+path+"\n"+query)
 	_, _, err := l.post(ctx, l.http1, path+"?"+query+"&auth_signature="+signature, body, http.Header{})
 	return err
+}
+
+// encodeTags returns tags as a JSON object.
+func encodeTags(tags map[string]string) string {
+	object, _ := json.Marshal(tags) // strings can always be encoded
+	return string(object)
 }
 
 // errorIn returns an error unless a response is a JSON object without the field "error".

@@ -68,7 +68,9 @@ func (l *link) sendNATSCall(ctx context.Context, c call) error {
 func (l *link) sendNATSStored(ctx context.Context, c call) error {
 	p := c.request.(*appv1.PublishRequest)
 	m := natsPublication("hw.pub.", p)
-	m.Header.Set("Nats-Msg-Id", p.Tenant+"/"+p.IdempotencyKey)
+	if p.IdempotencyKey != "" {
+		m.Header.Set("Nats-Msg-Id", p.Tenant+"/"+p.IdempotencyKey)
+	}
 	return l.requestNATS(ctx, m)
 }
 
@@ -93,6 +95,6 @@ func natsPublication(prefix string, p *appv1.PublishRequest) *nats.Msg {
 	return &nats.Msg{
 		Subject: prefix + p.Tenant + "." + p.Channel,
 		Data:    p.Data,
-		Header:  nats.Header{"Hw-Event": {p.Event}},
+		Header:  nats.Header{"Hw-Event": {p.Event}, "Hw-Tags": {encodeTags(p.Tags)}},
 	}
 }

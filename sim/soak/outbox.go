@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"hawser/cluster/admin/api"
-	appv1 "hawser/proto/app/v1"
 	"hawser/proto/codec"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed/ledger"
@@ -108,10 +107,7 @@ func (r *run) insertLoop(ctx context.Context, f *feed) {
 func insertRows(ctx context.Context, conn *pgx.Conn, f *feed, count uint64) error {
 	var batch pgx.Batch
 	for n := f.BeginMany(count); uint64(batch.Len()) < count; n++ {
-		c := f.call(n)
-		if publication, ok := c.request.(*appv1.PublishRequest); ok {
-			publication.IdempotencyKey = ""
-		}
+		c := f.call(n, ledger.MetadataOf(n))
 		batch.Queue("SELECT hawser.enqueue($1, $2)", c.method, codec.AppendMessage(nil, c.request))
 	}
 	return conn.SendBatch(ctx, &batch).Close()

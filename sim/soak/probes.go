@@ -56,7 +56,7 @@ func (r *run) probes(n *testbed.Node, k tenantKeys) (all []probe) {
 			l := r.linkTo(g, route{e, n, k.tenant, k.keys[e.credential]})
 			all = append(all, probe{
 				e.name,
-				func(ctx context.Context) error { return l.send(ctx, feeds[i].call(1)) },
+				func(ctx context.Context) error { return l.send(ctx, feeds[i].call(1, e.metadataOf(1))) },
 				l,
 			})
 		}

@@ -15,7 +15,6 @@ import (
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
-	"hawser/sim/testbed/subscriber"
 )
 
 // attemptTimeout limits one attempt to publish.
@@ -50,7 +49,7 @@ func (r *run) publishNext(ctx context.Context, f *feed) bool {
 		n, k := r.nextNode(f, isRetry), f.region.keys.of(f.tenant)
 		number := f.Begin()
 		e := r.entranceFor(f, number)
-		err := r.linkTo(f.region, route{e, n, f.tenant, k[e.credential]}).send(ctx, f.call(number))
+		err := r.linkTo(f.region, route{e, n, f.tenant, k[e.credential]}).send(ctx, f.call(number, e.metadataOf(number)))
 		switch {
 		case err != nil:
 			f.failure.Store(new(fmt.Sprintf("through %s of %s: %v", e.name, n.ID, err)))
@@ -75,20 +74,25 @@ func (f *feed) stalled() error {
 	return fmt.Errorf("no node confirms publications on %s", f.Name)
 }
 
-// call returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
-func (f *feed) call(n uint64) call {
+// call returns the API call that publishes a number. Repeating the call is harmless if Begin repeats the number.
+// Direct messages and updates have no metadata.
+func (f *feed) call(n uint64, m ledger.Metadata) call {
 	number := strconv.FormatUint(n, 10)
 	if f.channel == directChannel {
 		return call{f.tenant, "send", &appv1.SendRequest{Tenant: f.tenant, User: directUser, Data: f.Payload(n)}}
 	}
 	if f.Class != ledger.State {
-		return call{f.tenant, "publish", &appv1.PublishRequest{
-			Tenant:         f.tenant,
-			Channel:        f.channel,
-			Event:          subscriber.Event,
-			Data:           f.Payload(n),
-			IdempotencyKey: f.channel + "-" + number,
-		}}
+		publication := &appv1.PublishRequest{
+			Tenant:  f.tenant,
+			Channel: f.channel,
+			Event:   m.Event,
+			Tags:    m.Tags,
+			Data:    f.PayloadWith(n, m),
+		}
+		if !f.Keyless && !f.usesOutbox {
+			publication.IdempotencyKey = f.channel + "-" + number
+		}
+		return call{f.tenant, "publish", publication}
 	}
 	ops := []*clientv1.Operation{{Op: "set", Key: number, Data: f.Payload(n)}}
 	if n > ledger.StateKeys {
@@ -139,7 +143,9 @@ func publishAsClient(ctx context.Context, sdk *client.Client, f *feed) {
 	if sdk.Connect(ctx) != nil {
 		return
 	}
-	_, err := sdk.PublishWith(ctx, f.channel, f.Payload(f.Begin()), client.PublishOptions{Event: subscriber.Event})
+	n := f.Begin()
+	m := ledger.MetadataOf(n)
+	_, err := sdk.PublishWith(ctx, f.channel, f.PayloadWith(n, m), client.PublishOptions{Event: m.Event, Tags: m.Tags})
 	if err == nil {
 		f.Confirm("")
 	}

@@ -125,11 +125,13 @@ func (tr *traffic) publish(ctx context.Context, n *testbed.Node, number uint64) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
+	m := ledger.MetadataOf(number)
 	return api.Call(ctx, "publish", &appv1.PublishRequest{
 		Tenant:         tenant,
 		Channel:        channel,
-		Event:          subscriber.Event,
-		Data:           tr.feed.Payload(number),
+		Event:          m.Event,
+		Tags:           m.Tags,
+		Data:           tr.feed.PayloadWith(number, m),
 		IdempotencyKey: strconv.FormatUint(number, 10),
 	}, nil)
 }

@@ -48,6 +48,7 @@ centrifugo: {tenant: sim}
 pusher: {apps: [{id: sim, key: sim, secret: %[1]s}]}
 channels:
   - {pattern: history, subscribe: allow, class: history, history_messages: %[3]d}
+  - {pattern: keyless, subscribe: allow, class: history, history_messages: %[3]d}
   - {pattern: state, subscribe: allow, class: state}
   - {pattern: fire, subscribe: allow, class: fire}
   - {pattern: backend, subscribe: allow, class: fire}

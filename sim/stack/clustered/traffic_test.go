@@ -68,6 +68,8 @@ var workload = []struct {
 	{ledger.Feed{Name: directChannel, Class: ledger.Fire, KeepsNodeOrder: true}, 400 * time.Millisecond,
 		[][]subscriber.Kind{nativeKinds, centrifugoKinds}},
 	{ledger.Feed{Name: "state", Class: ledger.State}, 800 * time.Millisecond, [][]subscriber.Kind{sdkKinds}},
+	{ledger.Feed{Name: "keyless", Class: ledger.History, Retained: retention, Keyless: true}, 400 * time.Millisecond,
+		[][]subscriber.Kind{nativeKinds}},
 }
 
 // feed is a channel with a publisher.
@@ -253,7 +255,14 @@ func (r *run) publishOnNATS(ctx context.Context, m *member, f *feed, n uint64) e
 		return errors.Join(err, ctx.Err())
 	}
 	defer conn.Close()
-	if err := conn.Publish("hw.fire."+tenant+"."+f.Name, f.Payload(n)); err != nil {
+	metadata := ledger.MetadataOf(n)
+	metadata.Tags = nil // the feed has only Pusher clients
+	err = conn.PublishMsg(&nats.Msg{
+		Subject: "hw.fire." + tenant + "." + f.Name,
+		Header:  nats.Header{"Hw-Event": {metadata.Event}},
+		Data:    f.PayloadWith(n, metadata),
+	})
+	if err != nil {
 		return err
 	}
 	return conn.FlushWithContext(ctx)
@@ -265,20 +274,25 @@ type openSocket struct{ net.Conn }
 // InProcessConn implements nats.InProcessConnProvider.
 func (s openSocket) InProcessConn() (net.Conn, error) { return s.Conn, nil }
 
-// request returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
+// request returns the API call that publishes a number. Repeating the call is harmless if Begin repeats the number.
 func (f *feed) request(n uint64) (method string, request proto.Message) {
 	number := strconv.FormatUint(n, 10)
 	switch {
 	case f.Name == directChannel:
 		return "send", &appv1.SendRequest{Tenant: tenant, User: directUser, Data: f.Payload(n)}
 	case f.Class != ledger.State:
-		return "publish", &appv1.PublishRequest{
-			Tenant:         tenant,
-			Channel:        f.Name,
-			Event:          subscriber.Event,
-			Data:           f.Payload(n),
-			IdempotencyKey: number,
+		m := ledger.MetadataOf(n)
+		publication := &appv1.PublishRequest{
+			Tenant:  tenant,
+			Channel: f.Name,
+			Event:   m.Event,
+			Tags:    m.Tags,
+			Data:    f.PayloadWith(n, m),
 		}
+		if !f.Keyless {
+			publication.IdempotencyKey = number
+		}
+		return "publish", publication
 	}
 	ops := []*clientv1.Operation{{Op: "set", Key: number, Data: f.Payload(n)}}
 	if n > ledger.StateKeys {

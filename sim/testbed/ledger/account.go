@@ -122,7 +122,7 @@ func (a *Account) Deliveries() Deliveries {
 }
 
 // Undelivered returns how many confirmed publications have not arrived in order, with or without a notice.
-// The feed's class must be History, and its publisher must have finished.
+// The feed's class must be History, it must not be Keyless, and its publisher must have finished.
 func (a *Account) Undelivered() uint64 {
 	defer a.lock()()
 	inOrder := a.counts.Received - min(a.counts.Received, a.counts.Repeated)
@@ -207,13 +207,25 @@ func (a *Account) Gap() {
 		a.setStatus(false, a.degraded)
 		a.setStatus(true, a.degraded)
 	}
-	missed := f.started - min(f.started, max(a.sequence.Last, a.mayLack))
+	known := min(f.started, max(a.sequence.Last, a.mayLack))
+	missed := f.started - known + a.countStragglers(known)
 	if f.Class == History && a.mayLack != everything && missed < f.Retained && !a.mayHaveGap() {
 		a.report(Recovery,
 			"was told of a gap after publication %d, although it missed at most %d and the history retains %d",
 			a.sequence.Last, missed, f.Retained)
 	}
 	a.mayLack, a.advanced = f.started, time.Now()
+}
+
+// countStragglers returns how many unconfirmed numbers up to the given one have not arrived. The history may have
+// stored them after that number.
+func (a *Account) countStragglers(last uint64) (count uint64) {
+	for _, n := range a.feed.unconfirmedUpTo(last) {
+		if !a.sequence.Has(n) {
+			count++
+		}
+	}
+	return count
 }
 
 // mayHaveGap reports whether an exception has affected the feed since the client's position last changed.
@@ -263,6 +275,9 @@ func (a *Account) Received(data []byte) {
 	a.feed.delivered = max(a.feed.delivered, n)
 	if a.mayRewind && a.feed.Class == History && n <= a.sequence.Last {
 		a.sequence = Sequence{Last: n - 1}
+		for _, straggler := range a.feed.unconfirmedUpTo(n - 1) {
+			a.sequence.skip(straggler)
+		}
 	}
 	a.mayRewind = false
 	last := a.sequence.Last
@@ -274,6 +289,7 @@ func (a *Account) Received(data []byte) {
 		} else if n < last && a.feed.KeepsNodeOrder {
 			a.checkNodeOrder(n)
 		}
+	case arrival == Late && slices.Contains(a.feed.unconfirmed, n): // its request has outlasted the publisher's timeout
 	case arrival != InOrder:
 		a.counts.Repeated++
 		a.report("P1", "received publication %d after %d", n, last)
@@ -302,14 +318,14 @@ func (a *Account) checkNodeOrder(n uint64) {
 func (a *Account) countSkipped(last, n uint64) {
 	known := min(max(a.mayLack, last), n-1)
 	if !a.client.Recovers && known < n-1 {
-		exceedsRetention := a.feed.Retained > 0 && n-1-last >= a.feed.Retained
+		exceedsRetention := a.feed.Retained > 0 && n-1-last+a.countStragglers(last) >= a.feed.Retained
 		if a.mayHaveGap() || exceedsRetention {
 			known = n - 1 // the protocol cannot report that the history has dropped these publications
 		}
 	}
-	a.counts.Missed += known - last
-	if known < n-1 {
-		a.counts.Lost += n - 1 - known
+	a.counts.Missed += a.feed.countRequired(last, known)
+	if lost := a.feed.countRequired(known, n-1); lost > 0 {
+		a.counts.Lost += lost
 		a.report("P1", "received publication %d after %d without the notice of a gap", n, last)
 	}
 }

@@ -4,6 +4,7 @@
 // # Terms
 //
 //   - A [Feed] is a channel whose publications are the numbers 1, 2, 3 and so on.
+//   - [Metadata] is the event name and the tags of a publication, which must arrive unchanged.
 //   - An [Account] records what one client receives from one feed, and what the client is told.
 //   - An [Exception] is a period in which a documented exception to a guarantee applies.
 //   - A [Checkpoint] is a set of confirmed publications that must reach their subscribers.

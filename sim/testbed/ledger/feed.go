@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -11,7 +12,7 @@ type Class uint8
 // The classes of Feed.
 const (
 	// History requires each number once and in order, or the notice of a gap (P1). The publisher must repeat
-	// a number until it is confirmed.
+	// a number until it is confirmed, unless the feed is Keyless.
 	History Class = iota
 	// Fire requires each confirmed number at most once, or a notice (P15). The publisher must not repeat a number.
 	Fire
@@ -36,13 +37,17 @@ type Feed struct {
 	KeepsNodeOrder bool
 	// NeverRetried means that the publisher sends each update once, so that no late copy can restore a deleted key.
 	NeverRetried bool
-	ledger       *Ledger
+	// Keyless means that the publisher of a History feed sends no idempotency keys, and never repeats a number. A
+	// number that was not confirmed may then arrive at any later time or not at all, but it must not arrive twice.
+	Keyless bool
+	ledger  *Ledger
 
 	// Guarded by ledger.mu.
 	started, confirmed uint64
 	delivered          uint64            // the highest publication that any client has received
 	began              time.Time         // when the publisher started to publish the current number
 	publications       []publication     // the confirmed publications; only for Fire
+	unconfirmed        []uint64          // the numbers that the publisher has given up, in order; only if Keyless
 	states             map[string]string // the map at each position; only for State
 }
 
@@ -55,8 +60,9 @@ type publication struct {
 
 // payload is the data of a publication.
 type payload struct {
-	Feed string `json:"feed"`
 	N    uint64 `json:"n"`
+	Feed string `json:"feed"`
+	Metadata
 }
 
 // AddFeed adds a feed to the ledger.
@@ -65,15 +71,18 @@ func (l *Ledger) AddFeed(f Feed) *Feed {
 	return &f
 }
 
-// Payload returns the data of a publication. Its keys are in the order of PostgreSQL's jsonb, so that the
-// bytes also survive the outbox.
+// Payload returns the data of a message without Metadata. Its keys are in the order of PostgreSQL's jsonb, so that
+// the bytes also survive the outbox.
 func (f *Feed) Payload(n uint64) []byte { return fmt.Appendf(nil, `{"n":%d,"feed":%q}`, n, f.Name) }
 
 // Begin returns the number that the publisher must send next.
 func (f *Feed) Begin() uint64 {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
-	if f.Class == Fire || f.confirmed == f.started {
+	if f.Keyless && f.confirmed < f.started {
+		f.unconfirmed = append(f.unconfirmed, f.started)
+	}
+	if f.Class == Fire || f.Keyless || f.confirmed == f.started {
 		f.started, f.began = f.started+1, time.Now()
 	}
 	return f.started
@@ -110,4 +119,15 @@ func (f *Feed) Progress() (started, confirmed uint64) {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
 	return f.started, f.confirmed
+}
+
+// countRequired returns how many numbers above "after", up to and including "last", must arrive.
+func (f *Feed) countRequired(after, last uint64) uint64 {
+	return last - after - uint64(len(f.unconfirmedUpTo(last))-len(f.unconfirmedUpTo(after)))
+}
+
+// unconfirmedUpTo returns the numbers that the publisher has given up, up to and including the given one.
+func (f *Feed) unconfirmedUpTo(last uint64) []uint64 {
+	end, _ := slices.BinarySearch(f.unconfirmed, last+1)
+	return f.unconfirmed[:end]
 }

@@ -29,6 +29,7 @@ const (
 	Revocation    = "revocation"
 	Recovery      = "recovery"
 	Origin        = "origin"
+	Integrity     = "integrity"
 	Availability  = "availability"
 	Diagnosis     = "diagnosis"
 )

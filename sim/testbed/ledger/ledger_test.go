@@ -115,6 +115,7 @@ func play(properties Feed, c Client, script string) (violated string, counts Del
 
 func TestGuarantees(t *testing.T) {
 	history, retained, fire, state := Feed{}, Feed{Retained: 3}, Feed{Class: Fire}, Feed{Class: State}
+	keyless := Feed{Keyless: true, Retained: 3}
 	native, pusher, intruder := Client{Recovers: true, Warned: true}, Client{}, Client{Forbidden: Authorization}
 	for _, c := range []struct {
 		feed         Feed
@@ -136,6 +137,19 @@ func TestGuarantees(t *testing.T) {
 		{retained, native, "sub end p p p gap sub", ""},
 		{retained, native, "sub end fault p mended gap sub", ""},
 		{retained, native, "fault mended sub end p gap sub", Recovery},
+		{keyless, native, "sub p 1 try try p 4", ""},
+		{keyless, native, "sub try 1 p 2 try", ""},
+		{keyless, native, "sub try p 2 1 p 3", ""},
+		{keyless, native, "sub try p 2 1 1", "P1"},
+		{keyless, native, "sub try 1 p 2 1", "P1"},
+		{keyless, native, "sub p 1 1", "P1"},
+		{keyless, native, "sub try p try p 4", "P1"},
+		{keyless, native, "sub p try 2", "P1"},
+		{keyless, native, "sub try p", "P1"},
+		{keyless, native, "sub p p 2 1", "P1 P1"},
+		{keyless, native, "sub try p 2 end p p gap sub", ""},
+		{keyless, native, "sub try 1 p 2 end p p gap sub", Recovery},
+		{keyless, pusher, "sub try p p 2 3 1 rewind end sub 3 1", ""},
 		{fire, native, "p sub p p 3 2", ""},
 		{fire, native, "sub p", "P15"},
 		{fire, native, "sub try p 2", ""},
@@ -179,6 +193,39 @@ func TestDeliveries(t *testing.T) {
 	} {
 		if _, got := play(Feed{}, Client{Recovers: true}, script); got != want {
 			t.Errorf("%s: got %+v, want %+v", script, got, want)
+		}
+	}
+}
+
+func TestKeylessDeliveries(t *testing.T) {
+	script, want := "sub try p gap try p try p 6 5", Deliveries{Received: 2, Missed: 1, Lost: 1}
+	if _, got := play(Feed{Keyless: true}, Client{Recovers: true}, script); got != want {
+		t.Errorf("%s: got %+v, want %+v", script, got, want)
+	}
+}
+
+func TestMetadata(t *testing.T) {
+	full := MetadataOf(1)
+	for _, c := range []struct {
+		name          string
+		sent, arrived Metadata
+		want          int
+	}{
+		{"unchanged", full, full, 0},
+		{"none", Metadata{}, Metadata{Tags: map[string]string{}}, 0},
+		{"event name lost", full, Metadata{Tags: full.Tags}, 1},
+		{"tags lost", full, Metadata{Event: full.Event}, 1},
+		{"tags of another publication", full, MetadataOf(2), 1},
+		{"both added", Metadata{}, full, 2},
+	} {
+		var l Ledger
+		f := l.AddFeed(Feed{Name: "acme/news"})
+		a, data := f.Open(Client{}), f.PayloadWith(f.Begin(), c.sent)
+		a.CheckEvent(data, c.arrived.Event)
+		a.CheckTags(data, c.arrived.Tags)
+		a.Received(data)
+		if got, total := l.Violations(); total != c.want {
+			t.Errorf("%s: got the violations %q, want %d", c.name, got, c.want)
 		}
 	}
 }

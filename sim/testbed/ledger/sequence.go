@@ -21,10 +21,7 @@ type Sequence struct {
 func (s *Sequence) Record(n uint64) Arrival {
 	if n > s.Last {
 		for s.Last++; s.Last < n; s.Last++ {
-			if s.skipped == nil {
-				s.skipped = map[uint64]struct{}{}
-			}
-			s.skipped[s.Last] = struct{}{}
+			s.skip(s.Last)
 		}
 		return InOrder
 	}
@@ -35,6 +32,14 @@ func (s *Sequence) Record(n uint64) Arrival {
 	delete(s.skipped, n)
 	s.Late++
 	return Late
+}
+
+// skip records that a number up to Last has not arrived.
+func (s *Sequence) skip(n uint64) {
+	if s.skipped == nil {
+		s.skipped = map[uint64]struct{}{}
+	}
+	s.skipped[n] = struct{}{}
 }
 
 // Has reports whether n has arrived.

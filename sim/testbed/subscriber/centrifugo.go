@@ -97,5 +97,6 @@ func (p *centrifugoProtocol) handleSubscribed(r *protocol.SubscribeResult) {
 
 func (p *centrifugoProtocol) handlePublication(publication *protocol.Publication) {
 	p.offset = publication.Offset
+	p.client.Account.CheckTags(publication.Data, publication.Tags) // the protocol has no event names
 	p.client.Account.Received(publication.Data)
 }

@@ -259,6 +259,13 @@ func (c *Client) ended() {
 	c.online, c.since, c.dropping, c.disconnects = false, time.Now(), false, c.disconnects+1
 }
 
+// handlePublication records a publication in hawser's own protocol.
+func (c *Client) handlePublication(data []byte, event string, tags map[string]string) {
+	c.Account.CheckEvent(data, event)
+	c.Account.CheckTags(data, tags)
+	c.Account.Received(data)
+}
+
 // handleJoin records the first join of a user whose name is a number.
 func (c *Client) handleJoin(user string) {
 	if n, err := strconv.ParseUint(user, 10, 64); err == nil && !c.joined[user] {

@@ -55,7 +55,7 @@ func (p *plainProtocol) handle(message []byte, _ func([]byte)) bool {
 			if p.position != nil {
 				p.position = &clientv1.Position{Incarnation: p.position.Incarnation, Seq: body.Publication.Seq}
 			}
-			p.client.Account.Received(body.Publication.Data)
+			p.client.handlePublication(body.Publication.Data, body.Publication.Event, body.Publication.Tags)
 		case *clientv1.ServerMessage_Direct:
 			p.client.Account.Received(body.Direct.Data)
 		case *clientv1.ServerMessage_Error, *clientv1.ServerMessage_Unsubscribed:

@@ -6,14 +6,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"hawser/proto/codec"
 )
 
-// Event is the event name that Pusher clients listen for. They also receive publications that have no event name.
-const Event = "tick"
-
-// unnamedEvent is the name under which a backend's publication without an event name arrives.
+// unnamedEvent is the name under which a publication without an event name arrives.
 const unnamedEvent = "message"
 
 // pusherProtocol speaks the Pusher Channels protocol, which cannot recover publications.
@@ -67,15 +65,27 @@ func (p *pusherProtocol) handle(message []byte, send func([]byte)) bool {
 			p.client.Account.Abandoned(string(m.Data))
 		}
 		return false
-	case Event, unnamedEvent, "client-" + Event:
-		var text string
-		if json.Unmarshal(m.Data, &text) == nil { // the data of a client event is not wrapped in a string
-			m.Data = []byte(text)
+	default:
+		if !strings.Contains(m.Event, ":") { // the protocol's own events have a prefix such as "pusher:"
+			p.handlePublication(m.Event, m.Data)
 		}
-		p.client.Account.CheckOrigin(m.Event == "client-"+Event)
-		p.client.Account.Received(m.Data)
 	}
 	return true
+}
+
+// handlePublication records an event of the application. The protocol has no tags.
+func (p *pusherProtocol) handlePublication(event string, data []byte) {
+	var text string
+	if json.Unmarshal(data, &text) == nil { // the data of a client event is not wrapped in a string
+		data = []byte(text)
+	}
+	event, fromClient := strings.CutPrefix(event, "client-")
+	if event == unnamedEvent {
+		event = ""
+	}
+	p.client.Account.CheckOrigin(fromClient)
+	p.client.Account.CheckEvent(data, event)
+	p.client.Account.Received(data)
 }
 
 // signIn responds to the event "pusher:connection_established", whose data is a string that contains JSON.

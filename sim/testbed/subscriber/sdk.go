@@ -84,7 +84,7 @@ func (c *Client) sdkConfig(fail context.CancelCauseFunc, connected func()) clien
 // followPublications returns why an established subscription has ended, or nil if it was never established.
 func (c *Client) followPublications(ctx context.Context, sdk *client.Client) error {
 	s, err := sdk.Subscribe(ctx, c.Channel, func(_ context.Context, p client.Publication) {
-		c.Account.Received(p.Data)
+		c.handlePublication(p.Data, p.Event, p.Tags)
 	})
 	if err != nil {
 		return nil

@@ -71,7 +71,8 @@ func (c *streamClient) handle(fields map[string]string) {
 			case m.GetDirect() != nil:
 				c.client.Account.Received(m.GetDirect().Data)
 			case m.GetPublication() != nil:
-				c.client.Account.Received(m.GetPublication().Data)
+				p := m.GetPublication()
+				c.client.handlePublication(p.Data, p.Event, p.Tags)
 			}
 		}
 	}
