@@ -356,6 +356,18 @@ func TestRemovalIsFinal(t *testing.T) {
 			}
 			return first
 		}},
+		{"a later revocation", func() *harness.Node {
+			current := removalConfig(earlierRules, false)
+			withSpare := strings.Replace(current, "auth: {", "auth: {hmac_previous: spare-"+leakedSecret+", ", 1)
+			s.East.run(0, "config", "apply", s.write(withSpare))
+			s.East.run(0, "config", "apply", s.write(current), "--revoke")
+			s.East.run(0, "tenant", "rotate-secret", "acme", "--revoke")
+			wantRefusal("config", "apply", s.write(withSpare))
+			wantRefusal("config", "apply", s.write(removalConfig(earlierRules, true)))
+			wantRefusal("tenant", "set", "acme", "--set", "auth.hmac_secret="+leakedTenantSecret)
+			wantRefusal("tenant", "set", "acme", "--file", acme)
+			return first
+		}},
 		{"linked region", func() *harness.Node { return s.West.Nodes[0] }},
 		{"restart", func() *harness.Node {
 			s.East.Crash(s.East.Nodes...)
