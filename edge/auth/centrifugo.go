@@ -301,11 +301,18 @@ func (o object) normalizeTimes() object {
 	return times
 }
 
+// earliestMilliseconds is the start of 2010, before which no token was issued. A smaller number is not a time in
+// milliseconds, but a placeholder for "never" in seconds, such as 999999999999.
+const earliestMilliseconds = 1262304000e3
+
 // ToUnixSeconds converts a Unix time in seconds, milliseconds, microseconds or nanoseconds to seconds.
 // It selects the largest unit in which the time precedes the year 10000, which is the right one for all
-// times since 1979. Centrifugo reads every time as seconds, so an expiry in a smaller unit never arrives.
+// times since 2010. Centrifugo reads every time as seconds, so an expiry in a smaller unit never arrives.
 func ToUnixSeconds(value float64) float64 {
-	for _, perSecond := range []float64{1, 1e3, 1e6} {
+	if value < earliestMilliseconds {
+		return min(value, maxNumeric)
+	}
+	for _, perSecond := range []float64{1e3, 1e6} {
 		if value/perSecond <= maxNumeric {
 			return value / perSecond
 		}

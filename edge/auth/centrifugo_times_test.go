@@ -66,6 +66,11 @@ func TestCentrifugoTokenExpiresInEveryNotation(t *testing.T) {
 				}
 			}
 		}
+		for _, never := range []string{"9999999999", "253402300799", "999999999999", "1e12", "9999999999999"} {
+			if got, err := verify("exp", json.RawMessage(never)); err != nil || got.Year() < 2200 {
+				t.Errorf("%s, exp %s: got %v, %v, want an expiry in the far future", kind, never, got, err)
+			}
+		}
 		for _, zero := range []string{"0", "0.0", `"0"`} {
 			if _, err := verify("exp", json.RawMessage(zero)); err == nil {
 				t.Errorf("%s, exp %s: the token was accepted", kind, zero)
