@@ -17,8 +17,9 @@ import (
 const (
 	// maxBacklogBytes limits the encoded size of a backlog. Its length counts toward maxCalls.
 	maxBacklogBytes = 1 << 20
-	// maxNodeBacklogBytes limits the memory of all backlogs of a node.
-	maxNodeBacklogBytes = 64 << 20
+	// maxNodeBacklogBytes limits the memory of all backlogs of a node. Beyond it, each connection can still use
+	// reservedBacklogBytes, so that other clients cannot make its burst fail.
+	maxNodeBacklogBytes, reservedBacklogBytes = 64 << 20, 64 << 10
 	// commandOverheadBytes estimates the memory of a decoded command, apart from its fields' contents.
 	commandOverheadBytes = 512
 )
@@ -73,11 +74,16 @@ func (t *translator) admit(c *protocol.Command, out *ports.Translation) {
 		t.translateRequest(c, out)
 	case w.backlogBytes+c.SizeCF() > maxBacklogBytes:
 		t.overflow(c, "too much data is waiting for earlier commands", out)
-	case t.dialect.backlogs.bytes.Load() >= maxNodeBacklogBytes:
+	case t.dialect.backlogs.bytes.Load() >= maxNodeBacklogBytes && !w.fitsReserve(c):
 		t.overflow(c, "too many commands are waiting on this node", out)
 	default:
 		t.enqueue(c)
 	}
+}
+
+// fitsReserve reports whether the backlog would use at most reservedBacklogBytes with c.
+func (w *work) fitsReserve(c *protocol.Command) bool {
+	return w.backlogBytes+c.SizeCF()+(len(w.backlog)+1)*commandOverheadBytes <= reservedBacklogBytes
 }
 
 func (t *translator) overflow(c *protocol.Command, message string, out *ports.Translation) {

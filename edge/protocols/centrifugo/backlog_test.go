@@ -36,9 +36,19 @@ func TestBacklogsShareTheNodesLimit(t *testing.T) {
 		t.Error("the overflow was not counted")
 	}
 
-	for first := clients[0]; first.work != nil; {
-		response := &clientv1.ServerMessage{Id: first.work.calls[0].id, Body: &clientv1.ServerMessage_Rpc{}}
-		first.ToClient(ports.Reply{Message: response}, &ports.Translation{MaxCalls: 1})
+	modest, out := &translator{dialect: e.json, phase: phaseOpen}, &ports.Translation{MaxCalls: 1}
+	for range 100 {
+		modest.FromClient([]byte(`{"id":2,"rpc":{"data":1}}`), out)
+	}
+	if len(out.Messages) > 0 {
+		t.Errorf("got %s for a burst of small commands, want them to wait", out.Messages[0])
+	}
+
+	for _, client := range []*translator{clients[0], modest} {
+		for client.work != nil {
+			response := &clientv1.ServerMessage{Id: client.work.calls[0].id, Body: &clientv1.ServerMessage_Rpc{}}
+			client.ToClient(ports.Reply{Message: response}, &ports.Translation{MaxCalls: 1})
+		}
 	}
 	if _, isRefused := sendBurst(); isRefused {
 		t.Error("a burst was refused although another one has completed")
