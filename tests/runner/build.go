@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+
+	"hawser/tests/runner/testrun"
 )
 
 // keepArgument is the first argument if go test starts this program in place of a test binary.
@@ -18,14 +20,8 @@ const keepArgument = "keep-binary"
 // listFile has one JSON object for each binary, in the order in which go test would run them.
 const listFile = "list"
 
-// binary is a test binary, with the directory and the arguments that go test chose for it.
-type binary struct {
-	Path, Dir string
-	Args      []string
-}
-
 // build runs go test with the given arguments, but keeps the binaries in dir instead of running them.
-func build(dir string, args []string) ([]binary, error) {
+func build(dir string, args []string) ([]testrun.Binary, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -39,9 +35,9 @@ func build(dir string, args []string) ([]binary, error) {
 	if err != nil {
 		return nil, fmt.Errorf("no package has tests: %w", err)
 	}
-	var binaries []binary
+	var binaries []testrun.Binary
 	for decoder := json.NewDecoder(bytes.NewReader(list)); ; {
-		var b binary
+		var b testrun.Binary
 		if err := decoder.Decode(&b); errors.Is(err, io.EOF) {
 			return binaries, nil
 		} else if err != nil {
@@ -61,7 +57,7 @@ func keepBinary(dir, path string, args []string) error {
 	if err != nil {
 		return err
 	}
-	b := binary{Path: filepath.Join(own, filepath.Base(path)), Dir: packageDir, Args: args}
+	b := testrun.Binary{Path: filepath.Join(own, filepath.Base(path)), Dir: packageDir, Args: args}
 	// Unlike os.Rename, mv works across file systems.
 	if output, err := exec.Command("mv", path, b.Path).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, output)

@@ -10,9 +10,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
+
+	"hawser/tests/runner/testrun"
 )
 
 func main() {
@@ -39,4 +43,23 @@ func buildAndRun(args []string, out io.Writer) error {
 		return err
 	}
 	return runAll(binaries, out)
+}
+
+// runAll runs the binaries and reports their results.
+func runAll(binaries []testrun.Binary, out io.Writer) error {
+	var all []*testrun.Test
+	hasFailed := false
+	testrun.RunAll(binaries, func(_ testrun.Binary, r *testrun.Result) {
+		r.Print(out)
+		all = append(all, r.Tests...)
+		hasFailed = hasFailed || r.Err != nil
+	})
+	testrun.PrintSummary(out, all)
+	switch {
+	case hasFailed:
+		return errors.New("a package failed")
+	case !slices.ContainsFunc(all, func(t *testrun.Test) bool { return t.Outcome() == "pass" }):
+		return errors.New("no test ran")
+	}
+	return nil
 }

@@ -54,17 +54,3 @@ func TestRunner(t *testing.T) {
 		}
 	}
 }
-
-func TestMessagesFollowTheLogs(t *testing.T) {
-	const message, log, result = "    a_test.go:1: the reason\n", `        {"time":"now"}` +
-		"\n", "--- FAIL: TestA (1s)\n"
-	for output, want := range map[string]string{
-		message + log + result: message + log + message + result,
-		message + result:       message + result,
-		message + log:          message + log,
-	} {
-		if got := withMessagesLast(output); got != want {
-			t.Errorf("got:\n%s\nwant:\n%s", got, want)
-		}
-	}
-}

@@ -1,14 +1,12 @@
-package main
+package testrun
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,12 +18,19 @@ import (
 // however, the nodes under test miss their own deadlines.
 const packagesAtOnce = 3
 
-// runAll runs the binaries in order, a few at a time, and reports their results.
-func runAll(binaries []binary, out io.Writer) error {
+// Binary is a test binary with its working directory and arguments.
+type Binary struct {
+	Path, Dir string
+	Args      []string
+	Environ   []string // extra environment variables, as NAME=value
+}
+
+// RunAll runs the binaries in order, a few at a time. It calls ended for each of them, but never
+// concurrently.
+func RunAll(binaries []Binary, ended func(Binary, *Result)) {
 	var (
 		group errgroup.Group
 		mu    sync.Mutex
-		all   []*test
 	)
 	group.SetLimit(packagesAtOnce)
 	for _, b := range binaries {
@@ -33,27 +38,18 @@ func runAll(binaries []binary, out io.Writer) error {
 			r := b.run()
 			mu.Lock()
 			defer mu.Unlock()
-			r.print(out)
-			all = append(all, r.tests...)
-			return r.err
+			ended(b, r)
+			return nil
 		})
 	}
-	err := group.Wait()
-	printSummary(out, all)
-	switch {
-	case err != nil:
-		return errors.New("a package failed")
-	case !slices.ContainsFunc(all, func(t *test) bool { return t.result == "pass" }):
-		return errors.New("no test ran")
-	}
-	return nil
+	_ = group.Wait() // errors are part of the results
 }
 
 // run starts the binary as a direct child, because the children of one process share the limit
 // on nodes (see testkit.CountNodes). Its output goes to a file, so that a process that a crashed
 // test has left behind cannot keep the runner waiting.
-func (b binary) run() (r result) {
-	r.name = b.Dir
+func (b Binary) run() *Result {
+	r := &Result{name: b.Dir}
 	if wd, err := os.Getwd(); err == nil {
 		if relative, err := filepath.Rel(wd, b.Dir); err == nil {
 			r.name = relative
@@ -61,21 +57,22 @@ func (b binary) run() (r result) {
 	}
 	log, err := os.Create(b.Path + ".log")
 	if err != nil {
-		r.err = err
+		r.Err = err
 		return r
 	}
 	defer log.Close()
 	command := exec.Command(b.Path, append([]string{"-test.v=test2json"}, b.Args...)...)
 	command.Dir, command.Stdout, command.Stderr = b.Dir, log, log
+	command.Env = append(command.Environ(), b.Environ...)
 	began := time.Now()
-	r.err = command.Run()
+	r.Err = command.Run()
 	r.took = time.Since(began)
-	r.err = errors.Join(r.err, r.readLog(log.Name()))
+	r.Err = errors.Join(r.Err, r.readLog(log.Name()))
 	return r
 }
 
 // readLog divides the output of a test binary among its tests.
-func (r *result) readLog(path string) error {
+func (r *Result) readLog(path string) error {
 	log, err := os.Open(path)
 	if err != nil {
 		return err
