@@ -26,4 +26,5 @@ var _ = []bool{
 		runBy("tests.TestHAProxyClosesSessionsOfVanishedNode", "```haproxy")),
 	account("operate/upgrade-in-place.md", runBy("tests/machines.TestManual", "SIGUSR2")),
 	account("develop/releasing.md", runBy("tests/install.TestReproducible", "go run")),
+	account("develop/testing.md", runBy("tests/previous.TestPreviousRelease", "./tests/previous")),
 }
