@@ -16,10 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/actors"
-	"hawser/cluster/peer"
 	"hawser/edge/transport/tlsrecord"
-	handoverv1 "hawser/proto/support/handover/v1"
 )
 
 const gcmSuite = tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256
