@@ -18,6 +18,7 @@ import (
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
@@ -95,7 +96,7 @@ func joinPhantom(c *harness.Cluster) {
 	weight, at := uint32(100), testkit.RefusingAddress(t)
 	_, err := c.Admin().Join(testkit.Context(t), api.Join{
 		Node: api.JoinNode{ID: phantom, Incarnation: 1, PublicURL: "ws://" + at,
-			PeerAddr: at, AdminURL: "http://" + at, Weight: &weight, CommandSet: 4},
+			PeerAddr: at, AdminURL: "http://" + at, Weight: &weight, CommandSet: ring.CommandSet},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/admintest"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
 	"hawser/tests/testkit"
 )
 
@@ -129,7 +130,7 @@ func TestCalls(t *testing.T) {
 		Token: created.Secret,
 		Voter: true,
 		Node: api.JoinNode{ID: "n4", Incarnation: 1, PublicURL: "ws://n4.invalid:1",
-			PeerAddr: "n4.invalid:2", AdminURL: "http://n4.invalid:3", CommandSet: 4},
+			PeerAddr: "n4.invalid:2", AdminURL: "http://n4.invalid:3", CommandSet: ring.CommandSet},
 	}))
 	done(c.PromoteRaftServer(ctx, api.RaftMember{ID: "n4"}))
 	done(c.DemoteRaftServer(ctx, api.RaftMember{ID: "n4"}))
