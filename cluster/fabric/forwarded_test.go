@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
 	"hawser/tests/testkit"
@@ -102,6 +104,35 @@ func TestForwardedStrayArrives(t *testing.T) {
 	if got := natstest.Take(t, "the publication", received(a)); got.name != "news" {
 		t.Errorf("got %+v, want the publication on news", got)
 	}
+}
+
+// TestRepublishedExpectationsAreDropped republishes messages whose producer has set conditions for its own stream.
+func TestRepublishedExpectationsAreDropped(t *testing.T) {
+	t.Parallel()
+	cfg := storedConfig(t)
+	cfg.Classes = history.Classes{historyClass("h.>")}
+	f := openFabric(t, cfg, newHearer())
+	eventuallyStored(t, f)
+	api, err := jetstream.New(natstest.Connect(t, f.URL()))
+	if err == nil {
+		_, err = api.CreateStream(testkit.Context(t), jetstream.StreamConfig{
+			Name:      "ORDERS",
+			Subjects:  []string{"orders"},
+			MaxBytes:  1 << 20,
+			RePublish: &jetstream.RePublish{Source: "orders", Destination: "hw.fire.acme.h.orders"},
+		})
+	}
+	const count = 3
+	for n := uint64(0); n < count && err == nil; n++ {
+		_, err = api.Publish(testkit.Context(t), "orders", nil,
+			jetstream.WithExpectStream("ORDERS"), jetstream.WithExpectLastSequencePerSubject(n))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the channel has stored the messages", func() bool {
+		return natstest.StreamOf(t, api.Conn(), cfg.Classes[0].StreamName("hw")).CachedInfo().State.Msgs == count
+	})
 }
 
 // TestAnyReplySubjectIsNumbered uses a reply subject that is not an inbox. The message must outlast a pause,

@@ -3,6 +3,7 @@ package entry
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
 )
@@ -128,6 +130,10 @@ func (r *Router) forward(m *nats.Msg) {
 	isCopy := m.Header.Get(headerForwarded) == forwardedCopy && strings.HasPrefix(m.Subject, r.subjects.Pub)
 	if isCopy || r.cfg.Live.PassToRegions(m) {
 		return
+	}
+	if isRepublished := m.Reply == "" && m.Header.Get(streams.HeaderStream) != ""; isRepublished {
+		// The backend's stream has met these conditions. The channel's stream would reject them without a response.
+		maps.DeleteFunc(m.Header, func(name string, _ []string) bool { return isExpectation(name) })
 	}
 	kind, tenant, channel := r.subjects.Parse(m.Subject)
 	if kind != bus.KindFire && kind != bus.KindPub {

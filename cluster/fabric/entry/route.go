@@ -312,9 +312,12 @@ func (r *Router) respond(p publication, response string) {
 // state.
 func expectsStream(h nats.Header) bool {
 	for name := range h {
-		if strings.HasPrefix(name, "Nats-Expected-") {
+		if isExpectation(name) {
 			return true
 		}
 	}
 	return false
 }
+
+// isExpectation reports whether a header states a condition for the stream that stores its message.
+func isExpectation(header string) bool { return strings.HasPrefix(header, "Nats-Expected-") }
