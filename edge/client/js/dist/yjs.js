@@ -454,10 +454,11 @@ async function unlessTooLarge(write) {
 async function initDocument(app, channel, content) {
   let pieces;
   try {
-    Y2.decodeUpdate(content);
+    const looksEmpty = Y2.decodeUpdate(content).structs.length === 0 && content.length > 2;
+    if (looksEmpty && Y2.decodeUpdateV2(content).structs.length > 0) throw new Error("the update has version 2");
     if (fitsInChannel(content, false)) pieces = divide(content, DEFAULT_PART_BYTES);
   } catch (cause) {
-    throw new HawserError2("usage", 400, "initDocument: the content must be a Yjs update, such as the result of Y.encodeStateAsUpdate", false, { cause });
+    throw new HawserError2("usage", 400, "initDocument: the content must be a Yjs update of version 1, such as the result of Y.encodeStateAsUpdate", false, { cause });
   }
   if (readUpdates((await app.state(channel)).entries).length > 0) return false;
   const once = [{ op: "check", key: INITIALIZED_KEY, version: 0 }, { op: "set", key: INITIALIZED_KEY, data: true }];

@@ -146,11 +146,13 @@ export interface DocumentStore {
 export async function initDocument(app: DocumentStore, channel: string, content: Uint8Array): Promise<boolean> {
   let pieces: Uint8Array[] | undefined;
   try {
-    Y.decodeUpdate(content);
+    // Version 1 reads an update of version 2 as an empty document, whose own encoding has two bytes.
+    const looksEmpty = Y.decodeUpdate(content).structs.length === 0 && content.length > 2;
+    if (looksEmpty && Y.decodeUpdateV2(content).structs.length > 0) throw new Error("the update has version 2");
     // Unlike one large record, small records can be upgraded when the channel is full.
     if (fitsInChannel(content, false)) pieces = divide(content, DEFAULT_PART_BYTES);
   } catch (cause) {
-    throw new HawserError("usage", 400, "initDocument: the content must be a Yjs update, such as the result of Y.encodeStateAsUpdate", false, { cause });
+    throw new HawserError("usage", 400, "initDocument: the content must be a Yjs update of version 1, such as the result of Y.encodeStateAsUpdate", false, { cause });
   }
   if (readUpdates((await app.state(channel)).entries).length > 0) return false;
   // The record cannot serve as the condition, because a compaction may replace it at any time.

@@ -223,6 +223,7 @@ test("a document gets its first content once, also from a saved copy", needsNode
   await author.saved();
   assert.equal(await initDocument(app, typed, textUpdate("Hello")), false);
   await assert.rejects(initDocument(app, newChannel(), "Hello" as never), { code: 400 });
+  await assert.rejects(initDocument(app, newChannel(), Y.convertUpdateFormatV1ToV2(textUpdate("Hello"))), { code: 400, message: /version 1/ });
   for (const length of [900_000, 1_700_000]) {
     await assert.rejects(initDocument(app, newChannel(), textUpdate("x".repeat(length))), { code: 413, message: /remove some content/ });
   }
