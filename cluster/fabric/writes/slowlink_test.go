@@ -46,6 +46,10 @@ func (p *slowPath) send(o bus.Outgoing, done func([]byte, error)) {
 	time.AfterFunc(wait+p.latency, func() { done(nil, nil) })
 }
 
+func (p *slowPath) findLeader(_ destination, found func(string)) {
+	time.AfterFunc(p.carry(0), func() { found(firstLeader) })
+}
+
 func (p *slowPath) countFailure(_ []byte, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,7 +78,7 @@ func TestSlowWritesAreNotRepeated(t *testing.T) {
 			p := c.path
 			r := newRepeater(repeaterConfig{
 				Send:       p.send,
-				FindLeader: func(_ destination, found func(string)) { time.AfterFunc(p.carry(0), func() { found(firstLeader) }) },
+				FindLeader: p.findLeader,
 				Dials:      func() uint64 { return 1 },
 				IsPending:  func([]byte) bool { return false },
 				MaxWrites:  1000,
