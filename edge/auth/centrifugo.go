@@ -307,7 +307,7 @@ const earliestMilliseconds = 1262304000e3
 
 // ToUnixSeconds converts a Unix time in seconds, milliseconds, microseconds or nanoseconds to seconds.
 // It selects the largest unit in which the time precedes the year 10000, which is the right one for all
-// times since 2010. Centrifugo reads every time as seconds, so an expiry in a smaller unit never arrives.
+// times since 2010. Centrifugo reads all timestamps as seconds, so it never expires a token with a smaller unit.
 func ToUnixSeconds(value float64) float64 {
 	if value < earliestMilliseconds {
 		return min(value, maxNumeric)

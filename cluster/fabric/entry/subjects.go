@@ -60,7 +60,7 @@ func (r *Router) straySubjectsOf(classes history.Classes) (subjects []string) {
 		case mixed && !exact && embedded: // no mapping can separate the strays from regular traffic
 			subjects = append(subjects, pub, fire)
 		case mixed, embedded && shadowsHistory(classes, i):
-			// A subscription would receive the regular traffic too, so these strays are left to the mappings.
+			// A subscription would also receive the regular traffic, so only the server's mappings forward these strays.
 		case class.IsHistory():
 			subjects = append(subjects, fire)
 		default:

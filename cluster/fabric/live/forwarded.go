@@ -9,7 +9,8 @@ import (
 // A backend can receive a message and publish it on another subject, with the same reply subject and headers. What
 // a node added to the first message is wrong for the second one, and would make the nodes drop it.
 
-// RemoveStamp removes what a node has added to a message that a backend has published on this node's server.
+// RemoveStamp removes the stamp and the nodes' internal headers from a backend's message. It is called for each
+// message that a backend publishes on this node's server.
 func (d *Delivery) RemoveStamp(m *nats.Msg) {
 	if d.sender == nil {
 		return // on a standalone server, the stamp is that of a node that uses the server as external NATS
@@ -32,5 +33,5 @@ func (d *Delivery) RemoveForeignStamp(m *nats.Msg) bool {
 	return isForeign
 }
 
-// IsRequest reports whether the nodes may respond to m.
+// IsRequest reports whether m expects a response, which is the case if its publisher's reply subject is an inbox.
 func (d *Delivery) IsRequest(m *nats.Msg) bool { return bus.IsInbox(d.stamps.ReplyOf(m.Reply)) }

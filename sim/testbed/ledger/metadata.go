@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// Metadata is what a publication carries beside its data.
+// Metadata holds the event name and the tags of a publication.
 type Metadata struct {
 	Event string            `json:"event,omitempty"`
 	Tags  map[string]string `json:"tags,omitempty"`

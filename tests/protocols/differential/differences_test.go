@@ -275,7 +275,7 @@ var differences = []accepted{
 	},
 	{
 		behavior: "A time in milliseconds, microseconds or nanoseconds is read in that unit, in tokens and in the " +
-			"`expire_at` of proxies and the API. Centrifugo reads it as seconds, so it never arrives.",
+			"`expire_at` of proxies and the API. Centrifugo reads it as seconds, so the login never expires.",
 		reason: "An expired login must be refused, however its time is written.",
 	},
 	{
