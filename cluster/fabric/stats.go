@@ -151,6 +151,8 @@ type Stats struct {
 	StreamReads uint64 `metric:"hawser_fabric_stream_reads_total"`
 	// Number of read requests to JetStream streams that failed or returned an incomplete response.
 	StreamReadErrors uint64 `metric:"hawser_fabric_stream_read_errors_total"`
+	// Number of read requests to JetStream streams that NATS answered after 500 ms or more, even if they had timed out.
+	SlowStreamReads uint64 `metric:"hawser_fabric_stream_reads_slow_total"`
 	// Number of publications waiting for an acknowledgment from JetStream.
 	AcksPending int `metric:"hawser_fabric_acks_pending"`
 	// Number of times that this node sent a publication to its stream again because the acknowledgment was missing.
@@ -262,6 +264,7 @@ func (f *Fabric) addHistoryStats(s *Stats) {
 	s.FetchesUnproven, s.FetchesPending = counters.Unproven.Load(), int(h.Pending.Load())
 	s.HistoryPages, s.HistoryIndex = h.Pages.Load(), h.IndexStats()
 	s.StreamReads, s.StreamReadErrors = h.Reader.Gets.Load(), h.Reader.Failures.Load()
+	s.SlowStreamReads = h.Reader.SlowReads()
 	s.HistoryChannelsRefused, s.Purges = written.ChannelsRefused, written.Purges
 	s.AcksPending, s.AckTimeouts, s.WritesRepeated = written.Pending, written.Timeouts, written.Repeated
 	s.PublishQueueFull += written.Refused

@@ -46,6 +46,7 @@ type Reader struct {
 	hasStalledRoute func() bool // see Node.HasStalledRoute; may be nil
 
 	Gets, Failures atomic.Uint64
+	slow           slowReads
 
 	// Owned by readLoop.
 	next           uint64
@@ -85,7 +86,7 @@ type get struct {
 	request    streams.Query
 	subject    string // replaces the stream's subject for direct gets, unless it is empty
 	plain      []byte // replaces the request, unless it is nil; the response is then a single message
-	due        time.Time
+	sent, due  time.Time
 	ended      bool
 	copies     []uint64 // the IDs of earlier requests that may still be answered; see hedge
 	isAnswered bool     // a response to the request with the ID id has begun
@@ -285,7 +286,7 @@ func (r *Reader) startGet(g *get, now time.Time) {
 		return
 	}
 	r.next++
-	g.id, g.due = r.next, now.Add(streams.ReadTimeout)
+	g.id, g.sent, g.due = r.next, now, now.Add(streams.ReadTimeout)
 	r.inFlight[g.id] = g
 	r.started = append(r.started, g)
 	if err := r.request(g); err != nil {
@@ -313,6 +314,7 @@ func (r *Reader) handleReply(m *nats.Msg) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(m.Subject, r.inbox), 36, 64)
 	g := r.inFlight[id]
 	if err != nil || g == nil {
+		r.slow.recordLate(id)
 		return // the request has already timed out
 	}
 	if !g.isAnswered {
@@ -335,6 +337,7 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 	r.dropCopies(g)
 	delete(r.inFlight, g.id)
 	g.reply = streams.ResponseBuilder{}
+	r.slow.recordEnd(g.id, r.Now().Sub(g.sent), a.Err)
 	lacksIndex := g.subject != "" && a.Err == status.ErrNoStream // the index is created on demand
 	if a.Err != nil && !lacksIndex {
 		r.Failures.Add(1)
