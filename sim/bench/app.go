@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type appOptions struct {
 	publishRate float64
 	roomRate    float64
 	profiles    string // directory; if empty, the nodes are not profiled
+	fill        fillOptions
 
 	centrifugo, redis string // paths of the programs; if empty, Centrifugo is not measured
 }
@@ -66,13 +68,14 @@ func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f.StringVar(&o.redis, "redis", "", "path of the redis-server binary for --centrifugo")
 	f.StringVar(&o.profiles, "cpu-profiles", "",
 		"write CPU profiles of the hawser nodes to this `directory`; profiling adds to their CPU time")
+	o.fill.addFlags(cmd)
 	return cmd
 }
 
 // validate returns an error for the first invalid flag.
 func (o appOptions) validate() error {
 	o.options.conns, o.options.duration = o.conns, o.duration
-	if err := o.options.validate(); err != nil {
+	if err := cmp.Or(o.options.validate(), o.fill.validate()); err != nil {
 		return err
 	}
 	err := checkRanges(
@@ -122,6 +125,7 @@ func runApp(ctx context.Context, out, progress io.Writer, o appOptions, launch s
 	report.addNote(
 		"hawser: the killed node leads the stream of the personal channels, which has three replicas on disk",
 	)
+	report.addNote(o.fill.describeLimit())
 	hawser := &appRun{name: "hawser", options: o, launch: launch, progress: progress, report: report}
 	err := hawser.run(ctx, hawser.startHawser)
 	if err == nil && o.centrifugo != "" {

@@ -31,11 +31,13 @@ type appRun struct {
 	report   *Report
 
 	// Set by the function that starts the servers.
-	cluster *testbed.Cluster
-	redis   *testbed.Node // nil for hawser
-	plan    populationPlan
-	victim  func() (*testbed.Node, error) // chooses the node to kill
+	cluster        *testbed.Cluster
+	redis          *testbed.Node // nil for hawser
+	plan           populationPlan
+	victim         func() (*testbed.Node, error) // chooses the node to kill
+	measureHistory func() (bytes float64, err error)
 
+	filling    *filling // nil without --fill
 	population *population
 	empty      server.Usage // of all servers, before the first client connects
 }
@@ -54,15 +56,22 @@ func (a *appRun) run(ctx context.Context, start func(context.Context) error) err
 		RoomRate:    o.roomRate,
 		App:         &appPlan{PayloadBytes: o.payload},
 	}
+	if o.fill.size > 0 {
+		a.filling = newFilling(o.fill.size, o.payload, a.plan.historyChannels())
+	}
 	for _, phase := range []struct {
 		name string
 		run  func(context.Context, *Run) error
 	}{
 		{"start", func(ctx context.Context, _ *Run) error { return start(ctx) }},
+		{"fill", a.fill},
 		{"connect", a.connect},
 		{"steady", a.steady},
 		{"crash", a.crash},
 	} {
+		if phase.name == "fill" && a.filling == nil {
+			continue
+		}
 		fmt.Fprintf(a.progress, "app: %s: %v: %s\n", a.name, time.Since(began).Round(time.Second), phase.name)
 		r := Run{Target: a.name, Scenario: "app " + phase.name, Conns: o.conns}
 		if err := phase.run(ctx, &r); err != nil {
@@ -86,6 +95,13 @@ func (a *appRun) close() {
 	if a.population != nil {
 		a.population.close()
 	}
+}
+
+// fill stores the history of --fill.
+func (a *appRun) fill(ctx context.Context, r *Run) error {
+	a.report.addNote("with --fill, the memory per connection is unreliable, " +
+		"because the servers also cache and release stored history")
+	return a.filling.run(ctx, a.plan, r, a.measureHistory)
 }
 
 // connect measures the CPU time until every client has subscribed and has the member list of its room.

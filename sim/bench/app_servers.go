@@ -1,16 +1,20 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
+	"time"
 
 	"hawser/edge/node/config"
 	"hawser/proto/support/ticks"
@@ -18,14 +22,20 @@ import (
 	"hawser/sim/testbed"
 )
 
-// appRules are hawser's channel rules. The last one is that of "hawser cluster init", and its stream is historyStream.
-const appRules = "[{pattern: 'room:*', subscribe: token, presence: true}, " +
-	"{pattern: '>', subscribe: token, publish: token, publish_to: channel, class: history}]"
+// roomRule is hawser's channel rule for the rooms. It precedes historyRule.
+const roomRule = "{pattern: 'room:*', subscribe: token, presence: true}"
 
 // startHawser forms a cluster as an operator does.
 func (a *appRun) startHawser(ctx context.Context) error {
-	settings := testbed.Settings{"channels": appRules, "admin.pprof": a.options.profiles != ""}
-	certificate, err := a.newCluster(testbed.Config{Name: "node", Launch: a.launch, Settings: settings})
+	settings := testbed.Settings{
+		"channels":    fmt.Sprintf("[%s, {%s}]", roomRule, historyRule),
+		"admin.pprof": a.options.profiles != "",
+	}
+	if a.filling != nil {
+		a.filling.raiseLimits(settings, roomRule)
+	}
+	launch := withEnvironment(a.launch, a.options.fill.coreEnvironment()...)
+	certificate, err := a.newCluster(testbed.Config{Name: "node", Launch: launch, Settings: settings})
 	if err != nil {
 		return err
 	}
@@ -43,6 +53,7 @@ func (a *appRun) startHawser(ctx context.Context) error {
 	}
 	a.plan.ConfigDir = a.cluster.Nodes()[0].Dir
 	a.victim = func() (*testbed.Node, error) { return streamLeader(ctx, a.cluster) }
+	a.measureHistory = func() (float64, error) { return measureStreams(ctx, a.cluster) }
 	if err := a.cluster.AwaitHealthy(ctx); err != nil {
 		return err
 	}
@@ -110,6 +121,7 @@ func (a *appRun) startCentrifugo(ctx context.Context) error {
 	}
 	a.plan.ConfigDir, a.plan.CentrifugoShare, a.plan.App.IsCentrifugo = dir, 1, true
 	a.victim = func() (*testbed.Node, error) { return a.cluster.Nodes()[0], nil } // the nodes have no roles
+	a.measureHistory = func() (float64, error) { return measureRedis(ctx, redis) }
 	return a.cluster.Start(ctx, a.cluster.Nodes()...)
 }
 
@@ -180,4 +192,23 @@ func (a *appRun) meters() (all server.Meters) {
 		}
 	}
 	return all
+}
+
+// measureRedis returns the bytes that a Redis server has allocated.
+func measureRedis(ctx context.Context, address string) (float64, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return 0, fmt.Errorf("measure Redis: %w", err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(socketTimeout)) // fails only if the write does too
+	_, writeErr := io.WriteString(conn, "INFO memory\r\nQUIT\r\n")
+	response, readErr := io.ReadAll(conn)
+	_, value, _ := strings.Cut(string(response), "\nused_memory:")
+	value, _, _ = strings.Cut(value, "\r")
+	used, parseErr := strconv.ParseFloat(value, 64)
+	if err := cmp.Or(writeErr, readErr, parseErr); err != nil {
+		return 0, fmt.Errorf("measure Redis: %w", err)
+	}
+	return used, nil
 }

@@ -18,6 +18,7 @@ func TestAppRefusals(t *testing.T) {
 		"--duration":    {"--duration", "0s"},
 		"--after-crash": {"--after-crash", "0s"},
 		"--protocol":    {"--protocol", "json"},
+		"--core-memory": {"--core-memory", "512"},
 		"used together": {"--centrifugo", "centrifugo"},
 	}
 	if runtime.GOOS == "linux" {

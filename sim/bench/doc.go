@@ -88,6 +88,7 @@
 //   - A population has two publishLoop goroutines and one goroutine for each unconfirmed
 //     publication. population.close waits for them. A timer repeats a failed request for a member
 //     list, and does nothing if the connection has ended.
+//   - filling.publish and the methods of readMeter wait for the goroutines that they start.
 //   - A bare server's goroutines end with its process. A crowd client reads commands on its
 //     main goroutine and exits at the end of its input.
 //

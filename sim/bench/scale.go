@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,7 @@ type scaleOptions struct {
 	phases       []string
 	nodeSettings []string
 	log          string
+	fill         fillOptions
 
 	centrifugoShare float64
 }
@@ -66,6 +68,7 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 		Example: "  hawser bench scale\n" +
 			"  hawser bench scale --nodes 32 --conns 320000\n" +
 			"  hawser bench scale --nodes 32 --conns 320000 --centrifugo-share 0.3334\n" +
+			"  hawser bench scale --nodes 8 --conns 3000 --channels 99 --fill 2GiB --core-memory 1GiB\n" +
 			"  hawser bench scale --nodes 32 --conns 12700 --channels 99",
 		Args: cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
@@ -92,12 +95,13 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 		"phases to run in addition to connecting and steady traffic; the order of the list is ignored")
 	f.StringArrayVar(&o.nodeSettings, "set", nil, "setting for every node, in the form `KEY=VALUE` (repeatable)")
 	f.StringVar(&o.log, "log", "", "write the output of all nodes to this `file`")
+	o.fill.addFlags(cmd)
 	return cmd
 }
 
 // validate returns an error for the first invalid flag.
 func (o scaleOptions) validate() error {
-	if err := o.options.validate(); err != nil {
+	if err := cmp.Or(o.options.validate(), o.fill.validate()); err != nil {
 		return err
 	}
 	err := checkRanges(
@@ -194,6 +198,8 @@ func runScale(ctx context.Context, out, progress io.Writer, o scaleOptions, laun
 		report:  newReport(o.options),
 	}
 	s.report.Payload = 0 // the ledger chooses the payloads
+	s.report.addNote(o.fill.describeLimit())
+	s.filling = s.planFilling()
 	defer s.close()
 	err := s.run(ctx)
 	if len(s.report.Runs) == 0 {

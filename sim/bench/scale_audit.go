@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -69,7 +68,7 @@ func (a *audit) beginSubscriptions(p *peer) []*clientv1.Subscribe {
 		{Channel: a.room.Feed().Name, Presence: a.population.plan.App != nil},
 	}
 	for i := range a.population.plan.Channels {
-		all = append(all, &clientv1.Subscribe{Channel: p.channel + "." + strconv.Itoa(i)})
+		all = append(all, &clientv1.Subscribe{Channel: idleChannel(p.channel, i)})
 	}
 	return all
 }

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -58,6 +59,9 @@ func (s *scaleRun) form(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if s.options.fill.coreMemory > 0 && !slices.Equal(cores, s.cluster.Nodes()[:ring.DefaultCoreSize]) {
+		return errors.New("--core-memory limits the first three nodes, but the cluster has chosen other core nodes")
+	}
 	var r Run
 	r.add("form_seconds", took.Seconds())
 	r.add("core_nodes_count", float64(len(cores)))
@@ -93,6 +97,9 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	}
 	if s.options.centrifugoShare > 0 {
 		cfg.Settings["centrifugo.tenant"] = scaleTenant
+	}
+	if s.filling != nil {
+		s.filling.raiseLimits(cfg.Settings, scaleRules)
 	}
 	for _, entry := range s.options.nodeSettings {
 		key, value, _ := strings.Cut(entry, "=")
@@ -159,8 +166,11 @@ func (o scaleOptions) schedule(start func() error) error {
 // startNode starts a node and waits until it is ready. On a crowded machine, the nodes after the first three
 // get one thread and a lower priority. An equal share would starve the core nodes, which work for all others.
 func (s *scaleRun) startNode(ctx context.Context, n *testbed.Node) error {
-	yields := s.options.isCrowded() && slices.Index(s.cluster.Nodes(), n) >= ring.DefaultCoreSize
-	if yields {
+	isCore := slices.Index(s.cluster.Nodes(), n) < ring.DefaultCoreSize
+	yields := s.options.isCrowded() && !isCore
+	if isCore {
+		n.Launch = withEnvironment(s.launch, s.options.fill.coreEnvironment()...)
+	} else if yields {
 		n.Launch = withEnvironment(s.launch, "GOMAXPROCS=1")
 	}
 	err := s.options.schedule(n.Start)

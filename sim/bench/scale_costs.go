@@ -21,6 +21,8 @@ const (
 	costFireChannels = 20 // per client
 	costHistories    = 5  // per client
 	costMessages     = 10 // per client, in batches of apiBatch
+
+	filledCostPrefix = "cost.filled" // of the channels that --fill gives a message
 )
 
 // cpuUse is the CPU time of all nodes and of the core nodes at one moment.
@@ -49,17 +51,46 @@ func (s *scaleRun) runCosts(ctx context.Context) error {
 	return nil
 }
 
+// costPlan describes the clients of the phase "costs".
+func (s *scaleRun) costPlan() populationPlan {
+	plan := s.plan
+	plan.First = s.options.conns
+	plan.Clients = min(costClients, s.options.conns)
+	plan.Window = s.options.window
+	plan.SpareNodes = 0
+	return plan
+}
+
+// costOperation is an operation whose CPU time is measured.
+type costOperation struct {
+	name string
+	each int // operations per client
+	run  func(context.Context, int) error
+}
+
+// costOperations returns the operations in the order in which they run. The filled channels come last, because
+// freeing the blocks that they may load would add to the cost of the next operation.
+func (s *scaleRun) costOperations(p *population) []costOperation {
+	all := []costOperation{
+		{"subscribe", costFireChannels, p.subscriber("fire.cost")},
+		{"subscribe with history", costHistories, p.subscriber("cost")},
+		{"publish", costMessages, p.sender(publishCommand("fire.cost"))},
+		{"publish with history", costMessages, p.sender(publishCommand("cost"))},
+		{"direct message", costMessages, p.sender(directCommand)},
+	}
+	if s.filling != nil {
+		all = append(all, costOperation{"subscribe with stored history", costHistories, p.subscriber(filledCostPrefix)})
+	}
+	return all
+}
+
 // measureCosts measures the nodes' CPU time per operation, less the CPU time that they use while idle.
 func (s *scaleRun) measureCosts(ctx context.Context) error {
 	cores, _, err := s.roles(ctx)
 	if err != nil {
 		return err
 	}
-	plan := s.plan
-	plan.First = s.options.conns
-	plan.Clients = min(costClients, s.options.conns)
-	plan.Window = s.options.window
-	plan.SpareNodes = 0
+	plan := s.costPlan()
 	s.progress("measuring the cost of operations with %d clients", plan.Clients)
 	p, err := newPopulation(plan)
 	if err != nil {
@@ -76,17 +107,7 @@ func (s *scaleRun) measureCosts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, op := range []struct {
-		name string
-		each int // operations per client
-		run  func(context.Context, int) error
-	}{
-		{"subscribe", costFireChannels, p.subscriber("fire.cost")},
-		{"subscribe with history", costHistories, p.subscriber("cost")},
-		{"publish", costMessages, p.sender(publishCommand("fire.cost"))},
-		{"publish with history", costMessages, p.sender(publishCommand("cost"))},
-		{"direct message", costMessages, p.sender(directCommand)},
-	} {
+	for _, op := range s.costOperations(p) {
 		began := time.Now()
 		all, ofCores, err := s.measureCPU(ctx, cores, func() error {
 			if err := op.run(ctx, op.each); err != nil {
@@ -141,8 +162,8 @@ func (s *scaleRun) readCPU(ctx context.Context, cores []*testbed.Node) (use cpuU
 	return use, err
 }
 
-func costChannel(prefix string, client *roamer, number int) string {
-	return prefix + "." + client.channel + "." + strconv.Itoa(number)
+func costChannel(prefix, personal string, number int) string {
+	return prefix + "." + personal + "." + strconv.Itoa(number)
 }
 
 // subscriber returns an operation in which every client subscribes to new channels at once.
@@ -152,7 +173,7 @@ func (p *population) subscriber(prefix string) func(context.Context, int) error 
 		for _, client := range p.clients.all {
 			var b []byte
 			for i := range each {
-				s := &clientv1.Subscribe{Channel: costChannel(prefix, client, i)}
+				s := &clientv1.Subscribe{Channel: costChannel(prefix, client.channel, i)}
 				b = native{codec.Proto}.appendSubscribe(b, firstSubscribeID, s) // the responses are only counted
 			}
 			client.loop.mu.Lock()
@@ -187,7 +208,7 @@ func publishCommand(prefix string) func(*roamer) *appv1.BatchRequest_Command {
 	return func(client *roamer) *appv1.BatchRequest_Command {
 		request := &appv1.PublishRequest{
 			Tenant:  scaleTenant,
-			Channel: costChannel(prefix, client, 0),
+			Channel: costChannel(prefix, client.channel, 0),
 			Data:    []byte("1"),
 		}
 		return &appv1.BatchRequest_Command{Body: &appv1.BatchRequest_Command_Publish{Publish: request}}

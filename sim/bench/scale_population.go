@@ -61,6 +61,27 @@ func (p populationPlan) prefixes() (personal, room string) {
 	return "user.", "fire.room."
 }
 
+// personalChannel returns the personal channel of the client with the given index in the population.
+func (p populationPlan) personalChannel(i int) string {
+	prefix, _ := p.prefixes()
+	return prefix + strconv.Itoa(p.First+i)
+}
+
+// idleChannel returns one of the additional channels of a client.
+func idleChannel(personal string, number int) string { return personal + "." + strconv.Itoa(number) }
+
+// historyChannels returns the clients' channels with history, in the order in which they subscribe.
+func (p populationPlan) historyChannels() (all []string) {
+	for i := range p.Clients {
+		personal := p.personalChannel(i)
+		all = append(all, personal)
+		for number := range p.Channels {
+			all = append(all, idleChannel(personal, number))
+		}
+	}
+	return all
+}
+
 func (p populationPlan) rooms() int { return (p.Clients + p.RoomSize - 1) / p.RoomSize }
 
 // population is a group of clients with their publishers and their ledger. No room has members in
@@ -109,10 +130,7 @@ func newPopulation(plan populationPlan) (*population, error) {
 	if err != nil {
 		return nil, err
 	}
-	prefix, _ := plan.prefixes()
-	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, func(i int) string {
-		return prefix + strconv.Itoa(plan.First+i)
-	})
+	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, plan.personalChannel)
 	p.clients.spare.Store(int64(plan.SpareNodes))
 	p.clients.turns.Store(int64(plan.First))
 	p.clients.inSeries.Store(plan.InSeries)

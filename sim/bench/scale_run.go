@@ -30,6 +30,7 @@ type scaleRun struct {
 	launch  server.Launcher
 	began   time.Time
 	report  *Report
+	filling *filling // nil without --fill
 
 	mu     sync.Mutex // serializes the progress lines, which a child's output can cause
 	output io.Writer  // guarded by mu
@@ -38,6 +39,7 @@ type scaleRun struct {
 	cluster *testbed.Cluster
 	plan    populationPlan // the fields that all workers share
 	workers scaleWorkers
+	reads   readMeter
 	killed  string // the client address of the node that is down, or ""
 	broken  error  // describes the violated guarantees
 }
@@ -46,6 +48,9 @@ type scaleRun struct {
 func (s *scaleRun) run(ctx context.Context) error {
 	if err := s.form(ctx); err != nil {
 		return fmt.Errorf("form the cluster: %w", err)
+	}
+	if err := s.fill(ctx); err != nil {
+		return fmt.Errorf("fill the history: %w", err)
 	}
 	empty, err := s.measureNodes(ctx)
 	if err != nil {
@@ -104,6 +109,7 @@ func (s *scaleRun) record(scenario string, r Run) {
 // connect starts one worker after another, waits until all clients have subscribed, and measures the nodes' memory.
 func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
 	o := s.options
+	s.takeReads(ctx, "costs") // the earlier reads do not belong to this phase
 	s.progress("connecting %d clients", o.conns)
 	began := time.Now()
 	for _, plan := range s.workerPlans() {
@@ -124,6 +130,7 @@ func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
 	r.add("connections_per_second", float64(o.conns)/took.Seconds())
 	r.add("failed_attempts_count", float64(counts.Failed))
 	r.add("centrifugo_clients_count", float64(o.countCentrifugoClients()))
+	r.Values = append(r.Values, s.takeReads(ctx, "connect")...)
 	if counts.FirstError != "" {
 		s.progress("first connection error: %s", counts.FirstError)
 	}

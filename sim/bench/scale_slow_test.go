@@ -25,6 +25,9 @@ func TestScaleRefusals(t *testing.T) {
 		"KEY=VALUE":      {"--set", "edge.ping_interval"},
 		"--protocol":     {"--protocol", "json"},
 
+		"--fill 2TiB":           {"--fill", "2TiB"},
+		"must be a size":        {"--fill", "2GB"},
+		"--core-memory 512B":    {"--core-memory", "512"},
 		"--centrifugo-share 33": {"--centrifugo-share", "33"},
 		"--centrifugo-share -1": {"--centrifugo-share", "-1"},
 	} {

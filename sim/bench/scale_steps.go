@@ -102,7 +102,9 @@ func (s *scaleRun) upgrade(ctx context.Context) error {
 				"the upgrade uses --force, because the lack of CPU time lowers the nodes' health for minutes",
 			)
 		}
-		if err := s.cluster.Nodes()[0].Run(ctx, output, args...); err != nil {
+		nodes := s.cluster.Nodes()
+		err := s.reads.sampleDuring(ctx, nodes, func() error { return nodes[0].Run(ctx, output, args...) })
+		if err != nil {
 			return err
 		}
 		r.add("upgrade_seconds", time.Since(began).Seconds())
@@ -127,7 +129,7 @@ func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) erro
 	r := Run{Case: name}
 	r.addCounts(counts)
 	s.addCuts(&r, counts)
-	r.Values = append(r.Values, own.Values...)
+	r.Values = slices.Concat(r.Values, s.takeReads(ctx, name), own.Values)
 	s.record("traffic", r)
 	if counts.FirstError != "" {
 		s.progress("first connection error: %s", counts.FirstError)

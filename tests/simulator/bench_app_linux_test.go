@@ -38,7 +38,7 @@ func TestBenchAppOnCentrifugo(t *testing.T) {
 func checkBenchApp(t *testing.T, product string, flags ...string) {
 	t.Helper()
 	args := []string{"bench", "app", "--conns=60", "--room-size=10", "--publish-rate=50", "--room-rate=10",
-		"--duration=2s", "--after-crash=3s", "--output=json"}
+		"--duration=2s", "--after-crash=3s", "--fill=20MiB", "--core-memory=512MiB", "--output=json"}
 	command := exec.CommandContext(t.Context(), harness.HawserBinary(t), append(args, flags...)...)
 	defer testkit.CountNodes(t, 3)()
 	progress := testbed.NewTail(nil)
@@ -61,6 +61,7 @@ func checkBenchApp(t *testing.T, product string, flags ...string) {
 		}
 	}
 	for name, wantPositive := range map[string]bool{
+		"app fill/stored_megabytes":                 true,
 		"app connect/server_cpu_us_per_connection":  true,
 		"app connect/presence_events_count":         true,
 		"app steady/rss_megabytes":                  true,

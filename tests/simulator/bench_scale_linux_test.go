@@ -22,6 +22,8 @@ func TestBenchScale(t *testing.T) {
 		"--conns=60",
 		"--worker-conns=30",
 		"--channels=2",
+		"--fill=20MiB",
+		"--core-memory=512MiB",
 		"--room-size=10",
 		"--publish-rate=20",
 		"--duration=1s",
@@ -49,6 +51,7 @@ func TestBenchScale(t *testing.T) {
 	}
 	for _, name := range []string{
 		"/non_core_nodes_count",
+		"/stored_megabytes",
 		"/connections_per_second",
 		"core/heap_megabytes",
 		"spare/cluster_channels_count",
@@ -64,7 +67,14 @@ func TestBenchScale(t *testing.T) {
 			t.Errorf("%s is %v, want a positive value\n%s", name, values[name], progress)
 		}
 	}
-	if _, ok := values["direct message/cpu_us"]; !ok {
-		t.Errorf("the report lacks the cost of a direct message: %v", values)
+	for _, name := range []string{
+		"direct message/cpu_us",
+		"subscribe with stored history/cpu_us",
+		"kill core/history_lookups_count",
+		"kill core/failed_stream_reads_count",
+	} {
+		if _, ok := values[name]; !ok {
+			t.Errorf("the report lacks %s: %v", name, values)
+		}
 	}
 }

@@ -1,0 +1,47 @@
+package bench
+
+import (
+	"context"
+	"slices"
+)
+
+// scaleRules are the rules of "hawser cluster init" that precede historyRule.
+const scaleRules = "{pattern: 'fire.>', subscribe: token, publish: token, publish_to: channel}, " +
+	"{pattern: 'state:*', subscribe: token, publish: token, class: state}"
+
+// planFilling returns the history for all clients, including those of the phase "costs", or nil without --fill.
+func (s *scaleRun) planFilling() *filling {
+	o := s.options
+	if o.fill.size == 0 {
+		return nil
+	}
+	channels := populationPlan{Clients: o.conns, Channels: o.channels}.historyChannels()
+	if slices.Contains(o.phases, "costs") {
+		for _, personal := range s.costPlan().historyChannels() {
+			channels = append(channels, personal)
+			for i := range costHistories {
+				channels = append(channels, costChannel(filledCostPrefix, personal, i))
+			}
+		}
+	}
+	return newFilling(o.fill.size, o.payload, channels)
+}
+
+// fill stores the history of --fill.
+func (s *scaleRun) fill(ctx context.Context) error {
+	if s.filling == nil {
+		return nil
+	}
+	if err := awaitReplicas(ctx, s.cluster); err != nil {
+		return err
+	}
+	s.progress("storing %d MB of history for %d channels", s.filling.size()/1e6, len(s.filling.channels))
+	plan := s.plan
+	plan.APIs = plan.APIs[:minScaleNodes] // a non-core node would only add a hop
+	var r Run
+	if err := s.filling.run(ctx, plan, &r, func() (float64, error) { return measureStreams(ctx, s.cluster) }); err != nil {
+		return err
+	}
+	s.record("fill", r)
+	return nil
+}
