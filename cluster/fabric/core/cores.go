@@ -11,6 +11,7 @@ import (
 	natsgate "hawser/cluster/fabric/gate"
 	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/uplink"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -25,6 +26,11 @@ const (
 	maxCoreOutage = 10 * time.Second
 	// waitPerChannel makes a client with many channels wait longer before it switches, because that costs more.
 	waitPerChannel = 50 * time.Microsecond
+	// maxFailoverBackoff limits the additional wait after earlier failovers. Together with maxCoreOutage, it is less
+	// than the minute after which the node would move its sessions away.
+	maxFailoverBackoff = 40 * time.Second
+	// calmPeriod is how long a core node must work without interruption before earlier failovers no longer count.
+	calmPeriod = time.Minute
 	// moveTimeout limits one attempt to move all links, and handOffTimeout limits how long a core node
 	// waits for its clients to move.
 	moveTimeout, handOffTimeout = time.Minute, 30 * time.Second
@@ -203,6 +209,9 @@ type coreWatch struct {
 	returnAt  time.Time // when to move to that node
 	moveAt    time.Time // when to try again after a failed move
 	retryAt   time.Time // when to try again after a failed switch
+
+	calmSince    time.Time // since when the same core node has been accepting
+	oldFailovers uint64    // the failovers that a calmPeriod has followed
 }
 
 // coreLoop runs the coreWatch while this node is a client.
@@ -233,6 +242,11 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	}
 	if w.uplink.IsOn(current) && w.cfg.Ready() != nil {
 		w.better = "" // subscribing again would prolong an overload
+	}
+	if current != w.core || !core.Accepting {
+		w.calmSince = now
+	} else if now.Sub(w.calmSince) >= calmPeriod {
+		w.oldFailovers = w.uplink.Failovers.Load()
 	}
 	if current != w.core || core.Accepting {
 		w.core, w.failingAt = current, time.Time{}
@@ -276,19 +290,30 @@ func (w *coreWatch) move(ctx context.Context, target string) error {
 	return w.uplink.Move(ctx, target)
 }
 
-// leaveFailingCore switches to another core node if the failure lasts. An overloaded node can miss heartbeats,
-// and subscribing again would only add to the load, so the client waits longer while data still arrives.
-func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now time.Time) {
-	if w.failingAt.IsZero() {
-		w.failingAt = now
-	}
+// patience returns how long a client stays with a failing core node. An overloaded node can miss heartbeats,
+// and subscribing again would only add to the load, so the client waits longer while data still arrives. It also
+// backs off after a failover, whose subscriptions may be the cause of this failure.
+func (w *coreWatch) patience(isLinked bool, channels int64) time.Duration {
 	patience := maxCoreOutage
 	if isLinked { // the core node itself reports the failure
 		patience = w.cfg.Timeout / 3
 	} else if w.uplink.Silence() >= w.cfg.Timeout*2/3 {
 		patience = 0
 	}
-	patience = min(patience+time.Duration(w.cfg.Interests.Current())*waitPerChannel, maxCoreOutage)
+	cost := time.Duration(channels) * waitPerChannel
+	patience = min(patience+cost, maxCoreOutage)
+	if recent := int(w.uplink.Failovers.Load() - w.oldFailovers); recent > 0 {
+		patience += backoff.Policy{First: cost, Max: maxFailoverBackoff}.Delay(recent - 1)
+	}
+	return patience
+}
+
+// leaveFailingCore switches to another core node if the failure lasts.
+func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now time.Time) {
+	if w.failingAt.IsZero() {
+		w.failingAt = now
+	}
+	patience := w.patience(isLinked, w.cfg.Interests.Current())
 	if now.Sub(w.failingAt) < patience || now.Before(w.retryAt) || !w.endpoint.Control.IsConnected() {
 		return
 	}

@@ -41,18 +41,9 @@ func TestClientReturnsOnlyAfterItHasRecovered(t *testing.T) {
 			Ready:  func() error { return problem },
 			Logger: slog.New(slog.DiscardHandler),
 		},
-		uplink: uplink.New(uplink.Config{
-			Cores: func() []string { return []string{"b"} },
-			Dial: func(context.Context, string) (net.Conn, error) {
-				conn, _ := net.Pipe()
-				return conn, nil
-			},
-		}),
+		uplink: newUplinkOn(t, "b"),
 	}
 	m.cluster.Store(new(Cluster(twoCores{})))
-	if err := m.uplink.FailOver(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	w, now := &coreWatch{Manager: m, failing: log.New(conditions.Kind{Began: "failing"})}, time.Now()
 	coreAfter := func(d time.Duration) string {
 		for end := now.Add(d); now.Before(end); now = now.Add(coreCheck) {
@@ -71,4 +62,65 @@ func TestClientReturnsOnlyAfterItHasRecovered(t *testing.T) {
 	if core := coreAfter(2 * returnDelay); core != "a" {
 		t.Errorf("the node still uses %s", core)
 	}
+}
+
+// overloadedCores is a cluster whose core nodes do not accept clients.
+type overloadedCores struct{ twoCores }
+
+func (overloadedCores) State() *peers.State {
+	return &peers.State{Cores: map[string]peers.Core{"a": {}, "b": {}}}
+}
+
+// TestFailoversBackOff verifies that each failover lengthens the wait before the next one, until the core node
+// has worked without interruption for calmPeriod.
+func TestFailoversBackOff(t *testing.T) {
+	const channels = 40_000
+	m := &Manager{
+		endpoint: &bus.Endpoint{Node: "self", Control: new(bus.Link)}, // not connected, so only the test fails over
+		cfg: Config{
+			Interests: new(bus.InterestCount),
+			Ready:     func() error { return nil },
+			Timeout:   3 * time.Second,
+		},
+		uplink: newUplinkOn(t, "a"),
+	}
+	m.cluster.Store(new(Cluster(twoCores{})))
+	w, now := &coreWatch{Manager: m}, time.Now()
+	watch := func(cores Peers, d time.Duration) {
+		m.cfg.Peers = cores
+		for end := now.Add(d); now.Before(end); now = now.Add(coreCheck) {
+			w.check(t.Context(), now)
+		}
+	}
+	for failovers, seconds := range []time.Duration{3, 5, 7, 11, 19, 35, 43, 43} {
+		watch(overloadedCores{}, time.Second)
+		if got, want := w.patience(true, channels), seconds*time.Second; got != want {
+			t.Errorf("after %d failovers: got a wait of %v, want %v", failovers, got, want)
+		}
+		m.uplink.Failovers.Add(1)
+		watch(twoCores{}, calmPeriod/2)
+	}
+	if got := w.patience(true, 10); got > 2*time.Second {
+		t.Errorf("with few channels: got a wait of %v, want about 1s", got)
+	}
+	watch(twoCores{}, calmPeriod)
+	if got := w.patience(true, channels); got != 3*time.Second {
+		t.Errorf("after the overload: got a wait of %v, want 3s", got)
+	}
+}
+
+// newUplinkOn returns an uplink without connections that uses the given core node.
+func newUplinkOn(t *testing.T, core string) *uplink.Uplink {
+	t.Helper()
+	u := uplink.New(uplink.Config{
+		Cores: func() []string { return []string{core} },
+		Dial: func(context.Context, string) (net.Conn, error) {
+			conn, _ := net.Pipe()
+			return conn, nil
+		},
+	})
+	if err := u.FailOver(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return u
 }

@@ -23,6 +23,9 @@ const (
 	subsPerBarrier = 1000
 	// paceWait limits that wait, so that a core node that hangs cannot make a write time out.
 	paceWait = time.Second
+	// fullPaceWait replaces paceWait while the queue is full. It is about the CPU time that a core node needs for
+	// subsPerBarrier subscriptions, according to the phase "costs" of "hawser bench scale".
+	fullPaceWait = 12 * time.Millisecond
 )
 
 // A Conn is a client connection to NATS that can move between servers. It supports what nats.go
@@ -176,7 +179,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 			return 0, err
 		}
 		sent, c.unpaced = end, 0
-		_ = c.current.passWithin(context.Background(), paceWait) // if the leg has failed, so does the next write
+		_ = c.current.passWithin(context.Background(), c.paceLimit()) // if the leg has failed, so does the next write
 	}
 	if onlySubs { // after a reconnect, nats.go writes each subscription separately
 		c.current.writeSoon(data[sent:end])
@@ -185,6 +188,18 @@ func (c *Conn) Write(p []byte) (int, error) {
 	}
 	c.partial = slices.Clone(data[end:])
 	return len(p), nil
+}
+
+// paceLimit returns how long a batch of subscriptions waits for its barrier. While the queue is full, the answers
+// cannot arrive. Long waits would then make the server close the connection as a slow consumer, and nats.go would
+// start again with the first subscription.
+func (c *Conn) paceLimit() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.queue.Len() >= maxQueuedBytes {
+		return fullPaceWait
+	}
+	return paceWait
 }
 
 // record remembers what a new leg must repeat. The caller must hold writeMu. An UNSUB with a message

@@ -25,9 +25,26 @@ func (readyPeer) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 }
 
+// degradedNode returns a node that cannot deliver but is likely to recover, and whose peer is ready.
+func degradedNode() Deps {
+	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{{Id: "other", AdminUrl: "http://other.invalid"}}})
+	return Deps{
+		Self:                "self",
+		View:                func() *ring.View { return view },
+		Delivers:            func() bool { return false },
+		Recovers:            func() bool { return true },
+		IsOverloadShared:    func() bool { return false },
+		Conns:               func() []*actors.Conn { return nil },
+		Within:              func() time.Duration { return time.Second },
+		Web:                 &http.Client{Transport: readyPeer{}},
+		Log:                 slog.New(slog.DiscardHandler),
+		ReleaseApplications: func() (int, error) { return 0, nil },
+		RelayHomes:          func() []string { return nil },
+	}
+}
+
 // TestRecoveringNodeKeepsItsClients verifies when a node that cannot deliver starts to evacuate.
 func TestRecoveringNodeKeepsItsClients(t *testing.T) {
-	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{{Id: "other", AdminUrl: "http://other.invalid"}}})
 	for _, c := range []struct{ recoversFor, sharedFor, wantWait time.Duration }{
 		{0, 0, 0},
 		{20 * time.Second, 0, 20 * time.Second},
@@ -38,19 +55,10 @@ func TestRecoveringNodeKeepsItsClients(t *testing.T) {
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
 			began := time.Now()
-			e := New(Deps{
-				Self:                "self",
-				View:                func() *ring.View { return view },
-				Delivers:            func() bool { return false },
-				Recovers:            func() bool { return time.Since(began) < c.recoversFor },
-				IsOverloadShared:    func() bool { return time.Since(began) < c.sharedFor },
-				Conns:               func() []*actors.Conn { return nil },
-				Within:              func() time.Duration { return time.Second },
-				Web:                 &http.Client{Transport: readyPeer{}},
-				Log:                 slog.New(slog.DiscardHandler),
-				ReleaseApplications: func() (int, error) { return 0, nil },
-				RelayHomes:          func() []string { return nil },
-			})
+			deps := degradedNode()
+			deps.Recovers = func() bool { return time.Since(began) < c.recoversFor }
+			deps.IsOverloadShared = func() bool { return time.Since(began) < c.sharedFor }
+			e := New(deps)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*maxRecoveryWait)
 			var running sync.WaitGroup
 			running.Go(func() { e.Run(ctx) })
@@ -63,4 +71,34 @@ func TestRecoveringNodeKeepsItsClients(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRecoveryRenewsTheWait verifies that a brief recovery ends an evacuation, and that the node then keeps its
+// clients for the whole wait again. Overloaded nodes could otherwise pass clients back and forth within seconds.
+func TestRecoveryRenewsTheWait(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		const recoversAt = 2 * maxRecoveryWait
+		began, deps := time.Now(), degradedNode()
+		deps.Delivers = func() bool { return time.Since(began).Truncate(time.Second) == recoversAt }
+		e := New(deps)
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		running.Go(func() { e.Run(ctx) })
+		for _, c := range []struct {
+			at   time.Duration
+			want bool
+		}{
+			{recoversAt - time.Second, true},
+			{recoversAt + time.Second, false},
+			{recoversAt + recoveryWait, false},
+			{recoversAt + recoveryWait + 10*time.Second, true},
+		} {
+			ticks.Sleep(ctx, c.at-time.Since(began))
+			if got := e.Active(); got != c.want {
+				t.Errorf("after %v: Active() = %v, want %v", c.at, got, c.want)
+			}
+		}
+	})
 }
