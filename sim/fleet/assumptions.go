@@ -60,7 +60,7 @@ func (c Config) describeCore() string {
 	return text +
 		fmt.Sprintf(" and %v on each of the %d core nodes. If a core node crashes, "+
 			"the nodes that use it are degraded for at least %v, "+
-			"plus %v if its machine has failed, and they close the clients that cannot move.",
+			"plus %v if its machine has failed. Their clients stay connected.",
 			c.Costs.SubscribeOnCore, c.coreNodes(), c.Costs.CoreFailover, c.Costs.CoreTimeout)
 }
 

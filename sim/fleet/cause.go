@@ -23,7 +23,6 @@ const (
 	CannotMove
 	UpgradeClosed
 	UpgradeCrashed
-	CoreLost
 	numCauses
 )
 
@@ -73,7 +72,6 @@ var Causes = [numCauses]CauseInfo{
 	CannotMove:      {"cannot_move", Fabric, true, cause.Moved, "A drain closed a client that has no SDK or uses the Pusher or Centrifugo protocol."},
 	UpgradeClosed:   {"upgrade_closed", Fabric, true, cause.Shutdown, "An in-place upgrade could not carry the connection, and the client did not move."},
 	UpgradeCrashed:  {"upgrade_crashed", Fabric, true, cause.NodeLost, "The new binary crashed after it had taken over the node's sockets."},
-	CoreLost:        {"core_lost", Fabric, false, cause.MissedPublications, "The node's core node failed, and the client's protocol has no notice for missed publications."},
 }
 
 // String returns the cause's name.

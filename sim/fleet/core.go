@@ -23,7 +23,8 @@ func (f *fleet) queueSubscriptions(count int) (first, last time.Duration) {
 }
 
 // loseCore interrupts the non-core nodes that use the NATS server of node i, if it is a core node.
-// They notice the end of a process at once, and the loss of a machine after a timeout.
+// They notice the end of a process at once, and the loss of a machine after a timeout. Their clients
+// stay connected, because the nodes fetch the publications that they have missed.
 func (f *fleet) loseCore(i int, machine bool) {
 	cores := f.cfg.coreNodes()
 	if i >= cores || cores+i >= len(f.nodes) {
@@ -34,16 +35,9 @@ func (f *fleet) loseCore(i int, machine bool) {
 		unnoticed = f.cfg.Costs.CoreTimeout
 	}
 	f.events.schedule(f.now+unnoticed, func() {
-		s, clients := int16(noStorm), 0
+		clients := 0
 		for j := cores + i; j < len(f.nodes); j += cores {
 			clients += f.nodes[j].total
-			for kind, k := range f.cfg.Clients.Kinds {
-				closed := f.path.binomial(f.nodes[j].online[kind], k.CannotMove)
-				if closed > 0 && s == noStorm {
-					s = f.beginStorm(CoreLost, f.nodes[i].id)
-				}
-				f.dropConnections(j, uint8(kind), closed, CoreLost, s)
-			}
 		}
 		_, resubscribed := f.queueSubscriptions(clients)
 		f.ledger.degradedSeconds += float64(clients) * (unnoticed + max(f.cfg.Costs.CoreFailover, resubscribed)).Seconds()

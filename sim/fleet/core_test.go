@@ -6,7 +6,7 @@ import (
 )
 
 // TestCoreFailure verifies that the crash of a core node interrupts a third of the non-core nodes, and
-// closes only their clients that cannot move.
+// closes none of their clients.
 func TestCoreFailure(t *testing.T) {
 	for _, c := range []struct {
 		name            string
@@ -28,7 +28,7 @@ func TestCoreFailure(t *testing.T) {
 		if c.machine {
 			outage += cfg.Costs.CoreTimeout
 		}
-		near(t, c.name+": closed", float64(row(r.Causes, "core_lost").Closes), c.interrupted/4, 0.1)
+		near(t, c.name+": closed", float64(r.Groups[Fabric].Closes), float64(cfg.Conns/cfg.Nodes), 0.1)
 		near(t, c.name+": degraded hours", r.DegradedHours, c.interrupted*outage.Hours(), 0.1)
 	}
 }

@@ -45,8 +45,9 @@
 //   - Load balancers never route to a dead node. There are no partial partitions, and
 //     voters always agree.
 //   - The first nodes are the core nodes, and each serves a fixed share of the other nodes.
-//     Only their crashes affect those nodes. All clients that cannot move are then closed,
-//     although a real node closes only Pusher and Centrifugo clients.
+//     Only their crashes affect those nodes. Their clients stay connected, although a real node
+//     closes Pusher and Centrifugo clients if it cannot fetch what they have missed.
+//   - Overload, evacuation and reads of stored history are not modeled.
 //   - Leader elections are not modeled. In a real cluster, losing the leader delays an
 //     eviction by 0.9 to 1.8 s.
 //   - In a drain, a client that does not move is disconnected immediately instead of after
