@@ -64,7 +64,7 @@ func OpenProcess(args, environ []string) (*Process, error) {
 
 // deferGC makes garbage collections rare until the returned function is called. The heap of a new
 // process grows from nothing to its full size during the pause, which would take many collections.
-// GOMEMLIMIT still applies.
+// The runtime's memory limit still applies.
 func deferGC() (restore func()) {
 	const percent = 1000
 	before := debug.SetGCPercent(percent)

@@ -17,6 +17,7 @@ import (
 	"hawser/edge/node/config"
 	"hawser/edge/observe/host"
 	"hawser/edge/transport/handover"
+	"hawser/proto/support/memlimit"
 )
 
 // server is the subset of the node.Node methods that the commands use.
@@ -141,6 +142,9 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	}
 	if err := host.DisableCoreDumps(); err != nil {
 		s.log.Warn("cannot disable core dumps, so a crash may write keys to the disk", "err", err)
+	}
+	if limit := memlimit.Apply(os.DirFS("/"), s.process.Environ); limit != memlimit.None {
+		s.log.Debug("derived the Go memory limit from the cgroup", "bytes", limit)
 	}
 	n, err := s.open(s.cfg, s.log)
 	if err != nil {
