@@ -153,12 +153,9 @@ func decodeEachItem(
 	what, example string,
 	decodeOne func(*yaml.Node, reflect.Value) error,
 ) error {
-	if n.Kind == yaml.ScalarNode && n.Tag != "!!null" {
-		var document yaml.Node
-		if err := yaml.Unmarshal([]byte(n.Value), &document); err != nil || len(document.Content) == 0 {
-			return errors.New("expected a list such as " + example)
-		}
-		n = deref(document.Content[0])
+	n, ok := parseEmbedded(n)
+	if !ok {
+		return errors.New("expected a list such as " + example)
 	}
 	if n.Kind != yaml.SequenceNode {
 		return fmt.Errorf("expected a list of %ss, found %s", what, kindName(n))
@@ -173,6 +170,18 @@ func decodeEachItem(
 	}
 	v.Set(items)
 	return nil
+}
+
+// parseEmbedded parses the YAML in a string. It returns other nodes unchanged.
+func parseEmbedded(n *yaml.Node) (parsed *yaml.Node, ok bool) {
+	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" {
+		return n, true
+	}
+	var document yaml.Node
+	if err := yaml.Unmarshal([]byte(n.Value), &document); err != nil || len(document.Content) == 0 {
+		return n, false
+	}
+	return deref(document.Content[0]), true
 }
 
 func decodeRule(n *yaml.Node, rule *ChannelRule) error {
@@ -221,6 +230,9 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 		}
 		seen[name] = true
 		if err := decode(n.Content[i+1], v.Field(index)); err != nil {
+			if errors.Is(err, errNotDuration) && acceptsForever(v.Type().Field(index)) {
+				err = fmt.Errorf(`%w, or "forever"`, err)
+			}
 			return &lineError{n.Content[i].Line, fmt.Errorf("%s: %w", name, err)}
 		}
 	}

@@ -426,6 +426,9 @@ func (l *loader) apply(base Config, keys []Key) Config {
 			continue
 		}
 		l.findFiles(s, field)
+		if rules, ok := field.Interface().([]ChannelRule); ok {
+			l.warnOfZeroAge(s, rules)
+		}
 	}
 	return base
 }

@@ -81,3 +81,32 @@ func TestStateAgeForever(t *testing.T) {
 		}
 	}
 }
+
+func TestStateAgeMessages(t *testing.T) {
+	for options, want := range map[string]string{
+		"storage: memory":                     "",
+		"state_age: 720h":                     "",
+		"state_age: forever":                  "",
+		"state_age: 0":                        "channels[1].state_age 0: selects the default, so a channel is deleted after 30 days",
+		"state_age: 0s":                       "channels[1].state_age 0:",
+		"state_age: never":                    `or "forever"`,
+		"state_age: forever, storage: memory": "channels[1].state_age forever:",
+	} {
+		rules := "[{pattern: a, subscribe: allow}, {pattern: b, subscribe: allow, class: state, " + options + "}]"
+		for _, s := range []Sources{
+			{File: writeFile(t, "hawser.yml", "channels: "+rules)},
+			{Environ: []string{"HAWSER_CHANNELS=" + rules}},
+		} {
+			var messages []string
+			s.Base, s.Warn = good(), func(text string) { messages = append(messages, text) }
+			c, err := Load(s)
+			if err != nil {
+				messages = append(messages, err.Error())
+			}
+			got := strings.Join(append(messages, c.Warnings()...), "\n")
+			if !strings.Contains(got, want) || strings.Contains(got, "state_age") != (want != "") {
+				t.Errorf("%s: got %q, want %q", options, got, want)
+			}
+		}
+	}
+}

@@ -122,7 +122,7 @@ func (k *checker) checkTags(v reflect.Value, prefix string) {
 			k.checkEnum(path, value, strings.Split(words, ","))
 		}
 		if limits := field.Tag.Get("range"); limits != "" {
-			k.checkRange(path, value, limits, strings.HasSuffix(field.Tag.Get("accepts"), channelrule.ForeverText))
+			k.checkRange(path, value, limits, acceptsForever(field))
 		}
 	}
 }

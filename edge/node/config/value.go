@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,13 @@ type Secret = secret.Text
 
 const hidden = secret.Hidden
 
+var errNotDuration = errors.New("must be a duration with a unit, such as 250ms, 10s, 2m or 24h")
+
+// acceptsForever reports whether "forever" is a valid value of a field.
+func acceptsForever(field reflect.StructField) bool {
+	return strings.HasSuffix(field.Tag.Get("accepts"), channelrule.ForeverText)
+}
+
 func parseDuration(text string) (time.Duration, error) {
 	text = strings.TrimSpace(text)
 	if text == channelrule.ForeverText { // the range of every key but state_age excludes it
@@ -44,5 +52,5 @@ func parseDuration(text string) (time.Duration, error) {
 			return 0, fmt.Errorf("days are not supported as a unit; use %dh instead", days*24)
 		}
 	}
-	return 0, errors.New("must be a duration with a unit, such as 250ms, 10s, 2m or 24h")
+	return 0, errNotDuration
 }

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/peer"
 	"hawser/edge/protocols/module"
 	weborigin "hawser/proto/origin"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/textfile"
 )
 
@@ -197,6 +198,10 @@ func (c Config) conflictWarnings() []string {
 			add("channels[%d].history_age %s: shorter than auth.resume_window (%s), "+
 				"so missed publications can expire before a client resumes",
 				i, textfile.Duration(rule.HistoryAge), textfile.Duration(c.Auth.ResumeWindow))
+		}
+		if rule.StateAge == channelrule.Forever && rule.Storage == channelrule.InMemory {
+			add(`channels[%d].state_age forever: with "storage: memory", the channels are lost when all NATS servers `+
+				`that store them stop; use "storage: file" to keep them`, i)
 		}
 	}
 	if c.isSecurePage() && strings.HasPrefix(c.Cluster.PublicURL, "ws://") {
