@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestRulesByPrometheus validates the alert rules with promtool, if it is installed.
+// TestRulesByPrometheus validates and tests the alert rules with promtool, if it is installed.
 func TestRulesByPrometheus(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
@@ -18,8 +18,9 @@ func TestRulesByPrometheus(t *testing.T) {
 		}
 		stop("install Prometheus: %v", err)
 	}
-	if out, err := exec.CommandContext(t.Context(), promtool, "check", "rules", rulesFile).
-		CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+	for _, args := range [][]string{{"check", "rules", rulesFile}, {"test", "rules", "testdata/alerts.yml"}} {
+		if out, err := exec.CommandContext(t.Context(), promtool, args...).CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
 	}
 }

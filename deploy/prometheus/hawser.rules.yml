@@ -260,6 +260,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} more goroutines than expected; its log names the functions that started them"
           runbook: RUNBOOK.md#goroutines-pile-up
+      - alert: HawserMemory
+        expr: >-
+          hawser_node_memory_needed_bytes / (hawser_node_memory_limit_bytes > 0) > 0.85
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} needs {{ $value | humanizePercentage }} of its memory limit"
+          runbook: RUNBOOK.md#memory-is-low
       - alert: HawserRefuses
         expr: >-
           sum by (instance, reason) (rate(hawser_edge_refused_total{reason=~"full|accept_rate|per_ip"}[5m])) > 1

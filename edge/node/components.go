@@ -518,6 +518,7 @@ func (n *Node) openComponents(
 
 	if !env.IsSimulated {
 		list.Add("process", monitors.NewProcess(env, edge, nats, regions.Goroutines))
+		list.Add("streams", monitors.NewStreams(nats))
 	}
 	list.Add("diagnosis", monitors.NewDiagnosis(env, monitors.DiagnosisDeps{
 		Listeners:   listeners,

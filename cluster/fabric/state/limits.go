@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"sync/atomic"
 
 	"hawser/proto/support/fair"
@@ -16,6 +17,10 @@ const (
 // backendShare and clientShare are the parts of a limit up to which backends and clients can use
 // storage and memory. Clients therefore cannot use up what backends need.
 const backendShare, clientShare = 1, 0.75
+
+// nearlyFull is the Stream.StateUsage above which a stream is reported and surveyed. The alert
+// HawserStateStorage uses the same threshold.
+const nearlyFull = 0.7
 
 // Limits bounds the memory of a Store. One tenant can use half of each limit.
 type Limits struct {
@@ -96,14 +101,30 @@ func (s *Store) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n, workers, used := &s.count, 0, 0.0
-	for stream, g := range s.groups {
-		if workers += g.workers; stream.Name == stream.SharedName() { // a tenant at its limit is not a fault of the cluster
-			used = max(used, stream.StateUsage())
-		}
+	for _, g := range s.groups {
+		workers += g.workers
+	}
+	for _, stream := range s.cfg.History.StateStreams() { // a tenant at its limit is not a fault of the cluster
+		used = max(used, stream.StateUsage())
 	}
 	return Stats{Workers: workers, StorageUsed: used, Channels: len(s.channels), MemoryBytes: s.memory.Used(), WaitingBytes: s.waiting.Used(),
 		Updates: n.updates.Load(), Writes: n.writes.Load(), Conflicts: n.conflicts.Load(), Compactions: n.compactions.Load(),
 		Repeated: n.repeated.Load(), Forgotten: n.forgotten.Load(),
 		Loads: n.loads.Load(), Reclaimed: n.reclaimed.Load(), Failures: n.failures.Load(), Dropped: n.dropped.Load(),
 		RefusedMemory: n.refusedMemory.Load(), RefusedWaiting: n.refusedWaiting.Load(), RefusedStorage: n.refusedStorage.Load()}
+}
+
+// StorageProblems describes the rules whose storage is nearly full. It ignores the streams of tenants.
+// Only the leader node reports the rules, because all nodes share their storage.
+func (s *Store) StorageProblems() (all []string) {
+	if s == nil || !s.cfg.IsLeader() {
+		return nil
+	}
+	for _, stream := range s.cfg.History.StateStreams() {
+		if used := stream.StateUsage(); used > nearlyFull {
+			all = append(all, fmt.Sprintf("state rule %q has used %d%% of its storage, and clients cannot add data above %d%%; "+
+				"raise state_bytes or purge channels", stream.Class().Pattern, int(100*used), int(100*clientShare)))
+		}
+	}
+	return all
 }

@@ -53,6 +53,26 @@ func TestClientsLeaveStorageForBackends(t *testing.T) {
 	natstest.Eventually(t, "clients can write again", func() bool { _, err := a.try("ann", updateIn(0, set("b", "2"))); return err == nil })
 }
 
+func TestStorageIsReportedBeforeItIsFull(t *testing.T) {
+	skipIfRace(t)
+	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].StateBytes = 8 << 20 })
+	const size = 150 << 10 // large enough that each write causes a check of the stream
+	for i, used := 0, 0.0; used <= 0.7; i++ {
+		if got := a.StorageProblems(); got != nil {
+			t.Fatalf("got %q at a usage of %.2f", got, used)
+		}
+		a.expectCode(0, updateIn(i, set("a", filler(size))))
+		natstest.Eventually(t, "the write is counted", func() bool { return a.Stats().StorageUsed > used+0.01 })
+		used = a.Stats().StorageUsed
+	}
+	if got := a.StorageProblems(); len(got) != 1 || !strings.Contains(got[0], "raise state_bytes") {
+		t.Errorf("got %q, want one problem", got)
+	}
+	if _, err := a.try("ann", updateIn(1000, set("b", "1"))); err != nil {
+		t.Errorf("a client's update: %v", err)
+	}
+}
+
 func TestClientsLeaveMemoryForBackends(t *testing.T) {
 	a, _ := openPair(t, func(c *fabric.Config) { c.StateLimits.MemoryBytes = 256 << 10 })
 	ready := make(chan error, 1)

@@ -16,7 +16,6 @@ import (
 // operator can find out what has filled it.
 
 const (
-	surveyUsage = 0.7 // the Stream.StateUsage above which a stream is surveyed; see the alert HawserStateStorage
 	// The interval between two surveys is at least surveyEvery, and at least surveyPause times
 	// the duration of the first.
 	surveyEvery, surveyPause = 10 * time.Minute, 20

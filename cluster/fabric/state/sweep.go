@@ -40,7 +40,7 @@ func (s *Store) sweepLoop(list func() []*history.Stream) {
 			sweepers[stream] = w
 			s.sweepAt(g, w, time.Now())
 			began := time.Now()
-			if stream.Name == stream.SharedName() && stream.StateUsage() > surveyUsage && !began.Before(w.surveyAt) {
+			if stream.Name == stream.SharedName() && stream.StateUsage() > nearlyFull && !began.Before(w.surveyAt) {
 				s.logSurvey(g)
 				w.surveyAt = began.Add(max(surveyEvery, surveyPause*time.Since(began)))
 			}

@@ -51,6 +51,7 @@ service:
   annotations: {}
 
 clusterDomain: cluster.local
+# If you set limits.memory, the node derives its Go memory limit from it.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
 podAnnotations: {}

@@ -27,6 +27,8 @@
 //	resource                       limit                     when exceeded
 //	calls in progress              Config.MaxCalls           503 with Retry-After
 //	calls per key or tenant        see callSlots             503 with Retry-After
+//	bytes of buffered requests     see callMemory            503 with Retry-After
+//	memory of running calls        see callMemory            the call waits for memoryWait; then 503
 //	messages of a tenant           Deps.AdmitMessage         429 with Retry-After; an append request waits
 //	append requests in progress    2 × MaxCalls              503 with Retry-After
 //	unconfirmed text of an append  see appendBytes           the body is not read

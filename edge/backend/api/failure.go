@@ -59,6 +59,9 @@ func (s *Server) recordFailure(c *caller, err error) {
 	case err == errOverShare:
 		s.recorder.AppCallRejected(RejectedShare)
 		kind = FailureOverloaded
+	case err == errNoMemory:
+		s.recorder.AppCallRejected(RejectedMemory)
+		kind = FailureOverloaded
 	case err == errTooManyAppends:
 		s.recorder.AppCallRejected(RejectedAppendLimit)
 		kind = FailureOverloaded

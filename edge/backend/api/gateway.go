@@ -1,10 +1,10 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -201,7 +201,7 @@ func (s *Server) ServeGateway(w http.ResponseWriter, r *http.Request) bool {
 	from.currentKey = func() *Key { return s.currentGatewayKey(r) }
 	var err error
 	if from.key, err = s.authenticateWith(g, r); err == nil {
-		err = s.runGatewayCall(withCaller(trace.With(r.Context(), carrier), from), w, r, g, from.key, &code)
+		err = s.runGatewayCall(withCaller(trace.With(r.Context(), carrier), from), w, r, g, from, &code)
 	}
 	if err == nil {
 		return true
@@ -229,9 +229,10 @@ func (s *Server) runGatewayCall(
 	w http.ResponseWriter,
 	r *http.Request,
 	g Gateway,
-	k *Key,
+	from *caller,
 	status *int,
 ) error {
+	k := from.key
 	if r.ContentLength > MaxRequestBytes {
 		return errBodyTooLong
 	}
@@ -252,7 +253,9 @@ func (s *Server) runGatewayCall(
 		s.outsideRequests.Add(1)
 		defer s.outsideRequests.Add(-1)
 	}
-	body, err := readGatewayBody(w, r)
+	claim := s.memory.newClaim(from)
+	defer claim.release()
+	body, err := readGatewayBody(ctx, r, claim)
 	if err != nil {
 		return err
 	}
@@ -269,18 +272,24 @@ func (s *Server) runGatewayCall(
 	return g.Serve(w, r, &Call{Key: k, Body: body, server: s, admitMessages: s.admitMessages, ctx: ctx, status: status})
 }
 
-func readGatewayBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxRequestBytes))
+// readGatewayBody returns the body of r as soon as there is enough memory to run the call.
+func readGatewayBody(ctx context.Context, r *http.Request, claim *memoryClaim) ([]byte, error) {
+	blocks, size, err := bufferBody(r.Body, MaxRequestBytes, claim)
 	if _, tooLong := errors.AsType[*http.MaxBytesError](err); tooLong {
 		return nil, errBodyTooLong
 	}
 	switch {
+	case err == errNoMemory:
+		return nil, err
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, newError(408, "the request body did not arrive in time")
 	case err != nil:
 		return nil, newError(400, "the request body is incomplete")
 	}
-	return body, nil
+	if err := claim.awaitTurn(ctx, size); err != nil {
+		return nil, err
+	}
+	return bytes.Join(blocks, nil), nil
 }
 
 // pooledConnection returns the connection that carried r, or nil if r arrived on another server.

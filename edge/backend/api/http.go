@@ -39,8 +39,9 @@ type exchange struct {
 	caller
 	encodings []encoding // possible encodings of the request, most likely first
 	slot      *callSlot
-	received  bool // whether the request was read completely
-	status    int  // hawser's status code, even if the HTTP status is 200, as in gRPC
+	claim     *memoryClaim // nil for a simple publish request, which is small
+	received  bool         // whether the request was read completely
+	status    int          // hawser's status code, even if the HTTP status is 200, as in gRPC
 }
 
 type exchangeKey struct{}
@@ -130,7 +131,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	target.handler.ServeHTTP(x, r.WithContext(context.WithValue(ctx, exchangeKey{}, x)))
+	r = r.WithContext(context.WithValue(ctx, exchangeKey{}, x))
+	x.claim = s.memory.newClaim(&x.caller)
+	defer x.claim.release()
+	if err := admitBody(ctx, r, x.claim); err != nil {
+		s.recordFailure(&x.caller, err)
+		s.reject(x, r, err)
+		return
+	}
+	target.handler.ServeHTTP(x, r)
 	if !x.received && x.status <= http.StatusOK { // gRPC reports the failure in a trailer
 		x.status = http.StatusBadRequest
 	}
@@ -266,6 +275,7 @@ func didYouMean(word string, known []string) string {
 func (s *Server) serveCall(ctx context.Context, request *payload) (*payload, error) {
 	x := ctx.Value(exchangeKey{}).(*exchange)
 	x.received = true
+	x.claim.shrink(len(request.raw))
 	response, err := s.execute(ctx, x, request.raw)
 	if err != nil {
 		e := statusOf(err)

@@ -29,7 +29,7 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 		fail(newError(404, "unknown method "+method+didYouMean(method, Methods())))
 		return
 	}
-	slot, err := s.slots.acquire(c.key)
+	slot, claim, err := s.admitNATS(c, len(data))
 	if err != nil {
 		s.recordFailure(c, err)
 		fail(err)
@@ -38,7 +38,12 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 	s.natsCalls.Go(func() {
 		ctx, cancel := context.WithTimeout(withCaller(trace.With(s.callCtx, carrier), c), callTimeout)
 		defer cancel()
-		done, err := s.executeJSON(ctx, request.New().Interface(), data)
+		var done proto.Message
+		err := claim.awaitTurn(ctx, len(data))
+		if err == nil {
+			done, err = s.executeJSON(ctx, request.New().Interface(), data)
+		}
+		claim.release()
 		slot.release() // release the slot before replying, because the caller may send its next request as soon as it has the reply
 		if err != nil {
 			s.recordFailure(c, err)
@@ -48,6 +53,20 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 		s.recorder.AppCallCompleted(method, http.StatusOK, time.Since(began), carrier)
 		reply(codec.AppendMessage(nil, done))
 	})
+}
+
+// admitNATS takes a slot and buffer space for a request of the given size. It does not block.
+func (s *Server) admitNATS(c *caller, size int) (*callSlot, *memoryClaim, error) {
+	slot, err := s.slots.acquire(c.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	claim := s.memory.newClaim(c)
+	if err := claim.buffer(size); err != nil {
+		slot.release()
+		return nil, nil, err
+	}
+	return slot, claim, nil
 }
 
 // executeJSON decodes a JSON request into q and executes it.

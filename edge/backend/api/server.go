@@ -28,8 +28,7 @@ import (
 // default, with room to spare for a batch.
 const MaxRequestBytes = 2 << 20
 
-// DefaultMaxCalls is the default limit on calls in progress. If this many requests of the
-// maximum size are in progress, they occupy a total of 1 GiB.
+// DefaultMaxCalls is the default limit on calls in progress. Their memory has a separate limit.
 const DefaultMaxCalls = 512
 
 // callTimeout is the timeout for a single call. The operations within a call have shorter
@@ -44,6 +43,9 @@ type Config struct {
 	// MaxCalls is the maximum number of calls in progress. Additional calls are rejected
 	// with 503. The default is DefaultMaxCalls.
 	MaxCalls int
+	// MemoryBytes is the memory of the node, of which the calls in progress may use a fixed part.
+	// The default is 4 GiB.
+	MemoryBytes int64
 	// MaxPublications, MaxSends and MaxPendingBytes limit the publications and direct
 	// messages that the Broker has not yet completed. When a limit is reached, further
 	// messages wait instead of failing, provided that the limits are lower than the
@@ -137,6 +139,7 @@ type Server struct {
 	conns       *connections
 	slots       *callSlots
 	appendSlots *callSlots
+	memory      *callMemory
 	pending     *pendingBudget
 	timeouts    sharedTimeouts
 	natsCalls   sync.WaitGroup // calls over NATS that are in progress
@@ -177,6 +180,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 		catchingUp:    deps.IsCatchingUp,
 		slots:         newCallSlots(maxCalls),
 		appendSlots:   newCallSlots(appendsPerCall * maxCalls),
+		memory:        newCallMemory(cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)),
 		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096),
 			cmp.Or(cfg.MaxSends, 2048)),
 	}

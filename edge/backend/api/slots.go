@@ -16,10 +16,11 @@ const (
 	RejectedShare       Rejection = "caller_share" // the API key or tenant had reached its share of the limit on concurrent calls
 	RejectedAppendLimit Rejection = "append_limit" // the limit on append requests, or the caller's share of it, was reached
 	RejectedStreamLimit Rejection = "stream_limit" // too many HTTP/2 streams were open; see streamsPerConnection
+	RejectedMemory      Rejection = "memory"       // the memory for calls, or the caller's share of it, was in use
 )
 
 // Rejections lists all reasons for a rejection.
-var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedAppendLimit, RejectedStreamLimit}
+var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedAppendLimit, RejectedStreamLimit, RejectedMemory}
 
 // callSlots limits the number of API calls in progress. Each call occupies one slot, and counts
 // toward the shares of its API key and its tenant.
@@ -99,8 +100,8 @@ func (s *callSlot) release() {
 	s.slots.addUsage(s, -1)
 }
 
-func (s *callSlot) accounts() [3]account {
-	return [...]account{{keyInTenant, s.key, s.tenant}, {scope: wholeKey, key: s.key}, {scope: wholeTenant, tenant: s.tenant}}
+func accountsOf(key [sha256.Size]byte, tenant string) [3]account {
+	return [...]account{{keyInTenant, key, tenant}, {scope: wholeKey, key: key}, {scope: wholeTenant, tenant: tenant}}
 }
 
 // check returns an error if allocating the given slot would exceed a limit. The caller must
@@ -109,7 +110,7 @@ func (cs *callSlots) check(slot *callSlot) error {
 	if cs.held.Free() <= 0 {
 		return errBusy
 	}
-	for _, a := range slot.accounts() {
+	for _, a := range accountsOf(slot.key, slot.tenant) {
 		if !cs.held.Admits(a, 1, accountShares[a.scope]) {
 			return errOverShare
 		}
@@ -120,6 +121,6 @@ func (cs *callSlots) check(slot *callSlot) error {
 // addUsage adds n to the usage of each account that the given slot belongs to. The caller
 // must hold mu.
 func (cs *callSlots) addUsage(slot *callSlot, n int) {
-	accounts := slot.accounts()
+	accounts := accountsOf(slot.key, slot.tenant)
 	cs.held.Add(n, accounts[:]...)
 }

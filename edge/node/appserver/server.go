@@ -3,6 +3,7 @@ package appserver
 import (
 	"context"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"hawser/edge/observe/metrics"
 	"hawser/edge/sessions/credentials"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/memlimit"
 	"hawser/proto/support/ticks"
 )
 
@@ -79,6 +81,9 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		MaxSends:        max(cfg.NATS.MaxRequests/2, 1),
 		MaxPendingBytes: int(cfg.NATS.PublishQueueBytes / 2),
 	}
+	if size := memlimit.Size(os.DirFS("/")); size != memlimit.None && !env.IsSimulated {
+		c.MemoryBytes = int64(size)
+	}
 	if cfg.Applications.TLSCertFile != "" {
 		if c.TLS, err = certs.NewTLS("applications", cfg.Applications.TLSCertFile, cfg.Applications.TLSKeyFile, env.Log); err != nil {
 			return nil, err
@@ -101,7 +106,7 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		Evacuating:    deps.IsEvacuating,
 		Report:        func(kind appapi.Failure, cause error) { sv.RecordFailure(time.Now(), kind, cause) },
 	}, appapi.Access{})
-	metrics.RegisterAppends(env.Registry, sv.app.Appends)
+	metrics.RegisterCalls(env.Registry, sv.app.Appends, sv.app.MemoryBytes)
 	return sv, sv.Reload(cfg)
 }
 

@@ -2,19 +2,25 @@ package monitors
 
 import (
 	"context"
+	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"hawser/cluster/fabric"
 	"hawser/edge/node/component"
 	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
 	"hawser/edge/transport"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Process detects goroutine leaks and returns unused memory to the operating system. It must not be
-// used on a simulated machine.
-type Process struct{ goroutines *host.GoroutineBudget }
+// Process detects goroutine leaks and a lack of memory, and returns unused memory to the operating
+// system. It must not be used on a simulated machine.
+type Process struct {
+	goroutines *host.GoroutineBudget
+	memory     *host.MemoryLimit
+}
 
 var (
 	_ component.Runner          = (*Process)(nil)
@@ -48,11 +54,17 @@ func NewProcess(env component.Env, edge *transport.Server, f *fabric.Fabric, reg
 			},
 		})
 	env.Registry.MustRegister(budget)
-	return &Process{budget}
+	memory := host.NewMemoryLimit(os.DirFS("/"), env.Conditions)
+	metrics.Register(env.Registry, memory.Stats)
+	return &Process{budget, memory}
 }
 
 // Run implements component.Runner.
-func (p *Process) Run(ctx context.Context) { component.RunAll(ctx, host.TrimMemory, p.goroutines.Run) }
+func (p *Process) Run(ctx context.Context) {
+	component.RunAll(ctx, host.TrimMemory, p.goroutines.Run, p.memory.Run)
+}
 
 // Troubles implements component.TroubleReporter.
-func (p *Process) Troubles(time.Time) []*clusterv1.Trouble { return p.goroutines.Troubles() }
+func (p *Process) Troubles(time.Time) []*clusterv1.Trouble {
+	return slices.Concat(p.memory.Troubles(), p.goroutines.Troubles())
+}

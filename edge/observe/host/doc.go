@@ -11,6 +11,8 @@
 //   - [Ports] uses other nodes to check that this node's listeners are reachable.
 //   - [History] determines whether a JetStream stream is unavailable on all nodes or only
 //     on this one.
+//   - [SlowReads] reports history streams that keep responding slowly.
+//   - [MemoryLimit] reports a node that is near its memory limit.
 //   - [Losses] scans the session journal for many connections lost with the same cause.
 //   - [TrimMemory] returns unused memory to the operating system after a burst of activity.
 //   - [DisableCoreDumps] keeps keys out of core dumps.

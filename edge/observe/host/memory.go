@@ -86,8 +86,9 @@ func LiveHeap() uint64 { return readHeap().live }
 
 // isWasteful reports whether a forced collection would free enough memory to be worthwhile.
 func (m heap) isWasteful() bool {
-	garbage := m.objects - min(m.objects, m.live)
-	return garbage+m.unused > trimSlack+m.live/4
+	return m.garbage()+m.unused > trimSlack+m.live/4
 }
+
+func (m heap) garbage() uint64 { return m.objects - min(m.objects, m.live) }
 
 func (m heap) quietSince(last heap) bool { return m.allocated-last.allocated < trimQuiet }

@@ -10,14 +10,16 @@ import (
 	"hawser/proto/cause"
 )
 
-type appends struct {
+type appCalls struct {
 	// Number of application API requests that are currently streaming text into a state channel.
 	Appends int `metric:"hawser_app_appends"`
+	// Estimated memory of the application API calls in progress, apart from small calls, in bytes.
+	MemoryBytes int `metric:"hawser_app_calls_memory_bytes"`
 }
 
-// RegisterAppends registers the number of append requests.
-func RegisterAppends(r prometheus.Registerer, read func() int) {
-	Register(r, func() appends { return appends{read()} })
+// RegisterCalls registers the number of append requests and the memory of the API calls in progress.
+func RegisterCalls(r prometheus.Registerer, appends, memoryBytes func() int) {
+	Register(r, func() appCalls { return appCalls{appends(), memoryBytes()} })
 }
 
 type tenantCopy struct {

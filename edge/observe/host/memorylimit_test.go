@@ -1,0 +1,47 @@
+package host
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+func TestMemoryNearLimit(t *testing.T) {
+	for _, c := range []struct {
+		name                           string
+		needed, garbage, cache, others uint64 // MiB of 100
+		want                           string
+	}{
+		{"garbage", 50, 40, 0, 5, ""},
+		{"page cache", 20, 0, 80, 0, ""},
+		{"live objects", 88, 2, 0, 0, "the node needs 88 MiB of memory, and its limit is 100 MiB"},
+		{"other processes", 30, 5, 5, 60, "the node's cgroup needs 90 MiB of memory, and its limit is 100 MiB"},
+	} {
+		root := fstest.MapFS{
+			"proc/self/cgroup":             {Data: []byte("0::/\n")},
+			"sys/fs/cgroup/memory.max":     {Data: fmt.Appendln(nil, 100<<20)},
+			"sys/fs/cgroup/memory.current": {Data: fmt.Appendln(nil, (c.needed+c.garbage+c.cache+c.others)<<20)},
+			"sys/fs/cgroup/memory.stat":    {Data: fmt.Appendln(nil, "active_file", c.cache<<20)},
+		}
+		m := MemoryLimit{root: root}
+		for i := range memorySamples {
+			if got := m.Troubles(); got != nil {
+				t.Errorf("%s: got %v after only %d samples", c.name, got, i)
+			}
+			m.takeSample(c.needed<<20, c.garbage<<20)
+		}
+		var got string
+		for _, trouble := range m.Troubles() {
+			got, _, _ = strings.Cut(trouble.GetWhat(), ";")
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+		clear(root)
+		m.takeSample(c.needed<<20, c.garbage<<20)
+		if got := m.Troubles(); got != nil {
+			t.Errorf("%s: got %v after the limit was removed", c.name, got)
+		}
+	}
+}
