@@ -122,6 +122,8 @@
 //	                    and RecoveryBytes
 //	size of a page      pageBytes, q.Limit       the remainder needs another page
 //	stream reads        Config.FetchRate         reads wait, and their fetches stay pending
+//	reads of a stream   minWindow to maxWindow   reads wait, and fail if the stream is silent; Stats.StreamReadErrors
+//	table requests      maxTableRequests         requests are dropped and repeated; Stats.HistoryTables.Dropped
 //	size of a sweep     maxSweepMessages         channels are read individually
 //	                    and maxSweepBytes
 //	read responses      replyBacklog             messages are dropped and the read is retried; Stats.StreamReadErrors

@@ -30,6 +30,7 @@ type trio struct {
 	t       *testing.T
 	options [3]*server.Options
 	servers [3]*server.Server
+	latest  [3]atomic.Pointer[server.Server] // like servers, for other goroutines; never cleared
 }
 
 func newTrio(t *testing.T) *trio {
@@ -78,6 +79,14 @@ func (c *trio) start(i int) {
 	}
 	c.options[i].Port = port(s) // reuse the port after a restart
 	c.servers[i] = s
+	c.latest[i].Store(s)
+}
+
+// replicasOf lets a node serve the tables of server i, as if that server were embedded.
+func (c *trio) replicasOf(i int) func(string) map[string]history.Replica {
+	return func(live string) map[string]history.Replica {
+		return asHistoryReplicas(embedded.ReplicasOf(c.latest[i].Load(), live))
+	}
 }
 
 func (c *trio) stop(i int) {
@@ -272,7 +281,20 @@ type model struct {
 	failed  int // number of resumes that returned an error
 }
 
-func newModel(t *testing.T, seed uint64, keep int) *model {
+// withEachModel runs a test with and without tables of ends. The stream keeps that many messages per channel.
+func withEachModel(t *testing.T, keep int, test func(*testing.T, *model)) {
+	t.Parallel()
+	for name, hasTables := range map[string]bool{"external": false, "tables": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			seed := uint64(time.Now().UnixNano())
+			t.Logf("seed %d", seed)
+			test(t, newModel(t, seed, keep, hasTables))
+		})
+	}
+}
+
+func newModel(t *testing.T, seed uint64, keep int, hasTables bool) *model {
 	m := &model{t: t, rng: rand.New(rand.NewPCG(seed, 0)), cluster: newTrio(t), truth: newTruth()}
 	for i := range 8 {
 		m.channels = append(m.channels, fmt.Sprintf("h.c%d", i))
@@ -289,6 +311,9 @@ func newModel(t *testing.T, seed uint64, keep int) *model {
 		cfg.dropLive = func(*nats.Msg) bool { return dice.Uint64N(256) < loss.Load() }
 		if i == 0 {
 			cfg.digestThreshold = 1
+		}
+		if hasTables {
+			cfg.ownReplicas = m.cluster.replicasOf(i)
 		}
 		m.nodes[i] = openFabric(t, cfg, m.ledgers[i])
 		eventuallyStored(t, m.nodes[i])
@@ -487,33 +512,26 @@ func (m *model) verdict() (lost int) {
 // verifies that no publication is missing, duplicated or out of order. The stream retains
 // everything, so no loss may be reported and every resume must succeed.
 func TestModel(t *testing.T) {
-	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	m := newModel(t, seed, 1_000_000)
-	lost := m.run(30)
-	unproven := 0
-	for _, q := range m.resumes {
-		if !q.recovered {
-			unproven++
-			t.Errorf("node %d: %s since %d: not recovered", q.node+1, q.channel, q.since)
+	withEachModel(t, 1_000_000, func(t *testing.T, m *model) {
+		lost := m.run(30)
+		unproven := 0
+		for _, q := range m.resumes {
+			if !q.recovered {
+				unproven++
+				t.Errorf("node %d: %s since %d: not recovered", q.node+1, q.channel, q.since)
+			}
 		}
-	}
-	if lost != 0 {
-		t.Errorf("%d channels were told lost", lost)
-	}
-	m.report(lost, unproven)
+		if lost != 0 {
+			t.Errorf("%d channels were told lost", lost)
+		}
+		m.report(lost, unproven)
+	})
 }
 
 // TestModelWithTrimming is like TestModel, but the stream retains very few messages. It
 // verifies that every resulting loss is reported.
 func TestModelWithTrimming(t *testing.T) {
-	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	m := newModel(t, seed, 2)
-	lost := m.run(15)
-	m.report(lost, 0)
+	withEachModel(t, 2, func(_ *testing.T, m *model) { m.report(m.run(15), 0) })
 }
 
 func (m *model) report(lost, unproven int) {

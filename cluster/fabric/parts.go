@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nuid"
 
 	"hawser/cluster/fabric/core"
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
@@ -102,14 +103,20 @@ func (f *Fabric) newRules() *rules.Book {
 // openStreams creates the parts that use JetStream.
 func (f *Fabric) openStreams() {
 	cfg, e := &f.cfg, f.endpoint
-	f.history = history.New(f.historyConfig(), history.Node{
+	node := history.Node{
 		Log:             e.Log,
 		Outage:          f.outage,
 		Replicas:        f.replicaPolicy,
 		OnChange:        f.handleEpochChange,
 		OnRouting:       f.rules.HandleLayout,
 		HasStalledRoute: func() bool { return f.peers.State().HasStalledRoute },
-	})
+		OnElection:      f.handleElection,
+		OwnReplicas:     cfg.ownReplicas,
+	}
+	if !f.isExternal() && !cfg.isManual {
+		node.OwnReplicas = f.ownReplicas
+	}
+	f.history = history.New(f.historyConfig(), node)
 	f.disks = storage.NewDisks(storage.Config{
 		Endpoint: e,
 		History:  f.history,
@@ -242,6 +249,19 @@ func (u serverUsers) Serve(ctx context.Context) {
 
 // Drain implements core.Users.
 func (u serverUsers) Drain(ctx context.Context) { u.f.drainEntry(ctx) }
+
+// ownReplicas implements history.Node.OwnReplicas.
+func (f *Fabric) ownReplicas(live string) map[string]history.Replica {
+	return asHistoryReplicas(core.ServerOf(f.role).Replicas(live))
+}
+
+func asHistoryReplicas(replicas map[string]embedded.Replica) map[string]history.Replica {
+	all := map[string]history.Replica{}
+	for name, r := range replicas {
+		all[name] = r
+	}
+	return all
+}
 
 // replicaPolicy returns the replica policy for a stream that is managed over the link l.
 func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {

@@ -44,3 +44,12 @@ func (f *Fabric) handleEpochChange(s *history.Stream) {
 		f.ordered.HandleEpochChange(s)
 	}
 }
+
+// handleElection looks for the messages that a stream has stored while it had no leader to republish them.
+func (f *Fabric) handleElection(s *history.Stream) {
+	if s.Class().IsState() {
+		f.states.RecheckStream(s)
+	} else {
+		f.ordered.CheckStream(s)
+	}
+}

@@ -135,6 +135,8 @@ type Stats struct {
 	HeldDropped uint64 `metric:"hawser_fabric_history_held_dropped_total"`
 	// Number of times that this node checked a channel's history stream for publications that the node had missed.
 	HistoryChecks uint64 `metric:"hawser_fabric_history_checks_total"`
+	// Number of channels whose position was looked up in stored messages, because no core node had it in memory.
+	StoredLookups uint64 `metric:"hawser_fabric_history_stored_lookups_total"`
 	// Number of history reads started to recover publications that a client missed.
 	Fetches uint64 `metric:"hawser_fabric_history_fetches_total"`
 	// Number of recovery reads rejected because too many history reads were pending. A recovery read fetches the
@@ -163,7 +165,8 @@ type Stats struct {
 	Purges                 uint64 // purges of a channel's history that this node has completed
 	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.HistoryChannels was reached
 
-	HistoryIndex history.IndexStats `metric:"*"`
+	HistoryIndex  history.IndexStats `metric:"*"`
+	HistoryTables history.TableStats `metric:"*"`
 
 	// Size of the files of this node's streams and their Raft logs, including removed messages that have not been
 	// compacted, in bytes. It is 0 if NATS is external.
@@ -264,6 +267,7 @@ func (f *Fabric) addHistoryStats(s *Stats) {
 	s.FetchesUnproven, s.FetchesPending = counters.Unproven.Load(), int(h.Pending.Load())
 	s.HistoryPages, s.HistoryIndex = h.Pages.Load(), h.IndexStats()
 	s.StreamReads, s.StreamReadErrors = h.Reader.Gets.Load(), h.Reader.Failures.Load()
+	s.HistoryTables, s.StoredLookups = h.TableStats(), h.Reader.StoredLookups.Load()
 	s.SlowStreamReads = h.Reader.SlowReads()
 	s.HistoryChannelsRefused, s.Purges = written.ChannelsRefused, written.Purges
 	s.AcksPending, s.AckTimeouts, s.WritesRepeated = written.Pending, written.Timeouts, written.Repeated

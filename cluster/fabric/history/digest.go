@@ -1,24 +1,19 @@
 package history
 
 import (
-	"encoding/json"
 	"time"
 
+	"hawser/cluster/fabric/history/ends"
 	"hawser/cluster/fabric/history/index"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 )
 
-// A digest tells a node which channels of a stream have had messages. See "Digests" in the fabric's
+// A digest tells a node which channels of a stream have had messages. See "Audits" in the fabric's
 // DESIGN.md.
 
-const (
-	// digestPatience is how long the leader node's log or a replica may lag behind the stream's leader.
-	digestPatience = 2 * time.Second
-	// minRestartMillis is a lower bound for the time that a server needs to restart after it has lost
-	// messages.
-	minRestartMillis = 500
-)
+// digestPatience is how long the leader node's log or a replica may lag behind the stream's leader.
+const digestPatience = 2 * time.Second
 
 // A DigestKey identifies a channel in a digest. Channels that share a key cause unnecessary checks of
 // each other, but cannot hide a message.
@@ -27,62 +22,56 @@ type DigestKey uint32
 // DigestKeyOf returns the key of the channel that is stored under the subject.
 func DigestKeyOf(subject string) DigestKey { return DigestKey(index.KeyOf(subject)) }
 
-// A digestEntry describes one message.
-type digestEntry struct {
-	key   DigestKey
-	stamp uint32 // see stampOf
-}
-
-// stampOf shortens a message's timestamp to milliseconds modulo 2³². That is enough to tell two
-// messages with the same sequence number apart.
-func stampOf(stored time.Time) uint32 { return uint32(stored.UnixMilli()) }
+func stampOf(stored time.Time) uint32 { return ends.Stamp(stored.UnixNano()) }
 
 // A Cursor is a position in a whole stream. The zero value precedes the first digest.
 type Cursor struct {
 	Epoch string
 	Seq   uint64
 	stamp uint32 // of the message at Seq; 0 if the stream was empty
+	nanos int64  // the full timestamp of that message; 0 if it is unknown
 }
 
-// A Digest lists the messages that a stream has stored after the cursor From, up to the cursor To.
+func cursorAt(epoch string, e ends.End) Cursor {
+	return Cursor{epoch, e.Seq, ends.Stamp(e.Nanos), e.Nanos}
+}
+
+// isReplacedBy reports whether a message at or before the cursor shows that the stream has reused sequence numbers.
+func (c Cursor) isReplacedBy(e ends.End) bool {
+	if e.Seq == c.Seq {
+		return c.stamp != 0 && ends.Stamp(e.Nanos) != c.stamp
+	}
+	return c.nanos != 0 && e.Nanos > c.nanos
+}
+
+// A Digest lists the channels that have had a message after the cursor From, up to the cursor To.
 type Digest struct {
 	From, To Cursor
 	// IsComplete is false if the messages are unknown, or if the stream may have lost messages. The
 	// digest then proves nothing, and only provides the cursor for the next digest.
 	IsComplete bool
 
-	entries []digestEntry // entries[i] has the sequence number From.Seq+1+i
+	changes []ends.Change // in the order of the stream
 }
 
-// FindNewest sets the value of each key in newest to the highest sequence number that the digest lists
+// FindNewest sets the value of each key in newest to the last change that the digest lists
 // for that key. It leaves the other values unchanged.
-func (d *Digest) FindNewest(newest map[DigestKey]uint64) {
-	for i, e := range d.entries {
-		if _, wanted := newest[e.key]; wanted {
-			newest[e.key] = d.From.Seq + 1 + uint64(i)
+func (d *Digest) FindNewest(newest map[DigestKey]ends.Change) {
+	for _, c := range d.changes {
+		if _, wanted := newest[DigestKey(c.Key)]; wanted {
+			newest[DigestKey(c.Key)] = c
 		}
 	}
 }
 
 // Agrees reports whether the digest is consistent with a channel whose last message has the given sequence
-// number and timestamp. The first argument is the channel's result from FindNewest, or 0 if it has none.
-func (d *Digest) Agrees(newest, last uint64, lastTime string) bool {
+// number and timestamp. The first argument is the channel's result from FindNewest, or zero if it has none.
+func (d *Digest) Agrees(newest ends.Change, last uint64, lastTime string) bool {
 	if last <= d.From.Seq {
-		return newest == 0
+		return newest.Seq == 0
 	}
-	return newest == last && d.stampAt(last) == stampOf(storedAt(lastTime))
+	return newest.Seq == last && newest.Stamp == stampOf(storedAt(lastTime))
 }
-
-// stampAt returns the stamp for a sequence number from d.From.Seq to d.end().
-func (d *Digest) stampAt(seq uint64) uint32 {
-	if seq == d.From.Seq {
-		return d.From.stamp
-	}
-	return d.entries[seq-d.From.Seq-1].stamp
-}
-
-// end returns the sequence number of the last entry.
-func (d *Digest) end() uint64 { return d.From.Seq + uint64(len(d.entries)) }
 
 // A digestRead is a call of ReadDigest. It is owned by readLoop.
 type digestRead struct {
@@ -92,11 +81,13 @@ type digestRead struct {
 
 	digest   Digest
 	check    CheckResult
-	deadline time.Time // when to stop repeating the current request
+	deadline time.Time     // when to stop repeating the current request
+	goal     uint64        // the sequence number that a table must have reached
+	entries  []digestEntry // from the leader node's log; entries[i] has the sequence number digest.From.Seq+1+i
 }
 
-// ReadDigest reads the digest from the cursor to the end of the stream, as reported by a stream check
-// that starts after the call. It fails if that check fails, NATS is down or a request times out.
+// ReadDigest reads the digest from the cursor to at least the end of the stream, as reported by a stream
+// check that starts after the call. It fails if that check fails, NATS is down or a request times out.
 // ReadDigest must be called on readLoop, and calls done there unless the error is ErrStopping.
 func (r *Reader) ReadDigest(s *Stream, from Cursor, done func(*Digest, *status.Error)) {
 	q := &digestRead{reader: r, stream: s, done: done, digest: Digest{From: from}}
@@ -112,80 +103,48 @@ func (q *digestRead) start(v CheckResult, err *status.Error) {
 	switch from := q.digest.From; {
 	case err != nil:
 		q.done(nil, err)
-	case from.Epoch != v.epoch || from.Seq > v.State.LastSeq || v.State.LastSeq-from.Seq > maxDigestEntries:
+	case from.Epoch != v.epoch || from.Seq > v.State.LastSeq:
 		q.startOver()
 	default:
-		q.readEntries()
+		q.goal, q.deadline = v.State.LastSeq, q.reader.Now().Add(digestPatience)
+		q.askTable(from)
 	}
 }
 
-// readEntries requests the remaining entries from the leader node, and then verifies them.
-func (q *digestRead) readEntries() {
-	if q.digest.end() == q.check.State.LastSeq {
-		q.verifyFrom(q.digest.From.Seq)
-		return
-	}
-	q.deadline = q.reader.Now().Add(digestPatience)
-	q.requestPage()
-}
-
-// requestPage requests a page that overlaps the known entries by one.
-func (q *digestRead) requestPage() {
+// askTable requests the page of changes that follows the cursor.
+func (q *digestRead) askTable(at Cursor) {
 	r := q.reader
-	// Encoding strings and numbers cannot fail.
-	body, _ := json.Marshal(digestRequest{q.stream.Name, q.digest.end(), q.check.State.LastSeq})
-	r.queue = append(r.queue, &get{stream: q.stream, subject: r.index.digest, plain: body, done: q.handlePage})
-}
-
-func (q *digestRead) handlePage(a streams.Response) {
-	if len(a.Messages) == 0 { // the leader node is unavailable
-		if !q.failIfUnanswered(a.Err) {
-			q.startOver()
+	r.askTable(q.stream, func() []byte { return ends.ChangesRequest(at.Seq) }, func(response []byte, err *status.Error) {
+		switch page, ok := ends.ParseChanges(response, at.Seq); {
+		case err != nil:
+			q.done(nil, err)
+		case !ok:
+			q.askLeaderNode()
+		case page.UpTo >= q.goal:
+			q.addChanges(at, page)
+		case r.Now().Before(q.deadline):
+			r.After(readPause, func() { q.askTable(at) })
+		default:
+			q.done(nil, status.ErrReadTimeout)
 		}
-		return
-	}
-	d := &q.digest
-	first, entries, ok := parseDigestPage(a.Messages[0].Data)
-	if ok && first == d.end() && len(entries) > 0 {
-		ok = entries[0].stamp == d.stampAt(first) || d.stampAt(first) == 0
-		first, entries = first+1, entries[1:]
-	}
-	switch {
-	case ok && first == d.end()+1 && len(entries) > 0 && d.end()+uint64(len(entries)) <= q.check.State.LastSeq:
-		d.entries = append(d.entries, entries...)
-		q.readEntries()
-	case ok && first <= d.end()+1 && q.reader.Now().Before(q.deadline):
-		// The leader node may still receive the messages.
-		q.reader.After(LastRetry, q.requestPage)
-	default:
-		q.startOver()
-	}
-}
-
-// verifyFrom compares some of the messages from seq on with the stream, and then completes the digest.
-//
-// If a stream loses its latest messages and reuses their numbers, the cursor or the log may end with
-// lost messages. The log could even continue after them, if the leader node has missed the new
-// messages with the same numbers. A restart takes time, however, so a pause follows the last lost message.
-func (q *digestRead) verifyFrom(seq uint64) {
-	d := &q.digest
-	seq = max(seq, q.check.State.FirstSeq, 1)
-	for seq > d.From.Seq && seq < d.end() && d.stampAt(seq+1)-d.stampAt(seq) < minRestartMillis {
-		seq++
-	}
-	if seq > d.end() {
-		d.To, d.IsComplete = Cursor{d.From.Epoch, d.end(), d.stampAt(d.end())}, true
-		q.done(d, nil)
-		return
-	}
-	q.readMessage(seq, func(m *streams.Message) {
-		isReplaced := m != nil && m.Seq == seq && stampOf(storedAt(m.Time)) != d.stampAt(seq)
-		if m == nil || isReplaced {
-			q.startOver()
-			return
-		}
-		q.verifyFrom(seq + 1)
 	})
+}
+
+func (q *digestRead) addChanges(at Cursor, page ends.Changes) {
+	d := &q.digest
+	if at.isReplacedBy(page.Before) || len(d.changes) > maxDigestEntries {
+		q.startOver()
+		return
+	}
+	d.changes, d.To = append(d.changes, page.List...), cursorAt(at.Epoch, page.Reached)
+	if d.To.Seq < page.UpTo {
+		// The page omits the channels that have changed again, so the next one must not come from an older table.
+		q.goal, q.deadline = page.UpTo, q.reader.Now().Add(digestPatience)
+		q.askTable(d.To)
+		return
+	}
+	d.IsComplete = true
+	q.done(d, nil)
 }
 
 // startOver ends the read with an incomplete digest, whose cursor is the end of the stream.
@@ -201,7 +160,7 @@ func (q *digestRead) startOver() {
 			finish(Cursor{})
 			return
 		}
-		finish(Cursor{q.check.epoch, m.Seq, stampOf(storedAt(m.Time))})
+		finish(cursorAt(q.check.epoch, ends.End{Seq: m.Seq, Nanos: storedAt(m.Time).UnixNano()}))
 	})
 }
 

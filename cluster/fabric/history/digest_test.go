@@ -3,11 +3,13 @@ package history
 import (
 	"encoding/json"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/history/ends"
 	"hawser/cluster/fabric/history/index"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
@@ -71,7 +73,7 @@ func readTestDigest(t *testing.T, from Cursor, stored []int, log *digestLog) *Di
 }
 
 func TestDigestIsCompleteOnlyIfItListsEveryMessage(t *testing.T) {
-	from := Cursor{"e", 2, stampOf(atMillis(2))}
+	from := cursorAt("e", ends.End{Seq: 2, Nanos: atMillis(2).UnixNano()})
 	for name, c := range map[string]struct {
 		stored, seen []int // see readTestDigest and logOf
 		isComplete   bool
@@ -103,8 +105,8 @@ func TestDigestIsCompleteOnlyIfItListsEveryMessage(t *testing.T) {
 				t.Fatalf("got complete %v up to %+v, want %v up to %d", d.IsComplete, d.To, c.isComplete, end)
 			}
 			for seq := from.Seq + 1; d.IsComplete && seq <= end; seq++ {
-				newest := map[DigestKey]uint64{DigestKey(seq): 0}
-				if d.FindNewest(newest); newest[DigestKey(seq)] != seq {
+				newest := map[DigestKey]ends.Change{DigestKey(seq): {}}
+				if d.FindNewest(newest); newest[DigestKey(seq)].Seq != seq {
 					t.Errorf("got %v, want the message %d", newest, seq)
 				}
 			}
@@ -117,7 +119,7 @@ func TestDigestIsCompleteOnlyIfItListsEveryMessage(t *testing.T) {
 
 func TestDigestAgrees(t *testing.T) {
 	times := []int{1, 2, 3, 4}
-	d := readTestDigest(t, Cursor{"e", 2, stampOf(atMillis(2))}, times, logOf(times))
+	d := readTestDigest(t, cursorAt("e", ends.End{Seq: 2, Nanos: atMillis(2).UnixNano()}), times, logOf(times))
 	for name, c := range map[string]struct {
 		newest, last uint64
 		lastMillis   int
@@ -130,7 +132,9 @@ func TestDigestAgrees(t *testing.T) {
 		"reused by another channel":  {0, 4, 4, false},
 		"reused by the same channel": {4, 4, 3, false},
 	} {
-		if got := d.Agrees(c.newest, c.last, atMillis(c.lastMillis).Format(time.RFC3339Nano)); got != c.want {
+		newest := map[DigestKey]ends.Change{DigestKey(c.newest): {}}
+		d.FindNewest(newest)
+		if got := d.Agrees(newest[DigestKey(c.newest)], c.last, atMillis(c.lastMillis).Format(time.RFC3339Nano)); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
@@ -152,5 +156,59 @@ func TestDigestLogsAreBounded(t *testing.T) {
 	}
 	if x.trimDigestLogs(digestStart.Add(digestLogAge + time.Second)); size() != 0 {
 		t.Errorf("got %d entries after their expiry, want none", size())
+	}
+}
+
+// A timedStore has a message for each time in milliseconds, except 0. Each message has its own subject.
+type timedStore []int
+
+func (s timedStore) Bounds() (first, last uint64, lastNanos int64) {
+	return 1, uint64(len(s)), atMillis(s[len(s)-1]).UnixNano()
+}
+
+func (s timedStore) Scan(from uint64, visit func(string, uint64, int64, int) bool) error {
+	for seq := from; seq <= uint64(len(s)); seq++ {
+		if ms := s[seq-1]; ms > 0 && !visit(strconv.Itoa(ms), seq, atMillis(ms).UnixNano(), 0) {
+			break
+		}
+	}
+	return nil
+}
+
+func TestDigestFromTables(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas []timedStore // they respond in this order, and the last one from then on
+		want     []uint64     // nil if the digest is incomplete
+	}{
+		"several pages":                 {[]timedStore{{1, 2, 3, 4, 5}}, []uint64{3, 4, 5}},
+		"a lagging replica":             {[]timedStore{{1, 2, 3}, {1, 2, 3, 4}}, []uint64{3, 4}},
+		"an older second page":          {[]timedStore{{1, 2, 0, 4, 5}, {1, 2, 3, 4}, {1, 2, 0, 4, 5}}, []uint64{4, 5}},
+		"cursor was displaced":          {[]timedStore{{1, 0, 3, 4}}, []uint64{3, 4}},
+		"cursor was reused":             {[]timedStore{{1, 1000, 1001, 1002}}, nil},
+		"cursor was reused and removed": {[]timedStore{{1000, 0, 1002, 1003}}, nil},
+	} {
+		r, requests := newPaceRig(0), 0
+		r.table = func(request []byte) streams.Response {
+			table := ends.NewTable(c.replicas[min(requests, len(c.replicas)-1)])
+			if isCurrent, err := table.CatchUp(); !isCurrent {
+				t.Fatal(err)
+			}
+			requests++
+			return streams.Response{Messages: []streams.Message{{Data: table.Respond(request, 0)}}}
+		}
+		var d *Digest
+		q := &digestRead{reader: r.Reader, stream: r.stream, done: func(result *Digest, _ *status.Error) { d = result }}
+		q.digest.From = cursorAt("e", ends.End{Seq: 2, Nanos: atMillis(2).UnixNano()})
+		check := CheckResult{epoch: "e"}
+		check.State.FirstSeq, check.State.LastSeq = 1, 4
+		q.start(check, nil)
+		r.pass(time.Second)
+		var got []uint64
+		for _, change := range d.changes {
+			got = append(got, change.Seq)
+		}
+		if d.IsComplete != (c.want != nil) || !slices.Equal(got, c.want) {
+			t.Errorf("%s: got complete %v with %v, want %v", name, d.IsComplete, got, c.want)
+		}
 	}
 }

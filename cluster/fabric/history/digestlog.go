@@ -33,6 +33,12 @@ type digestRequest struct {
 
 const digestFieldBytes = 8 // size of a response's first number, and of each entry
 
+// A digestEntry describes one message.
+type digestEntry struct {
+	key   DigestKey
+	stamp uint32 // see ends.Stamp
+}
+
 // A digestLog has one entry for each of a stream's latest sequence numbers, without gaps.
 type digestLog struct {
 	first   uint64 // sequence number of entries[0]

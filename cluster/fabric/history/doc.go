@@ -26,8 +26,10 @@
 //     messages first, so the usual proof is that the message at the position still exists.
 //   - The index records the sequence numbers that each channel has had. It provides the proof
 //     when the message at the position has been removed. Package index defines its contents.
-//   - A digest lists the channel of each message in a range of a stream. The leader node serves it
-//     from a log in memory. A cursor marks the end of one digest and the start of the next.
+//   - A table of ends has the position of each channel's last message in one replica. Package ends defines it.
+//   - A digest lists the channels that have had a message in a range of a stream. It comes from a table of ends, or
+//     else from the leader node's log. A cursor marks the end of one digest and the start of the next.
+//   - A pace limits a node's reads of the stored messages of one stream.
 //
 // # Goroutines
 //
@@ -37,6 +39,8 @@
 //   - streamLoop (one per stream) runs the stream checks.
 //   - indexLoop maintains the index on the leader node. It starts one goroutine per update and
 //     review, and waits for them. nats.go runs the handlers of its three subscriptions.
+//   - tableLoop (only with embedded NATS) starts a serveLoop for each replica on the node's own server, and
+//     waits for them. Each serveLoop owns one table of ends.
 //   - tenantLoop (only if the cluster has tenants) finds and deletes the streams of tenants on
 //     the leader node, and announces their usage.
 //

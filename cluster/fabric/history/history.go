@@ -3,8 +3,10 @@ package history
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +33,7 @@ type History struct {
 	node    Node
 	retirer *Retirer
 	indexer *indexer
+	tables  *tables
 	max     int64 // maximum number of pending reads (Config.PendingFetches)
 	api     jetstream.JetStream
 
@@ -40,7 +43,7 @@ type History struct {
 	Pending atomic.Int64 // number of pending reads
 	// Number of reads rejected by the Config.PendingFetches limit; number of accepted page requests.
 	Refused, Pages atomic.Uint64
-	loops          sync.WaitGroup // tracks readLoop, indexLoop, tenantLoop and every streamLoop
+	loops          sync.WaitGroup // tracks readLoop, indexLoop, tableLoop, tenantLoop and every streamLoop
 }
 
 // Config configures a History. See fabric.Config for the meaning of the fields.
@@ -71,6 +74,11 @@ type Node struct {
 	OnRouting func()
 	// HasStalledRoute, if set, reports whether NATS may pass reads to a replica that cannot respond. It must not block.
 	HasStalledRoute func() bool
+	// OwnReplicas returns the replicas on this node's own server that republish on the given subject, by
+	// stream name. It is nil unless NATS is embedded.
+	OwnReplicas func(live string) map[string]Replica
+	// OnElection is called when an embedded server announces that it leads a stream. It must not block.
+	OnElection func(*Stream)
 }
 
 // New returns a History for cfg, or nil if history is disabled for all classes and cannot be enabled.
@@ -87,6 +95,7 @@ func New(cfg Config, f Node) *History {
 	h.Link.OnSlow = h.handleSlow
 	h.Reader = newReader(cfg, h.Link)
 	h.Reader.hasStalledRoute = f.HasStalledRoute
+	h.Reader.isEmbedded, h.tables = f.OwnReplicas != nil, newTables(h)
 	h.retirer, h.indexer = NewRetirer(cfg, func() Classes { return h.table.Load().classes }, f.Log), newIndexer(h)
 	t := &classTable{cfg.Classes, make([]*Stream, len(cfg.Classes))}
 	for i, class := range t.classes {
@@ -187,7 +196,7 @@ func (h *History) Open() (err error) {
 	if h.api, err = streams.NewJetStream(h.Link.Connection, h.cfg.JetStreamDomain); err != nil {
 		return fmt.Errorf("history: %w", err)
 	}
-	return h.Reader.open()
+	return errors.Join(h.Reader.open(), h.watchElections())
 }
 
 // Run starts the goroutines, which run until ctx is canceled.
@@ -200,6 +209,9 @@ func (h *History) Run(ctx context.Context) {
 	h.tenants.mu.Unlock()
 	h.loops.Go(func() { h.Reader.readLoop(ctx) })
 	h.loops.Go(func() { h.indexer.indexLoop(ctx) })
+	if h.Reader.IsEmbedded() {
+		h.loops.Go(func() { h.tables.tableLoop(ctx) })
+	}
 	for _, s := range h.All() {
 		h.startStream(ctx, s)
 	}
@@ -210,6 +222,9 @@ func (h *History) Run(ctx context.Context) {
 func (h *History) handleSlow(s *nats.Subscription) {
 	if s != nil && s.Subject == h.indexer.liveSubject() {
 		h.indexer.dropped.Add(1)
+	}
+	if s != nil && strings.HasPrefix(s.Subject, h.Reader.tableRoot) {
+		h.tables.dropped.Add(1)
 	}
 }
 

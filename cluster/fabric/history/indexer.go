@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/history/index"
+	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/wakeup"
@@ -28,7 +30,7 @@ const (
 	// Between any two updates of a stream's index, the indexer pauses for at least minIndexPause,
 	// and for long enough to write at most maxIndexRate bytes per second.
 	minIndexPause, maxIndexRate = 50 * time.Millisecond, 16 << 20
-	// maxIndexBackoff is the longest pause after a failed update, unless a proof is waiting.
+	// maxIndexBackoff is the longest pause after a failed update. A waiting proof ends it, except after a timeout.
 	maxIndexBackoff = 30 * time.Second
 	// A former leader keeps tallying for indexOverlap, so that every message is seen by one of two
 	// leaders. The new leader waits for takeoverDelay before it reads what the index lacks.
@@ -79,6 +81,7 @@ type indexedStream struct {
 	through     uint64    // the head after that update
 	written     int       // the bytes that the update wrote
 	unfinished  bool      // the last update failed or did not reach the end
+	hasTimedOut bool      // a read of the last update timed out, so NATS may still be working on it
 	failures    int       // consecutive failed updates
 	behindSince time.Time // when the index was found to lack messages; zero if it is complete
 	endedAt     time.Time // when the last update ended
@@ -313,7 +316,7 @@ func (x *indexer) trimTallies() (large int) {
 
 // pause returns the shortest time between the last update and the next.
 func (e *indexedStream) pause() time.Duration {
-	if e.failures > 0 && len(e.requests) == 0 {
+	if e.failures > 0 && (len(e.requests) == 0 || e.hasTimedOut) {
 		return min(time.Duration(e.failures)*indexTick, maxIndexBackoff)
 	}
 	return max(minIndexPause, time.Duration(e.written)*time.Second/maxIndexRate)
@@ -388,6 +391,7 @@ func (x *indexer) endUpdate(e *indexedStream, u *indexUpdate, err error) {
 	defer x.mu.Unlock()
 	x.running--
 	e.updating, e.unfinished, e.endedAt = false, err != nil || u.unfinished, time.Now()
+	e.hasTimedOut = errors.Is(err, status.ErrReadTimeout)
 	if err != nil {
 		e.tally, e.failures = u.tally.Then(e.tally), e.failures+1
 		return

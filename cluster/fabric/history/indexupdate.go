@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/fabric/history/index"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/ticks"
 )
 
 // maxCatchUp is the number of messages that one update reads from a history stream. The next
@@ -109,6 +110,7 @@ func (u *indexUpdate) advance(ctx context.Context) error {
 // readThrough adds the stream's messages from the head up to the sequence number end.
 func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
 	subject := streams.APIPrefix(u.store.history.cfg.JetStreamDomain) + "DIRECT.GET." + u.stream.Name
+	var took time.Duration
 	for u.head.Through < end {
 		u.unfinished = u.read >= maxCatchUp
 		if u.unfinished {
@@ -119,9 +121,14 @@ func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
 			Batch:    int(min(end-u.head.Through, sweepPage)),
 			MaxBytes: streams.PageBytes,
 		}
+		if !ticks.Sleep(ctx, took) { // the stream's writes wait for each read
+			return ctx.Err()
+		}
+		began := time.Now()
 		reading, cancel := context.WithTimeout(ctx, streams.ReadTimeout)
 		page := streams.Read(reading, u.store.history.Link.Connection, subject, query)
 		cancel()
+		took = time.Since(began)
 		switch {
 		case page.Err != nil:
 			return page.Err

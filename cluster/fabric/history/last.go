@@ -1,10 +1,12 @@
 package history
 
 import (
+	"slices"
 	"time"
 
+	"hawser/cluster/fabric/history/ends"
 	"hawser/cluster/fabric/status"
-	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/backoff"
 )
 
 // Limits for looking up the last message of channels.
@@ -12,8 +14,18 @@ const (
 	lastBatch = 1000 // subjects per request; nats-server allows 1024
 	// Bytes of subjects per request; stays below the default max_payload even if JSON escapes every byte.
 	lastBatchBytes = 128 << 10
-	LastRetry      = 250 * time.Millisecond // pause after a failed request
+	LastRetry      = 250 * time.Millisecond // first pause after a failed request
 	lastTimeout    = 5 * time.Second        // total time allowed for retries
+	// Each channel of a request for stored messages can make NATS load a block.
+	minStoredBatch, firstStoredBatch = 8, 64
+	// backgroundPause is the pause after a background request for stored messages, as a multiple of its duration.
+	backgroundPause = 3
+)
+
+// The pauses after failed requests. That of the foreground is shorter, because clients wait for it.
+var (
+	foregroundBackoff = backoff.Policy{First: LastRetry, Max: time.Second}
+	backgroundBackoff = backoff.Policy{First: LastRetry, Max: 8 * time.Second}
 )
 
 // End describes the last message of a channel.
@@ -24,6 +36,8 @@ type End struct {
 	// UpTo is the stream's last sequence number at the time of the lookup, or 0 if it is
 	// unknown. The server reads this number and the message atomically.
 	UpTo uint64
+	// First is the stream's first sequence number at that time, or 0 if it is unknown.
+	First uint64
 }
 
 // IsEmpty reports whether the response contains neither a message nor the stream's
@@ -38,14 +52,22 @@ type lastRequest struct {
 	done     func(End, *status.Error)
 }
 
-// A lastBatcher combines requests for the last messages of several channels in one stream.
-// Batching pays off because a JetStream multi_last request costs little more for 1000
-// subjects than for a few. A lastBatcher is owned by readLoop.
+// A lastKey identifies a lastBatcher. Background requests have their own, so that they delay no client.
+type lastKey struct {
+	stream       *Stream
+	isBackground bool
+}
+
+// A lastBatcher combines requests for the last messages of several channels in one stream, and sends one
+// batch at a time. It asks a table of ends, and reads the stored messages only if there is none. A lastBatcher
+// is owned by readLoop.
 type lastBatcher struct {
-	reader  *Reader
-	stream  *Stream
-	waiting []lastRequest // pending requests; at most one per subscribed channel
-	busy    bool
+	lastKey
+	reader      *Reader
+	storedBatch int           // limit on the channels in a request for stored messages
+	retry       time.Duration // the pause after the previous request if it failed, and otherwise 0
+	waiting     []lastRequest // pending requests; at most one per subscribed channel
+	busy        bool
 	// knownSubject is a subject that recently had a message. It is added to every request,
 	// because the server reports the stream's last sequence number only if the response
 	// contains a message.
@@ -58,21 +80,33 @@ type lastBatcher struct {
 // Last looks up the last message of a channel and calls done on readLoop. Failed requests
 // are retried for up to lastTimeout. Last must be called on readLoop.
 func (r *Reader) Last(s *Stream, subject string, done func(End, *status.Error)) {
-	q := r.lasts[s]
-	if q == nil {
-		q = &lastBatcher{reader: r, stream: s}
-		r.lasts[s] = q
-	}
-	q.add(lastRequest{subject, r.Now(), done})
+	r.batcherOf(lastKey{s, false}).add(lastRequest{subject, r.Now(), done})
 }
 
-// forget releases the batcher of a stream that has been removed. It must be called on readLoop.
+// LastInBackground is like Last, for a lookup for which no client waits.
+func (r *Reader) LastInBackground(s *Stream, subject string, done func(End, *status.Error)) {
+	r.batcherOf(lastKey{s, true}).add(lastRequest{subject, r.Now(), done})
+}
+
+func (r *Reader) batcherOf(key lastKey) *lastBatcher {
+	if r.lasts[key] == nil {
+		r.lasts[key] = &lastBatcher{lastKey: key, reader: r, storedBatch: firstStoredBatch}
+	}
+	return r.lasts[key]
+}
+
+// forget releases the state of a stream that has been removed. It must be called on readLoop.
 func (r *Reader) forget(s *Stream) {
-	if q := r.lasts[s]; q != nil && q.busy {
+	keys := []lastKey{{s, false}, {s, true}}
+	isBusy := slices.ContainsFunc(keys, func(key lastKey) bool { return r.batcherOf(key).busy })
+	if p := r.paceOf(s); isBusy || p.running > 0 || p.isReviewing {
 		r.After(lastTimeout, func() { r.forget(s) })
 		return
 	}
-	delete(r.lasts, s)
+	for _, key := range keys {
+		delete(r.lasts, key)
+	}
+	delete(r.paces, s)
 }
 
 func (q *lastBatcher) add(requests ...lastRequest) {
@@ -81,119 +115,86 @@ func (q *lastBatcher) add(requests ...lastRequest) {
 		return
 	}
 	q.busy = true
-	n, size := 0, 0
-	for ; n < min(len(q.waiting), lastBatch) && size < lastBatchBytes; n++ {
-		size += len(q.waiting[n].subject)
+	q.stream.withEpoch(q.waiting[0].queuedAt, func(epoch string, err *status.Error) {
+		q.reader.Do(func() { q.askTable(epoch, err) }) // if readLoop has stopped, Reader.shutdown fails the requests
+	})
+}
+
+// takeBatch removes and returns the n oldest requests.
+func (q *lastBatcher) takeBatch(n int) []lastRequest {
+	batch := slices.Clone(q.waiting[:n])
+	clear(q.waiting[:n])
+	q.waiting = q.waiting[n:]
+	if len(q.waiting) == 0 {
+		q.waiting = nil
 	}
-	batch := append([]lastRequest(nil), q.waiting[:n]...)
-	q.waiting = append([]lastRequest(nil), q.waiting[n:]...)
-	q.stream.withEpoch(batch[0].queuedAt, func(epoch string, err *status.Error) {
-		sent := q.reader.Do(func() { q.send(batch, epoch, false, err) })
-		if !sent {
-			failLasts(batch, status.ErrStopping)
+	return batch
+}
+
+// askTable leaves the requests in q.waiting until the response has shown whether the stream has a table.
+func (q *lastBatcher) askTable(epoch string, err *status.Error) {
+	if err != nil {
+		q.retryBatch(nil, err)
+		return
+	}
+	n := min(len(q.waiting), lastBatch)
+	request := func() []byte {
+		subjects := make([]string, n)
+		for i := range subjects {
+			subjects[i] = q.waiting[i].subject
+		}
+		return ends.LookupRequest(subjects)
+	}
+	q.reader.askTable(q.stream, request, func(response []byte, err *status.Error) {
+		switch found, ok := ends.ParseFound(response, n); {
+		case err != nil:
+			q.retryBatch(nil, err)
+		case !ok || found.UpTo == 0: // an empty stream may have been recreated, which completeEmpty detects
+			q.send(q.takeStoredBatch(), epoch, false, nil)
+		default:
+			q.handleFound(q.takeBatch(n), epoch, found)
 		}
 	})
 }
 
-func (q *lastBatcher) send(batch []lastRequest, epoch string, repeated bool, err *status.Error) {
-	if err != nil {
+func (q *lastBatcher) handleFound(batch []lastRequest, epoch string, found ends.Found) {
+	if err := q.checkEpoch(epoch, found.UpTo); err != nil {
 		q.retryBatch(batch, err)
 		return
 	}
-	request := streams.Query{Batch: lastBatch + 1, MaxBytes: streams.PageBytes + q.knownBytes}
-	asked := make(map[string]bool, len(batch))
-	for _, w := range batch {
-		if !asked[w.subject] {
-			asked[w.subject] = true
-			request.MultiLast = append(request.MultiLast, w.subject)
+	for i, e := range found.Ends {
+		end := End{Epoch: epoch, Seq: e.Seq, UpTo: found.UpTo, First: found.First}
+		if e.Seq > 0 {
+			end.Time = time.Unix(0, e.Nanos).UTC().Format(time.RFC3339Nano)
 		}
+		batch[i].done(end, nil)
 	}
-	if q.knownSubject != "" && !asked[q.knownSubject] {
-		request.MultiLast = append(request.MultiLast, q.knownSubject)
-	}
-	q.reader.queueGet(q.stream, request, func(a streams.Response) { q.handleResponse(batch, epoch, repeated, a) })
+	q.retry = 0
+	q.sendNext()
 }
 
-func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, repeated bool, a streams.Response) {
-	if now, _ := q.stream.Current(); a.Err == nil && now != epoch {
-		a.Err = status.ErrNoStream // the epoch has changed, so retry
+// checkEpoch returns an error if a response with the given end of the stream may belong to another epoch.
+func (q *lastBatcher) checkEpoch(epoch string, upTo uint64) *status.Error {
+	if now, _ := q.stream.Current(); now != epoch {
+		return status.ErrNoStream
 	}
-	if a.Err == nil && a.UpTo > 0 && q.stream.isBehind(a.UpTo) {
-		a.Err = status.ErrNoStream // the stream was recreated and this node has not detected it yet
+	if upTo > 0 && q.stream.isBehind(upTo) { // the stream was recreated and this node has not detected it yet
 		q.stream.invalidate()
+		return status.ErrNoStream
 	}
-	if a.Err != nil {
-		q.retryBatch(batch, a.Err)
-		return
-	}
-	if len(a.Messages) == 0 && a.UpTo == 0 {
-		q.completeEmpty(batch, epoch, repeated)
-		return
-	}
-	q.knownSubject, q.knownBytes = "", 0
-	found := make(map[string]*streams.Message, len(a.Messages))
-	for i := range a.Messages {
-		m := &a.Messages[i]
-		found[m.Subject], q.knownSubject, q.knownBytes = m, m.Subject, len(m.Data)
-	}
-	var again []lastRequest // requests that did not fit in the response
-	for _, w := range batch {
-		switch m := found[w.subject]; {
-		case m != nil:
-			w.done(End{epoch, m.Seq, m.Time, a.UpTo}, nil)
-		case a.Pending > 0:
-			again = append(again, w)
-		default:
-			w.done(End{Epoch: epoch, UpTo: a.UpTo}, nil)
-		}
-	}
+	return nil
+}
+
+func (q *lastBatcher) sendNext() {
 	q.busy = false
-	q.add(again...)
-}
-
-// completeEmpty handles a response without messages, which does not include the stream's position.
-// It repeats the request with the subject of the stream's newest message, so that the empty channels
-// start at the end of the stream. If that fails too, they start just before the stream's first
-// message, because no channel can contain an older message.
-func (q *lastBatcher) completeEmpty(batch []lastRequest, epoch string, repeated bool) {
-	q.stream.AfterCheck(func(v CheckResult, err *status.Error) {
-		sent := q.reader.Do(func() {
-			if err == nil && v.epoch != epoch {
-				err = status.ErrNoStream // the epoch has changed, so retry
-			}
-			switch {
-			case err != nil:
-				q.retryBatch(batch, err)
-			case repeated || v.State.FirstSeq == 0 || v.State.FirstSeq > v.State.LastSeq:
-				for _, w := range batch {
-					w.done(End{Epoch: epoch, UpTo: max(v.State.FirstSeq, 1) - 1}, nil)
-				}
-				q.knownSubject, q.busy = "", false
-				q.add()
-			default:
-				q.repeatWithSubjectAt(batch, epoch, v.State.LastSeq)
-			}
-		})
-		if !sent {
-			failLasts(batch, status.ErrStopping)
-		}
-	})
-}
-
-func (q *lastBatcher) repeatWithSubjectAt(batch []lastRequest, epoch string, seq uint64) {
-	q.reader.queueGet(q.stream, streams.Query{Seq: seq, Batch: 1}, func(a streams.Response) {
-		if len(a.Messages) > 0 {
-			q.knownSubject, q.knownBytes = a.Messages[0].Subject, len(a.Messages[0].Data)
-		}
-		q.send(batch, epoch, true, a.Err)
-	})
+	q.add()
 }
 
 // retryBatch retries a failed batch. Requests that have waited longer than lastTimeout fail
 // instead.
 func (q *lastBatcher) retryBatch(batch []lastRequest, why *status.Error) {
 	var again []lastRequest
-	for _, w := range batch {
+	for _, w := range append(batch, q.takeBatch(len(q.waiting))...) {
 		if why == status.ErrStopping || why == status.ErrTenantRemoved || q.reader.Now().Sub(w.queuedAt) > lastTimeout {
 			w.done(End{}, why)
 			continue
@@ -201,10 +202,12 @@ func (q *lastBatcher) retryBatch(batch []lastRequest, why *status.Error) {
 		again = append(again, w)
 	}
 	q.waiting = append(again, q.waiting...)
-	q.reader.After(LastRetry, func() {
-		q.busy = false
-		q.add()
-	})
+	policy := foregroundBackoff
+	if q.isBackground && why == status.ErrReadTimeout { // the other failures cost NATS no work
+		policy = backgroundBackoff
+	}
+	q.retry = policy.Next(q.retry)
+	q.reader.After(q.retry, q.sendNext)
 }
 
 // fail returns an error to all pending requests without retrying them.

@@ -154,7 +154,7 @@ func (m *Manual) read(g *get) error {
 	id := g.id
 	m.wire.Read(g.stream.Name, g.request, func(a streams.Response) {
 		r.Do(func() {
-			if r.inFlight[id] == nil {
+			if r.acceptReply(id) == nil {
 				return // the request has already timed out
 			}
 			r.finishGet(g, a)

@@ -51,6 +51,34 @@ func isOutage(err *status.Error) bool {
 	}, err)
 }
 
+func (r *Reader) isRouteStalled() bool { return r.hasStalledRoute != nil && r.hasStalledRoute() }
+
+// hedgeIfCheap calls hedge unless the request may keep a replica busy.
+func (r *Reader) hedgeIfCheap(g *get) {
+	// A lookup names one subject more than it needs; see lastBatcher.knownSubject and lookupBatcher.sendNext.
+	isSmall := g.request.NextFor != "" || g.request.Batch == 1 || g.request.MultiLast != nil && len(g.request.MultiLast) <= 2
+	switch {
+	case g.isForTable:
+		r.hedge(g, hedgeBackoff.First)
+	case g.pace != nil && isSmall && !g.pace.isSlow():
+		r.hedge(g, max(hedgeBackoff.First, 2*g.pace.latency))
+	}
+}
+
+// A sentCopy is one copy of a request.
+type sentCopy struct {
+	id   uint64
+	sent time.Time
+}
+
+// sentAt returns when the copy with the given ID was sent.
+func (g *get) sentAt(id uint64) time.Time {
+	if i := slices.IndexFunc(g.copies, func(a sentCopy) bool { return a.id == id }); i >= 0 {
+		return g.copies[i].sent
+	}
+	return g.sent
+}
+
 // hedge sends copies of a request until a response begins or the request times out. NATS chooses a replica
 // at random, so a copy is likely to reach one that responds. The first response is used.
 func (r *Reader) hedge(g *get, wait time.Duration) {
@@ -60,7 +88,8 @@ func (r *Reader) hedge(g *get, wait time.Duration) {
 		}
 		if r.limiter.AllowN(r.Now(), 1) {
 			r.next++
-			g.copies, g.id, r.inFlight[r.next] = append(g.copies, g.id), r.next, g
+			g.copies = append(g.copies, sentCopy{g.id, g.sent})
+			g.id, g.sent, r.inFlight[r.next] = r.next, r.Now(), g
 			_ = r.request(g) // otherwise the request times out
 		}
 		r.hedge(g, hedgeBackoff.Next(wait))
@@ -68,8 +97,8 @@ func (r *Reader) hedge(g *get, wait time.Duration) {
 }
 
 func (r *Reader) dropCopies(g *get) {
-	for _, id := range g.copies {
-		delete(r.inFlight, id)
+	for _, a := range g.copies {
+		delete(r.inFlight, a.id)
 	}
 	g.copies = nil
 }

@@ -172,6 +172,21 @@ func (p *proof) fail(err *status.Error) {
 	p.done(false, 0, err)
 }
 
+// FetchEmpty is like Fetch for a channel that had no messages at some time after the position, and whose
+// later messages the caller receives live. It reads the channel only if it cannot prove that nothing was missed.
+func (r *Reader) FetchEmpty(q *FetchRequest) {
+	r.proveNoGap(q.Stream, q.Subject, q.Since, nil, 0, func(proven bool, _ uint64, err *status.Error) {
+		switch epoch, _ := q.Stream.Current(); {
+		case err != nil:
+			q.finish(FetchResult{Err: err})
+		case proven && epoch == q.Epoch:
+			q.finish(FetchResult{Recovered: true})
+		default:
+			r.Fetch(q)
+		}
+	})
+}
+
 // AllowAhead marks q as coming from a client that is ahead of this node, which happens when
 // the client received its position from another node. If the stream cannot serve the
 // request, the request succeeds anyway with an empty result. This is safe because the later

@@ -5,6 +5,8 @@ import (
 	"container/heap"
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -44,22 +46,28 @@ type Reader struct {
 	index   indexNames
 
 	hasStalledRoute func() bool // see Node.HasStalledRoute; may be nil
+	isEmbedded      bool
+	tableRoot       string // subject prefix of the tables of ends, with a trailing dot
 
 	Gets, Failures atomic.Uint64
-	slow           slowReads
+	StoredLookups  atomic.Uint64 // channels that were looked up in stored messages instead of a table
+	slowReads      atomic.Uint64
 
 	// Owned by readLoop.
 	next           uint64
 	inFlight       map[uint64]*get
 	started        []*get // requests that have been sent, oldest first; some may have completed
 	queue          []*get // requests waiting for the rate limiter
+	paces          map[*Stream]*pace
+	timedOut       map[uint64]*get // reads whose response may still begin; each is kept for overdueBackoff.Max
+	lostThrough    uint64          // ID of the last request before a sign of loss
 	timers         timers
 	rounds         int   // number of fetch rounds and page reads in progress
 	waiting        turns // bounded by Config.PendingFetches
 	fetches        map[fetchKey]*fetch
 	sweep          *sweep // multi-channel read in progress, or nil
 	SweepThreshold int    // defaultSweepThreshold, except in tests
-	lasts          map[*Stream]*lastBatcher
+	lasts          map[lastKey]*lastBatcher
 	lookups        map[string]*lookupBatcher // keyed by epoch; nil in a simulation, which has no index
 	indexRequests  map[*Stream][]func(*status.Error)
 	pages          pages
@@ -86,10 +94,14 @@ type get struct {
 	request    streams.Query
 	subject    string // replaces the stream's subject for direct gets, unless it is empty
 	plain      []byte // replaces the request, unless it is nil; the response is then a single message
+	isForTable bool
+	pace       *pace // nil unless the request reads stored messages
+	isRunning  bool  // the pace has released the request
+	queuedAt   time.Time
 	sent, due  time.Time
 	ended      bool
-	copies     []uint64 // the IDs of earlier requests that may still be answered; see hedge
-	isAnswered bool     // a response to the request with the ID id has begun
+	copies     []sentCopy // earlier requests that may still be answered; see hedge
+	isAnswered bool       // a response to the request with the ID id has begun
 
 	reply streams.ResponseBuilder
 	done  func(streams.Response)
@@ -109,7 +121,10 @@ func newReader(cfg Config, l *bus.Link) *Reader {
 		SweepThreshold: defaultSweepThreshold,
 		inFlight:       make(map[uint64]*get),
 		fetches:        make(map[fetchKey]*fetch),
-		lasts:          make(map[*Stream]*lastBatcher),
+		lasts:          make(map[lastKey]*lastBatcher),
+		paces:          make(map[*Stream]*pace),
+		timedOut:       make(map[uint64]*get),
+		tableRoot:      "_" + cfg.Prefix + ".ends.",
 		index:          newIndexNames(cfg),
 		lookups:        make(map[string]*lookupBatcher),
 		indexRequests:  make(map[*Stream][]func(*status.Error)),
@@ -256,7 +271,7 @@ func (r *Reader) getWithParser(
 	headers func(nats.Header, *streams.Message),
 	done func(streams.Response),
 ) {
-	r.queue = append(r.queue, &get{
+	r.paceOf(s).add(&get{
 		stream:  s,
 		request: request,
 		done:    done,
@@ -266,7 +281,7 @@ func (r *Reader) getWithParser(
 
 // queueOther is like queueGet, but reads another stream on behalf of s.
 func (r *Reader) queueOther(s *Stream, subject string, request streams.Query, done func(streams.Response)) {
-	r.queue = append(r.queue, &get{stream: s, subject: subject, request: request, done: done})
+	r.paceOf(s).add(&get{stream: s, subject: subject, request: request, done: done})
 }
 
 // sendQueued sends as many queued requests as the rate limit allows.
@@ -280,7 +295,9 @@ func (r *Reader) sendQueued(now time.Time) {
 }
 
 func (r *Reader) startGet(g *get, now time.Time) {
-	r.Gets.Add(1)
+	if !g.isForTable { // these would hide the share of slow reads
+		r.Gets.Add(1)
+	}
 	if !r.link.IsConnected() {
 		r.finishGet(g, streams.Response{Err: status.ErrDown})
 		return
@@ -291,8 +308,8 @@ func (r *Reader) startGet(g *get, now time.Time) {
 	r.started = append(r.started, g)
 	if err := r.request(g); err != nil {
 		r.finishGet(g, streams.Response{Err: status.OfPublish(err)})
-	} else if g.plain == nil && r.hasStalledRoute != nil && r.hasStalledRoute() {
-		r.hedge(g, hedgeBackoff.First)
+	} else if r.isRouteStalled() {
+		r.hedgeIfCheap(g)
 	}
 }
 
@@ -312,21 +329,38 @@ func (r *Reader) publishRequest(g *get) error {
 // handleReply adds a NATS message to the response that it belongs to.
 func (r *Reader) handleReply(m *nats.Msg) {
 	id, err := strconv.ParseUint(strings.TrimPrefix(m.Subject, r.inbox), 36, 64)
-	g := r.inFlight[id]
-	if err != nil || g == nil {
-		r.slow.recordLate(id)
-		return // the request has already timed out
+	if err != nil {
+		return
 	}
-	if !g.isAnswered {
-		r.dropCopies(g)
-		delete(r.inFlight, g.id)
-		g.id, g.isAnswered, r.inFlight[id] = id, true, g
+	g := r.acceptReply(id)
+	if g == nil {
+		return
 	}
 	if g.plain != nil && len(m.Header) == 0 {
 		r.finishGet(g, streams.Response{Messages: []streams.Message{{Data: m.Data}}})
 	} else if a, whole := g.reply.Add(m); whole {
 		r.finishGet(g, a)
 	}
+}
+
+// acceptReply returns the request to which a message responds, or nil if the request has ended.
+func (r *Reader) acceptReply(id uint64) *get {
+	if late := r.timedOut[id]; late != nil {
+		delete(r.timedOut, id)
+		late.pace.recordResponse(late)
+	}
+	g := r.inFlight[id]
+	if g == nil || g.isAnswered {
+		return g
+	}
+	if g.pace != nil {
+		g.sent = g.sentAt(id)
+		g.pace.recordResponse(g)
+	}
+	r.dropCopies(g)
+	delete(r.inFlight, g.id)
+	g.id, g.isAnswered, r.inFlight[id] = id, true, g
+	return g
 }
 
 func (r *Reader) finishGet(g *get, a streams.Response) {
@@ -337,9 +371,11 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 	r.dropCopies(g)
 	delete(r.inFlight, g.id)
 	g.reply = streams.ResponseBuilder{}
-	r.slow.recordEnd(g.id, r.Now().Sub(g.sent), a.Err)
-	lacksIndex := g.subject != "" && a.Err == status.ErrNoStream // the index is created on demand
-	if a.Err != nil && !lacksIndex {
+	if g.isRunning {
+		g.pace.recordEnd(g, a.Err)
+	}
+	isAbsent := g.subject != "" && a.Err == status.ErrNoStream // a stream need not have an index or a table
+	if a.Err != nil && !isAbsent {
 		r.Failures.Add(1)
 	}
 	suggestsStreamFault := a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout
@@ -366,6 +402,10 @@ func (r *Reader) expireGets(now time.Time) {
 func (r *Reader) failAll(why *status.Error) {
 	all := append(r.started, r.queue...)
 	r.started, r.queue = nil, nil
+	byName := func(a, b *Stream) int { return strings.Compare(a.Name, b.Name) }
+	for _, s := range slices.SortedFunc(maps.Keys(r.paces), byName) {
+		all = append(all, r.paces[s].takeUnsent()...)
+	}
 	for _, g := range all {
 		r.finishGet(g, streams.Response{Err: why})
 	}

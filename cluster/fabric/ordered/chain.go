@@ -17,7 +17,7 @@ type chain struct {
 	// through is a stream sequence number that is never less than c.last. The channel is
 	// known to contain no messages between c.last and c.through.
 	through uint64
-	// start is the channel's position when the node began to track it. The node cannot
+	// start is the oldest position from which the node knows the channel's messages. The node cannot
 	// detect messages that were removed from the stream before tracking began.
 	start uint64
 }

@@ -65,11 +65,23 @@ func New(cfg Config) *Channels {
 // Start begins the periodic checks, which last until the History stops.
 func (cs *Channels) Start() { cs.history.Reader.Do(cs.tick) }
 
-// CheckAll compares every channel with its stream. Call it when live messages may have been lost.
+// CheckAll audits the channels of every stream. Call it when live messages may have been lost.
 func (cs *Channels) CheckAll() {
 	cs.Counters.CheckAlls.Add(1)
+	cs.history.Reader.ReportLoss()
 	for _, l := range cs.trackers {
 		l.lane.Post(l.CheckAll)
+	}
+}
+
+// CheckStream is like CheckAll for the channels of one stream.
+func (cs *Channels) CheckStream(s *history.Stream) {
+	for _, l := range cs.trackers {
+		l.lane.Post(func() {
+			if a := l.auditOf[s]; a != nil {
+				a.suspectLoss()
+			}
+		})
 	}
 }
 

@@ -31,10 +31,9 @@ func TestCheckAgain(t *testing.T) {
 			before := r.Counters.Checks.Load()
 			r.onChannel("h.room", func(l *tracker, c *channel) {
 				if outcome.overtaken {
-					l.CheckAll()
+					auditNow(c)
 				}
-				// Cancel the scheduled checks.
-				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, l.now.AddDate(1, 0, 0)
+				cancelChecks(c)
 				l.handleCheck(c, c.chain.last, 0, history.End{Epoch: c.epoch, UpTo: outcome.upTo}, outcome.err)
 			})
 			natstest.Eventually(t, "another check follows", func() bool { return r.Counters.Checks.Load() > before })

@@ -2,7 +2,6 @@ package ordered
 
 import (
 	"testing"
-	"time"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
@@ -32,8 +31,7 @@ func TestCheckWhenLiveAgain(t *testing.T) {
 			before := r.Counters.Checks.Load()
 			r.onChannel("h.room", func(l *tracker, c *channel) {
 				c.state, c.checking = state, false
-				l.CheckAll()
-				l.firstChecks, l.idleChecks, l.recheckAt = nil, nil, time.Time{} // cancel the scheduled checks
+				auditNow(c)
 				l.resumeDelivery(c)
 			})
 			natstest.Eventually(t, "a check follows", func() bool { return r.Counters.Checks.Load() > before })

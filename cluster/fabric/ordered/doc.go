@@ -9,8 +9,8 @@
 //  1. A lane passes the republished message to its tracker (tracker.go).
 //  2. The channel's chain decides whether it follows from the node's position (chain.go). If so, it is delivered.
 //  3. Otherwise, the tracker buffers it and reads the missing messages from the stream (repair.go).
-//  4. No later message reveals the loss of a last one, so idle channels are compared with their stream (check.go),
-//     or with a digest if there are many (digest.go).
+//  4. No later message reveals the loss of a last one, so an audit asks the stream which channels have changed
+//     (audit.go). The channels that may have missed something are compared with the stream (check.go).
 //
 // The package has no goroutine. Each tracker is owned by the dispatch goroutine of its lane. See "History"
 // in ../DESIGN.md.

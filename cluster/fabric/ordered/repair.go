@@ -8,20 +8,33 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
+// farBehind is the number of other messages from which a channel's last message is unlikely to be in memory.
+const farBehind = 256
+
 // fetchMissing starts a gap repair by reading the missing messages from the stream, at
 // least up to the sequence number target.
 func (l *tracker) fetchMissing(c *channel, target uint64) {
-	c.state = stateRepairing
+	isVerified := c.state == stateLive && c.breaksAtVerify == l.lane.Link.Breaks.Load()
 	c.target = max(c.target, target)
+	isFar := c.chain.last > 0 && c.chain.through-c.chain.last >= farBehind && c.splicePoint() > c.chain.through
+	skipsLast := isVerified && isFar && l.reader.IsEmbedded()
+	c.state = stateRepairing
 	l.count.Repairs.Add(1)
 	request := c.nextRequest()
 	since, sinceTime := c.chain.resumePoint()
+	if skipsLast {
+		since, sinceTime = c.chain.through, ""
+	}
 	q := &history.FetchRequest{
 		Stream: c.stream, Subject: c.storedSubject, Channel: c.name, Epoch: c.epoch,
 		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.target, Splice: c.splicePoint(),
 		Done: func(a history.FetchResult) {
 			l.lane.Post(func() {
-				if c.request == request {
+				switch {
+				case c.request != request:
+				case skipsLast && a.Err == nil && !a.Recovered:
+					l.continueRepair(c) // the last message may provide the proof
+				default:
 					l.handleMissing(c, a)
 				}
 			})
@@ -47,7 +60,7 @@ func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	staysShort := a.Short && c.shortReads == maxShortReads
 	switch {
 	case a.Err != nil:
-		l.retryAfter(c, repairRetry, l.continueRepair)
+		l.retryFailed(c, l.continueRepair)
 	case a.Rewound:
 		l.handleRewind(c)
 	case a.Trimmed && !a.Short && len(a.Pubs) > 0 && a.Pubs[0].Seq <= c.clientSeq:
@@ -147,10 +160,14 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 // handleEpochChange is called when the epoch of a stream changes. It requests a new
 // position for every channel in that stream.
 func (l *tracker) handleEpochChange(s *history.Stream) {
+	a := l.auditOf[s]
+	if a == nil {
+		return
+	}
 	epoch, created := s.Current()
-	for _, c := range l.sortedChannels() {
+	for _, c := range a.channels {
 		isCurrent := c.hasPosition && c.epoch == epoch
-		if c.stream != s || c.state == stateIdle || isCurrent {
+		if c.state == stateIdle || isCurrent {
 			continue
 		}
 		for _, p := range l.takeBuffered(c) {
@@ -170,11 +187,14 @@ func (l *tracker) handleEpochChange(s *history.Stream) {
 // fetch completes a request immediately if the channel does not contain any messages after
 // the requested position. Otherwise it passes the request to the stream reader.
 func (l *tracker) fetch(subject string, q *history.FetchRequest) {
-	c := l.channels[subject]
+	c, read := l.channels[subject], l.reader.Fetch
 	if c != nil && c.hasPosition && c.epoch == q.Epoch {
 		if c.state == stateLive && c.chain.isEnd(q.Since) {
 			q.Done(history.FetchResult{Recovered: true})
 			return
+		}
+		if c.state == stateLive && c.chain.last == 0 && q.Since <= c.chain.through {
+			read = l.reader.FetchEmpty
 		}
 		q.Target = c.chain.last
 		if q.Since == c.chain.last {
@@ -185,7 +205,7 @@ func (l *tracker) fetch(subject string, q *history.FetchRequest) {
 			q.AllowAhead()
 		}
 	}
-	if !l.reader.Do(func() { l.reader.Fetch(q) }) {
+	if !l.reader.Do(func() { read(q) }) {
 		q.Done(history.FetchResult{Err: status.ErrStopping})
 	}
 }

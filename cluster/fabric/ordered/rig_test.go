@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
@@ -43,19 +44,44 @@ type rig struct {
 // newRig starts a NATS server and a leader node. If change is not nil, it edits the node's configuration.
 func newRig(t testing.TB, change func(*history.Config)) *rig {
 	t.Helper()
-	return openNode(t, bus.Access{NodeID: "n1", URL: startServer(t)}, change)
+	return openNode(t, bus.Access{NodeID: "n1", URL: startServer(t).ClientURL()}, nil, change)
 }
 
-// startServer returns the URL of a new server with JetStream.
-func startServer(t testing.TB) string {
+// startServer returns a new server with JetStream.
+func startServer(t testing.TB) *server.Server {
 	t.Helper()
 	return natstest.RunServer(t, -1, func(o *server.Options) {
 		o.JetStream, o.StoreDir = true, t.TempDir()
-	}).ClientURL()
+	})
 }
 
-// openNode starts a node and waits until its stream is usable.
-func openNode(t testing.TB, access bus.Access, change func(*history.Config)) *rig {
+// ownReplicas is the type of history.Node.OwnReplicas.
+type ownReplicas func(live string) map[string]history.Replica
+
+// asCore makes a node serve the tables of a server.
+func asCore(s *server.Server) ownReplicas {
+	return func(live string) map[string]history.Replica {
+		all := map[string]history.Replica{}
+		for name, r := range embedded.ReplicasOf(s, live) {
+			all[name] = r
+		}
+		return all
+	}
+}
+
+// asClient makes a node use the tables of other nodes.
+func asClient(string) map[string]history.Replica { return nil }
+
+// awaitTable waits until a server's stream has a table.
+func (r *rig) awaitTable(s *server.Server) {
+	r.t.Helper()
+	testkit.Eventually(r.t, "the table is served", func() bool {
+		return s.GlobalAccount().SubscriptionInterest("_hw.ends." + r.stream().Name)
+	})
+}
+
+// openNode starts a node and waits until its stream is usable. If role is nil, NATS counts as external.
+func openNode(t testing.TB, access bus.Access, role ownReplicas, change func(*history.Config)) *rig {
 	t.Helper()
 	cfg := history.Config{
 		Prefix: "hw",
@@ -87,8 +113,10 @@ func openNode(t testing.TB, access bus.Access, change func(*history.Config)) *ri
 		Replicas: func(*bus.Link) streams.ReplicaPolicy {
 			return streams.ReplicaPolicy{Number: func() int { return 1 }}
 		},
-		OnChange:  func(s *history.Stream) { r.HandleEpochChange(s) },
-		OnRouting: func() {},
+		OnChange:    func(s *history.Stream) { r.HandleEpochChange(s) },
+		OnRouting:   func() {},
+		OwnReplicas: role,
+		OnElection:  func(s *history.Stream) { r.CheckStream(s) },
 	})
 	r.Channels = New(Config{
 		Endpoint: &bus.Endpoint{Subjects: bus.NewSubjects(cfg.Prefix, access.NodeID), Lanes: bus.Lanes{r.lane}},
@@ -230,15 +258,25 @@ func (r *rig) stopChecks(name string) {
 // isSettled reports whether the lane has only its periodic work left.
 func (r *rig) isSettled() (settled bool) {
 	r.onTracker(func(l *tracker) {
-		settled = len(l.firstChecks) == 0 && l.recheckAt.IsZero()
-		for _, feed := range l.feeds {
-			settled = settled && !feed.isBusy && feed.due.After(l.now)
+		settled = true
+		for _, a := range l.audits {
+			settled = settled && len(a.queued) == 0 && a.repeatAt.IsZero() && !a.isBusy && !a.isUrgent && a.due.After(l.now)
 		}
 		for _, c := range l.channels {
-			settled = settled && c.state == stateLive && !c.checking && !c.isDeferred && !c.awaiting
+			settled = settled && c.state == stateLive && !c.checking && !c.awaiting
 		}
 	})
 	return settled
+}
+
+// auditNow completes an urgent audit without a digest, and cancels the scheduled checks.
+func auditNow(c *channel) {
+	c.audit.apply(auditRun{isUrgent: true}, new(history.Digest))
+	cancelChecks(c)
+}
+
+func cancelChecks(c *channel) {
+	c.audit.queued, c.audit.due, c.isQueued = nil, c.tracker.now.AddDate(1, 0, 0), false
 }
 
 // sink is a Receiver that discards everything.

@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
 	"hawser/proto/trace"
 )
 
@@ -20,9 +21,8 @@ const (
 	trackerTick = time.Second // how often to look for channels that are due to be checked
 	// Wait before a channel's first check, so that its subscription reaches all servers.
 	firstCheckDelay   = time.Second
-	idleCheckInterval = 30 * time.Second       // interval between checks of an idle channel
 	checkGrace        = 250 * time.Millisecond // how long to wait for a stored message to be delivered live
-	repairRetry       = time.Second            // pause after a failed stream read
+	repairRetry       = time.Second            // pause after an inconclusive stream read
 	maxShortReads     = 5                      // incomplete reads allowed before messages are reported as lost
 	maxEmptyResponses = 5                      // empty responses required before the channel is considered empty
 	// How long a channel's verified position is trusted; twice idleCheckInterval.
@@ -31,6 +31,9 @@ const (
 	// maxLaneHeld limits the total bytes buffered by all channels of a lane.
 	maxLaneHeld = 32 << 20
 )
+
+// readBackoff is the pause after a failed stream read.
+var readBackoff = backoff.Policy{First: repairRetry, Max: 8 * time.Second}
 
 // A tracker delivers the messages of the channels with history on one lane. It also detects
 // and repairs gaps in those channels. It is owned by the lane's dispatchLoop. Other
@@ -47,18 +50,15 @@ type tracker struct {
 	moving atomic.Bool // a call to moveChannels has been posted
 
 	// Owned by dispatchLoop.
-	channels                map[string]*channel // keyed by live subject
-	heldBytes               int                 // bytes buffered by all channels
-	now                     time.Time           // time of the last tick
-	firstChecks, idleChecks []dueCheck          // scheduled channel checks, oldest first
-	recheckAt               time.Time           // when to check all channels again; zero if not scheduled
-	isUnchecked             bool                // see Channels.SuspendChecks
+	channels    map[string]*channel // keyed by live subject
+	heldBytes   int                 // bytes buffered by all channels
+	now         time.Time           // time of the last tick
+	isUnchecked bool                // see Channels.SuspendChecks
 
-	// Owned by dispatchLoop; see digest.go.
-	feeds           map[*history.Stream]*digestFeed
-	digestThreshold int       // defaultDigestThreshold, except in tests and simulations
-	counted         int       // number of channels when updateFeeds last counted them
-	countedAt       time.Time // when it did so
+	// Owned by dispatchLoop; see audit.go.
+	auditOf         map[*history.Stream]*audit
+	audits          []*audit // the values of auditOf, in a deterministic order
+	digestThreshold int      // defaultDigestThreshold, except in tests and simulations
 }
 
 // A channel holds the state of one subscribed channel with history.
@@ -70,6 +70,8 @@ type channel struct {
 
 	// Owned by dispatchLoop.
 	stream *history.Stream // changes when the tenant is registered or removed
+	audit  *audit          // nil unless the channel is tracked
+	place  int             // index in audit.channels
 	state  channelState
 	chain  chain
 	epoch  string
@@ -83,14 +85,14 @@ type channel struct {
 	checking        bool              // true while the channel is being compared with its stream
 	recheck         bool              // true if a comparison with the stream has been postponed
 	awaiting        bool              // true if a call to repairIfOverdue is scheduled
-	// True if the channel is queued in firstChecks or idleChecks.
-	scheduled  bool
-	isDeferred bool   // true if the channel is queued in a digestFeed
-	isCovered  bool   // true if the channel has been compared with its stream since the last incomplete digest
-	isAhead    bool   // true if the last stream check ended before this node's position
-	target     uint64 // newest sequence number known to be in the stream
-	clientSeq  uint64 // highest position that a client reached through recovery
-	shortReads int    // consecutive reads that ended too early
+	isQueued        bool              // true if the channel is in audit.queued
+	isInDoubt       bool              // true from the start of a check until a check has had a result
+	failures        uint8             // consecutive failed reads
+	retry           func(*channel)    // repeats the last of them; nil unless the channel is waiting to do so
+	isAhead         bool              // true if the last stream check ended before this node's position
+	target          uint64            // newest sequence number known to be in the stream
+	clientSeq       uint64            // highest position that a client reached through recovery
+	shortReads      int               // consecutive reads that ended too early
 	// Consecutive responses whose position was behind this node's position.
 	stalePositions int
 	verifiedAt     time.Time // when the channel's position was last verified
@@ -112,12 +114,6 @@ const (
 	stateSkipping                      // waiting for a new position after messages were lost
 )
 
-// A dueCheck schedules a comparison of a channel with its stream.
-type dueCheck struct {
-	channel *channel
-	due     time.Time
-}
-
 func newTracker(n *bus.Lane, r *history.Reader, receiver Receiver, count *Counters) *tracker {
 	return &tracker{
 		lane:            n,
@@ -126,7 +122,7 @@ func newTracker(n *bus.Lane, r *history.Reader, receiver Receiver, count *Counte
 		count:           count,
 		channels:        make(map[string]*channel),
 		now:             r.Now(),
-		feeds:           make(map[*history.Stream]*digestFeed),
+		auditOf:         make(map[*history.Stream]*audit),
 		digestThreshold: defaultDigestThreshold,
 	}
 }
@@ -134,7 +130,11 @@ func newTracker(n *bus.Lane, r *history.Reader, receiver Receiver, count *Counte
 // Track implements bus.HistoryChannel.
 func (c *channel) Track() {
 	c.stream = c.tracker.history.Of(c.stream, c.tenant) // moveChannels may have run since the channel was created
+	if old := c.tracker.channels[c.subject]; old != nil {
+		old.leaveAudit()
+	}
 	c.tracker.channels[c.subject] = c
+	c.tracker.joinAudit(c)
 }
 
 // Untrack implements bus.HistoryChannel.
@@ -144,6 +144,7 @@ func (c *channel) Untrack() {
 		return
 	}
 	delete(l.channels, c.subject)
+	c.leaveAudit()
 	l.takeBuffered(c)
 	c.request++
 	c.state = stateIdle
@@ -278,7 +279,7 @@ func (l *tracker) takeBuffered(c *channel) []streams.Message {
 // buffered messages between chain.last and chain.through, because the preceding read showed
 // that those messages are no longer in the stream.
 func (l *tracker) resumeDelivery(c *channel) {
-	c.state = stateLive
+	c.state, c.failures = stateLive, 0
 	c.verifiedAt, c.breaksAtVerify = l.now, c.breaksAtRequest
 	held := l.takeBuffered(c)
 	for i := range held {
@@ -313,7 +314,7 @@ func (l *tracker) verifyLastMessage(c *channel) {
 				switch {
 				case c.request != request:
 				case err != nil:
-					l.retryAfter(c, repairRetry, l.verifyLastMessage)
+					l.retryFailed(c, l.verifyLastMessage)
 				case !same:
 					l.handleRewind(c)
 				default:
@@ -328,7 +329,6 @@ func (l *tracker) verifyLastMessage(c *channel) {
 // channel's initial position, or as its new position after messages were lost.
 func (l *tracker) requestPosition(c *channel) {
 	request, s := c.nextRequest(), c.stream
-	c.isCovered = true
 	l.reader.Do(func() {
 		l.reader.Last(s, c.storedSubject, func(a history.End, err *status.Error) {
 			l.lane.Post(func() {
@@ -344,6 +344,7 @@ func (l *tracker) requestPosition(c *channel) {
 // now on.
 func (c *channel) nextRequest() uint32 {
 	c.request++
+	c.retry = nil
 	c.breaksAtRequest = c.tracker.lane.Link.Breaks.Load()
 	return c.request
 }
@@ -375,10 +376,7 @@ func (l *tracker) handlePosition(c *channel, a history.End, err *status.Error) {
 func (l *tracker) startAt(c *channel, a history.End) {
 	l.resetChain(c, a)
 	l.notifyJoins(c)
-	if !c.scheduled {
-		c.scheduled = true
-		l.firstChecks = append(l.firstChecks, dueCheck{c, l.now.Add(firstCheckDelay)})
-	}
+	l.checkLater(c)
 	l.resumeDelivery(c)
 }
 
@@ -391,6 +389,10 @@ func (l *tracker) resetChain(c *channel, a history.End) {
 	c.chain = chain{last: a.Seq, lastTime: a.Time, through: max(a.Seq, a.UpTo)}
 	c.epoch, c.stalePositions, c.isAhead = a.Epoch, 0, false
 	c.chain.start = c.position().GetSeq()
+	if a.Seq == 0 && a.First > 0 {
+		// A later message would still be stored, or would have been displaced by one that is.
+		c.chain.start = a.First - 1
+	}
 	if c.hasPosition {
 		l.count.Lost.Add(1)
 		l.receiver.Lost(c.tenant, c.name, c.position())
@@ -423,7 +425,7 @@ func (l *tracker) retryStalePosition(c *channel) {
 func (l *tracker) handlePositionError(c *channel, err *status.Error) {
 	if c.hasPosition {
 		l.failJoins(c, err)
-		l.retryAfter(c, repairRetry, l.requestPosition)
+		l.retryAfter(c, repairRetry, l.requestPosition) // the reader backs off
 		return
 	}
 	l.takeBuffered(c)
@@ -458,6 +460,23 @@ func (l *tracker) retryAfter(c *channel, d time.Duration, fn func(*channel)) {
 	})
 }
 
+// retryFailed is like retryAfter, with a delay that grows with each consecutive failure.
+func (l *tracker) retryFailed(c *channel, fn func(*channel)) {
+	delay := readBackoff.Delay(int(c.failures))
+	if delay < readBackoff.Max {
+		c.failures++
+	}
+	l.retryAfter(c, delay, fn)
+	c.retry = fn
+}
+
+// retryNow ends the delay of retryFailed, if the channel is in one.
+func (c *channel) retryNow() {
+	if c.retry != nil {
+		c.retry(c)
+	}
+}
+
 // moveChannels moves each channel whose tenant now uses another stream. Its subscribers are told
 // of a loss, because the positions of the two streams are unrelated.
 func (l *tracker) moveChannels() {
@@ -467,7 +486,9 @@ func (l *tracker) moveChannels() {
 		if s == c.stream {
 			continue
 		}
+		c.leaveAudit()
 		c.stream, c.target = s, 0
+		l.joinAudit(c)
 		l.takeBuffered(c)
 		if c.state == stateIdle {
 			continue

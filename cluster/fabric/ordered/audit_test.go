@@ -2,7 +2,6 @@ package ordered
 
 import (
 	"fmt"
-	"strconv"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -16,41 +15,31 @@ import (
 // number of channels, all of which a digest visits.
 func TestSmallBurstOnALargeLaneNeedsNoDigest(t *testing.T) {
 	const channels = 100_000
-	l := &tracker{channels: make(map[string]*channel, channels), digestThreshold: defaultDigestThreshold}
-	for i := range channels {
-		l.channels[strconv.Itoa(i)] = nil
-	}
-	if l.isWorthADigest(4*defaultDigestThreshold) || !l.isWorthADigest(channels/2) {
+	a := &audit{tracker: &tracker{digestThreshold: defaultDigestThreshold}, channels: make([]*channel, channels)}
+	if a.isWorthAnAudit(4*defaultDigestThreshold) || !a.isWorthAnAudit(channels/2) {
 		t.Errorf("with %d channels, want a digest only for a large part of them", channels)
 	}
 }
 
 // BenchmarkIdleChannels measures one verification of a node's 40,000 channels, including the work of NATS
-// and of the leader node. The stream has stored 210,000 messages since the previous verification, one for each of
+// and of the core node. The stream has stored 210,000 messages since the previous verification, one for each of
 // these channels and the others elsewhere. Run it with -cpu 1, so that the time is CPU time.
 func BenchmarkIdleChannels(b *testing.B) {
 	const channels, messages = 40_000, 210_000
-	r := newRig(b, func(cfg *history.Config) { cfg.Classes[0].HistoryBytes = 256 << 20 })
+	r := newTableRig(b, func(cfg *history.Config) { cfg.Classes[0].HistoryBytes = 256 << 20 })
 	s := r.stream()
-	readDigest := func(from history.Cursor) *history.Digest {
-		result := make(chan *history.Digest)
-		r.history.Reader.Do(func() {
-			r.history.Reader.ReadDigest(s, from, func(d *history.Digest, _ *status.Error) { result <- d })
-		})
-		return <-result
-	}
-	from := readDigest(history.Cursor{}).To
+	from := r.readDigest(history.Cursor{}).To
 	storeIdle(b, r.js, messages)
 	r.subscribeMany(0, channels)
 	natstest.Poll(func() bool { return r.isSettled() })
 
 	b.Run("digest", func(b *testing.B) {
 		for b.Loop() {
-			d := readDigest(from)
+			d := r.readDigest(from)
 			if !d.IsComplete {
 				b.Fatal("the digest is incomplete")
 			}
-			r.onTracker(func(l *tracker) { l.applyDigest(s, d, l.now, 0) })
+			r.onTracker(func(l *tracker) { l.auditOf[s].apply(auditRun{startedAt: l.now}, d) })
 		}
 	})
 	b.Run("checks", func(b *testing.B) {
@@ -62,7 +51,7 @@ func BenchmarkIdleChannels(b *testing.B) {
 			})
 			last := make(chan struct{}) // lookups complete in order
 			r.history.Reader.Do(func() {
-				r.history.Reader.Last(s, "hw.pub.acme.h.idle.0", func(history.End, *status.Error) { close(last) })
+				r.history.Reader.LastInBackground(s, "hw.pub.acme.h.idle.0", func(history.End, *status.Error) { close(last) })
 			})
 			<-last
 			r.onTracker(func(*tracker) {})
@@ -71,7 +60,7 @@ func BenchmarkIdleChannels(b *testing.B) {
 }
 
 // storeIdle stores one message of 128 bytes for each of the first n channels of subscribeMany.
-func storeIdle(b *testing.B, js jetstream.JetStream, n int) {
+func storeIdle(b testing.TB, js jetstream.JetStream, n int) {
 	data := make([]byte, 128)
 	for i := range n {
 		if _, err := js.PublishAsync(fmt.Sprintf("hw.pub.acme.h.idle.%d", i), data); err != nil {
