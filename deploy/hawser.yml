@@ -673,11 +673,11 @@ nats:
   # selects the NATS default, which is three quarters of the free disk space. Accepts 0B
   # to 1PiB.
   max_store: 10GiB
-  # How often the embedded server flushes streams to disk. Default 2m. An acknowledged
+  # How often the embedded server flushes streams to disk. Default 1s. An acknowledged
   # publication can be lost if all of its replicas lose power before the next flush. If
   # the value is 0s, each publication is flushed before it is acknowledged, which
   # reduces throughput. Accepts 0s to 10m.
-  sync_interval: 2m
+  sync_interval: 1s
   # The name of the NATS cluster that the embedded server joins. Use the same name on
   # all nodes. If this setting is empty and nats.cluster_listen is set, the name is
   # "hawser".

@@ -49,7 +49,7 @@ const (
 	DefaultGoneDelay           = 200 * time.Millisecond
 	DefaultMaxMemoryBytes      = 256 << 20
 	DefaultMaxStoreBytes       = 10 << 30
-	DefaultSyncInterval        = 2 * time.Minute
+	DefaultSyncInterval        = time.Second
 )
 
 // Config configures a Fabric. Use DefaultConfig as a starting point.
@@ -254,6 +254,7 @@ func (c Config) serverOptions() embedded.Options {
 	return embedded.Options{
 		Config:        c.Embedded,
 		NodeID:        c.NodeID,
+		Prefix:        c.Prefix,
 		User:          c.User,
 		Password:      c.Password,
 		Token:         c.Token,
@@ -304,6 +305,7 @@ func (f *Fabric) historyConfig() history.Config {
 		IsLeader:         f.maintainsStreams,
 		Now:              c.nowFunc(),
 		Tenants:          c.Tenants,
+		IsEmbedded:       !f.isExternal(),
 		Removable:        c.removable,
 	}
 	mayHaveJetStream := c.Embedded.JetStream || c.URL != ""

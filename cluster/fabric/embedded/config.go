@@ -36,7 +36,7 @@ type Config struct {
 	// which is 75% of the machine's memory or free disk space.
 	MaxMemoryBytes, MaxStoreBytes int64
 	// SyncInterval is the maximum delay before an acknowledged message is synced to disk.
-	// The default is 2 minutes. If it is 0, every write is synced before it is
+	// The default is 1 second. If it is 0, every write is synced before it is
 	// acknowledged.
 	SyncInterval time.Duration
 	// Held delays the start of a clustered server until Admit is called. It is used for a

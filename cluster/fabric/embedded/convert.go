@@ -101,6 +101,9 @@ func (c conversion) run(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := carryLoss(source, c.to); err != nil {
+		return err
+	}
 	if err := c.commit(staged); err != nil {
 		return err
 	}

@@ -12,6 +12,8 @@
 //     they are running.
 //   - The store is the directory that holds the JetStream data. It belongs to one process
 //     and one mode, either standalone or clustered.
+//   - The marker is a file in the store that reveals a power loss. The witness reports the loss to
+//     the nodes until a review has made each replica trustworthy again.
 //
 // # Cluster membership
 //
@@ -31,6 +33,8 @@
 // Watch starts these goroutines and adds them to the caller's WaitGroup:
 //
 //   - diskLoop stops JetStream while the disk is full.
+//   - syncLoop writes the changed files of the store to the disk.
+//   - reviewLoop checks the streams after a power loss. It runs announceLoop and waits for it.
 //   - companionLoop lets a sole server elect itself leader. It runs only in
 //     clustered mode.
 //

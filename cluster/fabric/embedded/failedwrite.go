@@ -14,13 +14,17 @@ import (
 // discardSuspectIndexes removes the indexes of all streams if a write has failed. The server then
 // rebuilds them from the messages, as it does after a crash. JetStream must not be running.
 func (e *Server) discardSuspectIndexes() {
-	if !e.disk.suspect.Swap(false) {
-		return
+	if e.disk.suspect.Swap(false) {
+		e.discardIndexes(indexFiles)
 	}
-	files, _ := fs.Glob(os.DirFS(e.store.dir), indexFiles) // the pattern is valid
+}
+
+// discardIndexes removes the files of the store that match a pattern.
+func (e *Server) discardIndexes(pattern string) {
+	files, _ := fs.Glob(os.DirFS(e.store.dir), pattern) // the pattern is valid
 	for _, file := range files {
 		if err := os.Remove(filepath.Join(e.store.dir, file)); err != nil {
-			e.log.Warn("cannot remove a stream's index after a failed write; stop the node and remove the file",
+			e.log.Warn("cannot remove a stream's index after a failed or lost write; stop the node and remove the file",
 				"err", err)
 		}
 	}

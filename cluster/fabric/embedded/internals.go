@@ -53,6 +53,7 @@ func checkInternals(version string, serverType reflect.Type) error {
 		checkFields(serverType, "Server", errInternals),
 		checkFields(reflect.TypeFor[server.Account](), "Account", errInternals),
 		checkFields(reflect.TypeFor[server.SublistResult](), "SublistResult", errInternals),
+		checkFields(reflect.TypeFor[server.StoreMsg](), "StoreMsg", errInternals),
 	)
 }
 
@@ -186,6 +187,9 @@ func findFileStore(a *server.Account, stream string) (fileStore, error) {
 
 // findStream returns nil if the stream does not exist or JetStream has stopped.
 func findStream(a *server.Account, name string) storeOwner {
+	if a == nil { // the server has stopped
+		return nil
+	}
 	unlock := readLock(a, "mu")
 	jetStream := fieldValue(a, "js").Interface()
 	unlock()
@@ -198,6 +202,11 @@ func findStream(a *server.Account, name string) storeOwner {
 		return nil
 	}
 	return stream.Interface().(storeOwner)
+}
+
+// positionOf returns the sequence number of a stored message, and its time in Unix nanoseconds.
+func positionOf(m *server.StoreMsg) (seq uint64, storedAt int64) {
+	return *fieldOf[uint64](m, "seq"), *fieldOf[int64](m, "ts")
 }
 
 // compact makes the server start the periodic sync of the store now. The sync rewrites each file,

@@ -18,19 +18,25 @@ import (
 const (
 	// metaGroup is the name of the Raft group that decides which streams exist.
 	metaGroup = "_meta_"
+	// blocksName is the directory with the records of a stream or a Raft log, and indexName is their index.
+	blocksName, indexName = "msgs", "index.db"
+	// blockDirs matches all such directories, relative to the store.
+	blockDirs = server.JetStreamStoreDir + "/*/*/*/" + blocksName
 	// indexFiles matches the index of every stream, relative to the store.
-	indexFiles = server.JetStreamStoreDir + "/*/streams/*/msgs/index.db"
+	indexFiles = server.JetStreamStoreDir + "/*/streams/*/" + blocksName + "/" + indexName
 	// blockSuffix ends the name of each file that holds the records of a stream or a Raft log.
 	blockSuffix = ".blk"
 )
 
 // streamBlocksDir returns the directory that holds the records of a stream.
 func (s *store) streamBlocksDir(stream string) string {
-	return filepath.Join(s.dir, server.JetStreamStoreDir, server.DEFAULT_GLOBAL_ACCOUNT, "streams", stream, "msgs")
+	return filepath.Join(s.dir, server.JetStreamStoreDir, server.DEFAULT_GLOBAL_ACCOUNT, "streams", stream, blocksName)
 }
 
 // logBlocksDir returns the directory that holds the log of a Raft group.
-func (s *store) logBlocksDir(group string) string { return filepath.Join(s.groupDir(group), "msgs") }
+func (s *store) logBlocksDir(group string) string {
+	return filepath.Join(s.groupDir(group), blocksName)
+}
 
 func (s *store) groupDir(group string) string {
 	return filepath.Join(s.dir, server.JetStreamStoreDir, server.DEFAULT_SYSTEM_ACCOUNT, "_js_", group)

@@ -49,6 +49,9 @@ type Server struct {
 	intake intake
 	resets routeResets
 
+	durability durability
+	witness    witness
+
 	removalMu  sync.Mutex // serializes server removals
 	lastRescue time.Time  // time of the last forced election; guarded by removalMu
 
@@ -61,6 +64,8 @@ type Server struct {
 type Options struct {
 	Config
 	NodeID string
+	// Prefix is the first token of the node's subjects. If it is empty, a power loss ends no epoch.
+	Prefix string
 	// User and Password, or Token, are the credentials that clients and cluster peers must
 	// present. If all are empty, no authentication is required.
 	User, Password, Token string
@@ -91,6 +96,7 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 		if e.store, err = openStore(cfg.Config); err != nil {
 			return nil, err
 		}
+		e.openDurability()
 	}
 	if e.clustered {
 		e.servers = NewServers(cfg.NodeID, cfg.PeerTimeout)
@@ -126,6 +132,7 @@ func (e *Server) start(ctx context.Context) error {
 	}
 	s, err := e.run(ctx)
 	if err != nil {
+		e.witness.close()
 		stopServer(s)
 		e.gates.close()
 		return err
@@ -158,6 +165,9 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 	s.Start() // returns when the client listener has started or failed
 	if err := startError(e.cfg.Config, lines.firstFatal()); err != nil {
 		return s, err
+	}
+	if err := e.openWitness(s); err != nil {
+		return s, cmp.Or(startError(e.cfg.Config, lines.firstFatal()), err)
 	}
 	wait := startTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -214,7 +224,7 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 		options.StoreDir = st.dir
 		options.JetStreamMaxMemory = cfg.MaxMemoryBytes
 		options.JetStreamMaxStore = cfg.MaxStoreBytes
-		options.SyncInterval, options.SyncAlways = cfg.SyncInterval, cfg.SyncInterval == 0
+		options.SyncInterval, options.SyncAlways = max(cfg.SyncInterval, serverSyncInterval), cfg.SyncInterval == 0
 	}
 	if cfg.Cluster.Name == "" {
 		return options, nil
@@ -294,6 +304,8 @@ func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader Stream
 		return
 	}
 	loops.Go(func() { e.diskLoop(ctx, reader) })
+	loops.Go(func() { e.syncLoop(ctx) })
+	loops.Go(func() { e.reviewLoop(ctx) })
 	if e.clustered {
 		loops.Go(func() { e.companionLoop(ctx) })
 		loops.Go(func() { e.firstElectionLoop(ctx) })
@@ -355,10 +367,12 @@ func (e *Server) Close() {
 	if e.reservedPort != nil {
 		_ = e.reservedPort.Close()
 	}
+	e.witness.close()
 	stopServer(e.server)
 	e.gates.close()
 	if e.store != nil {
 		e.discardSuspectIndexes()
+		e.closeDurability()
 		e.store.release()
 	}
 }

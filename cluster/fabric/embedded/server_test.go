@@ -57,10 +57,10 @@ func TestEmbeddedClusterSignsIn(t *testing.T) {
 
 func TestSyncOfEachWrite(t *testing.T) {
 	cfg := Options{Config: Config{Listen: "127.0.0.1:0"}}
-	for interval, always := range map[time.Duration]bool{0: true, time.Minute: false} {
+	for interval, always := range map[time.Duration]bool{0: true, time.Second: false, 5 * time.Minute: false} {
 		cfg.SyncInterval = interval
 		options, err := serverOptions(cfg, &store{dir: t.TempDir()})
-		if err != nil || options.SyncAlways != always || options.SyncInterval != interval {
+		if err != nil || options.SyncAlways != always || options.SyncInterval != max(interval, serverSyncInterval) {
 			t.Errorf("%v: got always %v, every %v, %v", interval, options.SyncAlways, options.SyncInterval, err)
 		}
 	}

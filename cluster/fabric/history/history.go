@@ -60,6 +60,7 @@ type Config struct {
 	// IsVersioned is nil unless SetClasses may be called. It reports whether the cluster has ever
 	// stored its settings, which requires that all nodes can change their classes at run time.
 	IsVersioned func() bool
+	IsEmbedded  bool // the servers are embedded, so they report their power losses
 	Removable   bool // lets tests delete messages to simulate expiry
 }
 
@@ -142,6 +143,9 @@ func (h *History) attach(s *Stream) {
 	k.API = func() jetstream.JetStream { return h.api }
 	k.Check = func() error { return streams.CheckVersion(h.Link.Connection) }
 	k.FreeSubjects = func(ctx context.Context) error { return h.retirer.retireStreams(ctx, h.api) }
+	if h.cfg.IsEmbedded {
+		k.Auditor = &streams.Auditor{Prefix: h.cfg.Prefix, Log: h.node.Log, IsReader: true}
+	}
 	if want := k.Want; h.cfg.Removable {
 		k.Want = func(have jetstream.StreamConfig) jetstream.StreamConfig {
 			c := want(have)
@@ -196,7 +200,7 @@ func (h *History) Open() (err error) {
 	if h.api, err = streams.NewJetStream(h.Link.Connection, h.cfg.JetStreamDomain); err != nil {
 		return fmt.Errorf("history: %w", err)
 	}
-	return errors.Join(h.Reader.open(), h.watchElections())
+	return errors.Join(h.Reader.open(), h.watchElections(), h.watchPowerLosses())
 }
 
 // Run starts the goroutines, which run until ctx is canceled.

@@ -397,7 +397,7 @@ func Default() Config {
 			JetStream:         true,
 			MaxMemory:         256 * MiB,
 			MaxStore:          10 * GiB,
-			SyncInterval:      2 * time.Minute,
+			SyncInterval:      time.Second,
 		},
 		Cluster: Cluster{
 			Name:            "hawser",

@@ -91,7 +91,7 @@ type NATS struct {
 	// MaxStore is the disk limit for the embedded server's streams. Default 10GiB. A value
 	// of 0 selects the NATS default, which is three quarters of the free disk space.
 	MaxStore Size `yaml:"max_store" range:"0B..1PiB"`
-	// SyncInterval is how often the embedded server flushes streams to disk. Default 2m. An
+	// SyncInterval is how often the embedded server flushes streams to disk. Default 1s. An
 	// acknowledged publication can be lost if all of its replicas lose power before the
 	// next flush. If the value is 0s, each publication is flushed before it is
 	// acknowledged, which reduces throughput.

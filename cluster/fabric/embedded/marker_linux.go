@@ -1,0 +1,27 @@
+package embedded
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// cacheID identifies the kernel's cache of a file. The result changes when the machine boots, and differs for
+// a copy of the file or of its volume. It is empty if it cannot be determined.
+func cacheID(f *os.File) string {
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	var stat unix.Stat_t
+	if err != nil || unix.Fstat(int(f.Fd()), &stat) != nil {
+		return ""
+	}
+	if unix.Major(uint64(stat.Dev)) == 0 {
+		stat.Dev = 0 // a container's file system gets a new number with each mount
+	}
+	// A copy can reuse the inode number. The birth time stays zero if the system does not provide it.
+	var extended unix.Statx_t
+	_ = unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &extended)
+	born := extended.Btime
+	return fmt.Sprintf("%s %d %d %d.%09d", bytes.TrimSpace(boot), stat.Dev, stat.Ino, born.Sec, born.Nsec)
+}

@@ -1,0 +1,8 @@
+//go:build !(darwin || linux)
+
+package embedded
+
+import "os"
+
+// cacheID cannot identify the kernel's cache on this system, so every crash counts as a power loss.
+func cacheID(*os.File) string { return "" }

@@ -1,0 +1,95 @@
+package streams
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// A witness is a replica that an Auditor asks.
+type witness struct {
+	server      string
+	isLeader    bool
+	isInContact bool // with the leader
+
+	report ReplicaReport
+	err    error // why there is no report
+}
+
+// witnessesOf lists the replicas of a stream. A stream without a cluster is on the connected server.
+func witnessesOf(info *jetstream.StreamInfo, connected string) []witness {
+	if info.Cluster == nil {
+		return []witness{{server: connected, isLeader: true, isInContact: true}}
+	}
+	all := []witness{{server: info.Cluster.Leader, isLeader: true, isInContact: true}}
+	for _, r := range info.Cluster.Replicas {
+		wasHeard := r.Current || r.Active > 0
+		all = append(all, witness{server: r.Name, isInContact: wasHeard && !r.Offline && r.Active < minElectionTimeout})
+	}
+	return all
+}
+
+// A census counts the reports of a stream's replicas.
+type census struct {
+	record          LossRecord
+	replicas        int
+	isMoving        bool // replicas are being added, and these have acknowledged nothing
+	needsComparison bool // see ReplicaReport.IsComparing
+
+	intact, suspect, silent, comparing int
+	isLeaderIntact                     bool
+	ids                                []string // of all reported losses
+}
+
+func (c *census) add(w witness) {
+	isOlderRelease := errors.Is(w.err, nats.ErrNoResponders) && w.isInContact
+	switch {
+	case w.err != nil && !isOlderRelease:
+		if w.isInContact {
+			c.silent++
+		}
+	case w.report.Loss == "" || slices.Contains(c.record.IDs, w.report.Loss):
+		c.intact++
+		c.isLeaderIntact = c.isLeaderIntact || w.isLeader
+	default:
+		c.suspect++
+	}
+	if w.report.Loss != "" {
+		c.ids = append(c.ids, w.report.Loss)
+	}
+	if w.report.IsComparing {
+		c.comparing++
+	}
+}
+
+// isProven reports whether every quorum that can have confirmed a message includes an intact replica.
+func (c *census) isProven() bool {
+	return c.intact > c.replicas-quorum(c.replicas) && (c.isLeaderIntact || !c.isMoving)
+}
+
+// A verdict is the result of one round of an audit.
+type verdict int
+
+const (
+	askAgain verdict = iota
+	keepEpoch
+	renewEpoch
+)
+
+// verdict returns askAgain only if isPatient is true.
+func (c *census) verdict(isPatient bool) verdict {
+	isValid := c.isProven() || c.suspect+c.silent == 0
+	switch {
+	case isValid && c.needsComparison && c.comparing > 0 && isPatient:
+		return askAgain
+	case isValid:
+		return keepEpoch
+	case c.suspect < quorum(c.replicas) && isPatient:
+		return askAgain
+	case c.suspect > 0:
+		return renewEpoch
+	}
+	return keepEpoch // a silent replica that has lost power runs its own audit
+}
