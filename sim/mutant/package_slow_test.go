@@ -22,7 +22,7 @@ func (m *mutant) failsTest(t *testing.T, dir string) bool {
 	}
 	run := func(mutant string) (string, error) {
 		command := exec.CommandContext(t.Context(), "go", "test", "-overlay", list, "-vet=off", "-count=1", "-v",
-			"-run", "^"+m.wants+"$", "./"+dir)
+			"-tags", "slow", "-run", "^"+m.wants+"$", "./"+dir)
 		command.Dir, command.Env = root, append(os.Environ(), choice+"="+mutant)
 		out, err := command.CombinedOutput()
 		return string(out), err

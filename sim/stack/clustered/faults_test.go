@@ -26,6 +26,9 @@ func (r *run) perform(ctx context.Context, s step) error {
 			return err
 		})
 	}
+	if s.action == blackout {
+		return r.performBlackout(ctx, s)
+	}
 	r.exceptCoreFailure(s)
 	end, err := r.inject(s)
 	if err != nil {
@@ -63,17 +66,11 @@ func (r *run) checkSettingsChange(ctx context.Context, s step) error {
 func (r *run) inject(s step) (end func() error, err error) {
 	m := r.nodes[s.node]
 	switch s.action {
-	case crash, powerOff:
+	case powerOff:
+		return r.cutPower(s)
+	case crash:
 		m.process.Store(nil)
-		if err := m.Crash(s.action == powerOff, ""); err != nil {
-			return nil, err
-		}
-		for _, c := range r.clients {
-			if s.action == powerOff && c.node.Load() == m {
-				c.Drop() // most kinds of test client have no ping timeout
-			}
-		}
-		return func() error { return r.start(m) }, nil
+		return func() error { return r.start(m) }, m.Crash(false, "")
 	case freeze:
 		m.frozen.Store(true)
 		return func() error {

@@ -37,7 +37,8 @@ type run struct {
 	schedule schedule
 	ledger   ledger.Ledger
 
-	step atomic.Pointer[step] // the latest step that has begun
+	step        atomic.Pointer[step] // the latest step that has begun
+	refusesLate atomic.Bool          // every second client cannot connect
 
 	// Immutable after startTraffic.
 	feeds   []*feed
@@ -83,6 +84,9 @@ func (r *run) followSchedule(ctx context.Context) error {
 			return fmt.Errorf("before step %d: %w", i+1, err)
 		}
 		ticks.Sleep(ctx, s.delay)
+		if err := r.syncDisks(ctx, s); err != nil {
+			return err
+		}
 		r.log.Info("a step begins", "step", s)
 		fmt.Printf("%s step %d begins\n", time.Now().Format(time.TimeOnly+".000"), i+1)
 		if err := r.performAndCheck(ctx, s); err != nil {
@@ -98,6 +102,7 @@ func (r *run) performAndCheck(ctx context.Context, s step) error {
 	r.step.Store(&s)
 	defer r.watchBystanders(s)()
 	defer r.exceptKnownFaults(s)()
+	defer r.exceptBlackout(s)()
 	if err := r.perform(ctx, s); err != nil {
 		return err
 	}

@@ -19,13 +19,15 @@ type action string
 
 const (
 	crash      action = "crash"       // the process is killed, and its peers receive resets
-	powerOff   action = "power-off"   // the machine stops without a word
+	powerOff   action = "power-off"   // the machine stops without a word, and loses its unsynced writes
+	blackout   action = "blackout"    // like powerOff, for all nodes or for a majority of the core nodes
 	freeze     action = "freeze"      // the process neither reads nor sends
 	cutLink    action = "cut-link"    // two nodes cannot reach each other
 	isolate    action = "isolate"     // a node cannot reach any other node
 	changeCore action = "change-core" // another node takes the place of a core node
 )
 
+// actions are chosen at random. A blackout is an additional step of every third seed.
 var actions = []action{crash, powerOff, freeze, cutLink, isolate, changeCore}
 
 // lengths are the durations of faults. They lie on both sides of the timeouts for heartbeats, elections and notices.
@@ -42,6 +44,8 @@ type step struct {
 	node   int           // for changeCore, the node that loses the role
 	other  int           // the other end of the link, or the node that gains the role
 	cores  []int         // the core nodes after the step
+	// unpowered lists the nodes that lose power, starting with the node that loses the most.
+	unpowered []int
 }
 
 // schedule describes one run.
@@ -77,10 +81,27 @@ func newSchedule(seed uint64) schedule {
 			cores = slices.Clone(cores)
 			cores[slices.Index(cores, next.node)] = next.other
 		}
+		if next.action == powerOff {
+			next.unpowered = []int{next.node}
+		}
 		next.cores = cores
 		s.steps = append(s.steps, next)
 	}
+	if seed%3 == 0 {
+		s.addBlackout(rng)
+	}
 	return s
+}
+
+// addBlackout inserts a blackout after a random step. It affects all nodes if the seed is odd.
+func (s *schedule) addBlackout(rng *rand.Rand) {
+	after := rng.IntN(len(s.steps))
+	next := step{action: blackout, length: pick(rng, lengths), cores: s.steps[after].cores, unpowered: rng.Perm(s.nodes)}
+	if s.seed%2 == 0 {
+		next.unpowered = slices.DeleteFunc(next.unpowered, func(n int) bool { return !next.isCore(n) })[:coreSize/2+1]
+	}
+	next.node = next.unpowered[0]
+	s.steps = slices.Insert(s.steps, after+1, next)
 }
 
 func (s schedule) longestFreeze() (longest time.Duration) {
@@ -114,6 +135,8 @@ func (s step) String() string {
 	switch s.action {
 	case changeCore:
 		return fmt.Sprintf("%s from %s to %s", s.action, nodeID(s.node), nodeID(s.other))
+	case blackout:
+		return fmt.Sprintf("%s of %v for %v", s.action, nodeIDs(s.unpowered), s.length)
 	case cutLink:
 		return fmt.Sprintf("%s %s (%s) and %s (%s) for %v",
 			s.action, nodeID(s.node), s.role(s.node), nodeID(s.other), s.role(s.other), s.length)

@@ -76,6 +76,7 @@ var workload = []struct {
 type feed struct {
 	*ledger.Feed
 	confirmedBy []atomic.Uint64 // the last number that each node has confirmed
+	synced      uint64          // the last number that a power loss must keep; owned by the goroutine that performs the steps
 }
 
 // client is a subscriber that prefers one node.
@@ -116,7 +117,11 @@ func (r *run) startClient(ctx context.Context, f *feed, kind subscriber.Kind, ho
 		}
 		return conn, err
 	}
+	isLate := len(r.clients)%2 == 1
 	balance := func(ctx context.Context) (net.Conn, error) {
+		if isLate && r.refusesLate.Load() {
+			return nil, errors.New("the client is backing off")
+		}
 		for _, m := range []*member{home, r.nodes[rand.N(len(r.nodes))]} {
 			if m.isServing() {
 				return dial(ctx, "tcp", m.Host.IP()+edgePort)

@@ -111,8 +111,8 @@ func (m *Machine) CopyDisk(to *Machine) error {
 }
 
 // prepareDisk sets up the data directory for the node's next process. The "disk" parameter
-// selects one of four states: unchanged, empty, missing the cached placement ring (which is
-// not synced), or restored from a backup. The backup is taken when the previous process
+// selects one of five states: unchanged, empty, missing the cached placement ring (which is
+// not synced), StreamsLost, or restored from a backup. The backup is taken when the previous process
 // starts.
 func (m *Machine) prepareDisk(before, disk string) error {
 	switch disk {
@@ -124,10 +124,13 @@ func (m *Machine) prepareDisk(before, disk string) error {
 	if err := os.CopyFS(m.dir(), os.DirFS(before)); err != nil {
 		return err
 	}
-	if disk == "unsynced-lost" {
+	switch disk {
+	case "unsynced-lost":
 		return os.RemoveAll(filepath.Join(m.dir(), "ring"))
+	case StreamsLost:
+		return m.loseStreams(before)
 	}
-	return nil
+	return m.keepStreams(before)
 }
 
 // backup is the suffix that is added to a data directory's name to form the name of its

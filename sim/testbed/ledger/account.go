@@ -290,6 +290,7 @@ func (a *Account) Received(data []byte) {
 			a.checkNodeOrder(n)
 		}
 	case arrival == Late && slices.Contains(a.feed.unconfirmed, n): // its request has outlasted the publisher's timeout
+	case n == last && n == a.feed.lost[1]: // the stream has lost it together with its idempotency key
 	case arrival != InOrder:
 		a.counts.Repeated++
 		a.report("P1", "received publication %d after %d", n, last)
@@ -368,7 +369,7 @@ func (a *Account) ReceivedState(position string, entries map[string]string) {
 		a.report("P14", "has the keys %s, so an update was applied twice or out of order", a.state)
 	}
 	for n := newest; n > 0 && n+StateKeys > newest; n-- {
-		if entries[strconv.FormatUint(n, 10)] != string(a.feed.Payload(n)) {
+		if entries[strconv.FormatUint(n, 10)] != string(a.feed.Payload(n)) && !a.feed.mayBeLost(n) {
 			a.report("P14", "has the keys %s, which lack the confirmed update %d", a.state, n)
 			break
 		}

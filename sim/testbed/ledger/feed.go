@@ -48,6 +48,7 @@ type Feed struct {
 	began              time.Time         // when the publisher started to publish the current number
 	publications       []publication     // the confirmed publications; only for Fire
 	unconfirmed        []uint64          // the numbers that the publisher has given up, in order; only if Keyless
+	lost               [2]uint64         // the first and the last number of MayHaveLost
 	states             map[string]string // the map at each position; only for State
 }
 
@@ -113,6 +114,16 @@ func (f *Feed) Confirm(node string) {
 		f.publications = append(f.publications, publication{f.started, node, period{f.began, time.Now()}})
 	}
 }
+
+// MayHaveLost records that a power loss may have taken the numbers that were started after the given one. A state
+// may then lack them. The last one may arrive again if the publisher has to repeat it.
+func (f *Feed) MayHaveLost(after uint64) {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	f.lost = [2]uint64{after + 1, f.started}
+}
+
+func (f *Feed) mayBeLost(n uint64) bool { return f.lost[0] <= n && n <= f.lost[1] }
 
 // Progress returns the last number that was started and the last number that was confirmed.
 func (f *Feed) Progress() (started, confirmed uint64) {
