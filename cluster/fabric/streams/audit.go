@@ -120,7 +120,7 @@ func (a *Auditor) runRound(
 	}
 	verdict := count.verdict(isPatient)
 	// A server forgets its loss after its audit, so it needs a proof.
-	a.isPassed = verdict == keepEpoch && (a.IsReader || count.isProven())
+	a.isPassed = verdict == keepEpoch && (a.IsReader || count.isProven(isPatient))
 	if verdict != renewEpoch {
 		return info, nil
 	}
@@ -160,7 +160,7 @@ func (a *Auditor) poll(ctx context.Context, connection *nats.Conn, info *jetstre
 	}
 	for range all {
 		count.add(<-results)
-		if count.isProven() && !count.needsComparison {
+		if count.isConclusive() {
 			break
 		}
 	}

@@ -39,6 +39,7 @@ type census struct {
 	needsComparison bool // see ReplicaReport.IsComparing
 
 	intact, suspect, silent, comparing int
+	assumed                            int // the intact replicas that do not subscribe, as in an older release
 	isLeaderIntact                     bool
 	ids                                []string // of all reported losses
 }
@@ -56,6 +57,9 @@ func (c *census) add(w witness) {
 	default:
 		c.suspect++
 	}
+	if isOlderRelease {
+		c.assumed++
+	}
 	if w.report.Loss != "" {
 		c.ids = append(c.ids, w.report.Loss)
 	}
@@ -65,8 +69,19 @@ func (c *census) add(w witness) {
 }
 
 // isProven reports whether every quorum that can have confirmed a message includes an intact replica.
-func (c *census) isProven() bool {
-	return c.intact > c.replicas-quorum(c.replicas) && (c.isLeaderIntact || !c.isMoving)
+func (c *census) isProven(isPatient bool) bool {
+	intact := c.intact
+	if isPatient && c.suspect > 0 {
+		intact -= c.assumed // these servers may have lost power too, and have no route to this one yet
+	}
+	return intact > c.replicas-quorum(c.replicas) && (c.isLeaderIntact || !c.isMoving)
+}
+
+// isConclusive reports whether the epoch is valid, whatever the remaining replicas report.
+func (c *census) isConclusive() bool {
+	worst := *c
+	worst.suspect++
+	return worst.isProven(true) && !c.needsComparison
 }
 
 // A verdict is the result of one round of an audit.
@@ -80,7 +95,7 @@ const (
 
 // verdict returns askAgain only if isPatient is true.
 func (c *census) verdict(isPatient bool) verdict {
-	isValid := c.isProven() || c.suspect+c.silent == 0
+	isValid := c.isProven(isPatient) || c.suspect+c.silent == 0
 	switch {
 	case isValid && c.needsComparison && c.comparing > 0 && isPatient:
 		return askAgain
