@@ -85,8 +85,8 @@ func (p *poweredServer) reboot() { p.saveStore()() }
 
 func (p *poweredServer) losePower() { p.kill(); p.reboot() }
 
-// info returns what the stream's leader reports. The auditor may be nil.
-func (p *poweredServer) info(auditor *streams.Auditor) (info *jetstream.StreamInfo) {
+// info returns what the stream's leader reports. The inquiry may be nil.
+func (p *poweredServer) info(inquiry *streams.Inquiry) (info *jetstream.StreamInfo) {
 	p.t.Helper()
 	keeper := streams.Keeper{
 		Name:         poweredStream,
@@ -94,7 +94,7 @@ func (p *poweredServer) info(auditor *streams.Auditor) (info *jetstream.StreamIn
 		IsLeader:     func() bool { return false },
 		Want:         func(have jetstream.StreamConfig) jetstream.StreamConfig { return have },
 		ReplicaCount: 1,
-		Auditor:      auditor,
+		Inquiry:      inquiry,
 	}
 	testkit.Eventually(p.t, "the stream responds", func() bool {
 		ctx, cancel := context.WithTimeout(p.t.Context(), streams.CheckTimeout)
@@ -107,7 +107,7 @@ func (p *poweredServer) info(auditor *streams.Auditor) (info *jetstream.StreamIn
 
 // epoch returns the epoch as a node sees it at its first check.
 func (p *poweredServer) epoch() string {
-	return p.info(&streams.Auditor{Prefix: "hw", Log: quietLog, IsReader: true}).Config.Metadata[streams.MetadataEpoch]
+	return p.info(&streams.Inquiry{Prefix: "hw", Log: quietLog, IsReader: true}).Config.Metadata[streams.MetadataEpoch]
 }
 
 func (p *poweredServer) awaitReview() {

@@ -36,8 +36,8 @@ var errCatchingUp = errors.New("this server's replica is catching up")
 // streams that no node uses at present.
 type reviewer struct {
 	*Server
-	api      jetstream.JetStream
-	auditors map[string]*streams.Auditor // of the streams under review
+	api       jetstream.JetStream
+	inquiries map[string]*streams.Inquiry // of the streams under review
 }
 
 // reviewLoop reviews the streams that the witness lists, until ctx is canceled.
@@ -53,7 +53,7 @@ func (e *Server) reviewLoop(ctx context.Context) {
 		Over:  "finished checking the streams after a power loss",
 		Grace: time.Minute,
 	})
-	r := reviewer{Server: e, auditors: map[string]*streams.Auditor{}}
+	r := reviewer{Server: e, inquiries: map[string]*streams.Inquiry{}}
 	r.api, _ = jetstream.New(e.witness.connection) // fails only for invalid options
 	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
 		err := r.reviewAll(ctx)
@@ -62,7 +62,7 @@ func (e *Server) reviewLoop(ctx context.Context) {
 		if left := e.witness.remaining(); err != nil || len(left) > 0 {
 			continue
 		}
-		clear(r.auditors)
+		clear(r.inquiries)
 		select {
 		case <-ctx.Done():
 			return
@@ -81,12 +81,12 @@ func (r *reviewer) reviewAll(ctx context.Context) error {
 	var group errgroup.Group
 	group.SetLimit(parallelReviews)
 	for _, name := range r.witness.remaining() {
-		if r.auditors[name] == nil {
-			r.auditors[name] = &streams.Auditor{Prefix: r.cfg.Prefix, Log: r.log}
+		if r.inquiries[name] == nil {
+			r.inquiries[name] = &streams.Inquiry{Prefix: r.cfg.Prefix, Log: r.log}
 		}
-		auditor := r.auditors[name]
+		inquiry := r.inquiries[name]
 		group.Go(func() error {
-			if err := r.review(ctx, name, auditor); err != nil && !errors.Is(err, jetstream.ErrStreamNotFound) {
+			if err := r.review(ctx, name, inquiry); err != nil && !errors.Is(err, jetstream.ErrStreamNotFound) {
 				return fmt.Errorf("stream %s: %w", name, err)
 			}
 			r.witness.finishReview(name)
@@ -114,7 +114,7 @@ func (r *reviewer) listSuspects(ctx context.Context) error {
 }
 
 // review returns nil when the stream's epoch accounts for the loss, and the local replica has the leader's messages.
-func (r *reviewer) review(ctx context.Context, name string, auditor *streams.Auditor) error {
+func (r *reviewer) review(ctx context.Context, name string, inquiry *streams.Inquiry) error {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
 	asking, cancel := context.WithTimeout(ctx, reviewRequestTimeout)
@@ -130,7 +130,7 @@ func (r *reviewer) review(ctx context.Context, name string, auditor *streams.Aud
 	if streams.IsRestoring(info.Config) { // it gets a new epoch in any case
 		return nil
 	}
-	if info, err = auditor.Audit(ctx, r.api, info); err != nil {
+	if info, err = inquiry.Run(ctx, r.api, info); err != nil {
 		return err
 	}
 	electedAt := streams.LossRecordOf(info.Config).ElectedAt

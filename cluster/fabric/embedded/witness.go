@@ -21,7 +21,7 @@ import (
 // announceBackoff is the pause between the announcements of a power loss. It starts again with each new route.
 var announceBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 5 * time.Second}
 
-// A witness tells a streams.Auditor whether this server's replicas can be trusted, and lists the
+// A witness tells a streams.Inquiry whether this server's replicas can be trusted, and lists the
 // streams that reviewLoop must review.
 type witness struct {
 	// Immutable after the server has started.
@@ -36,7 +36,7 @@ type witness struct {
 	compared map[string]int64 // the LossRecord.ElectedAt for which each replica has been compared
 }
 
-// openWitness must be called as soon as the server runs, because an Auditor trusts a server that does not subscribe.
+// openWitness must be called as soon as the server runs, because an Inquiry trusts a server that does not subscribe.
 func (e *Server) openWitness(s *server.Server) (err error) {
 	if e.durability.marker == nil || e.cfg.Prefix == "" {
 		return nil
@@ -69,7 +69,7 @@ func (w *witness) handleQuery(m *nats.Msg) {
 	var q streams.ReplicaQuery
 	if json.Unmarshal(m.Data, &q) == nil {
 		response, _ := json.Marshal(w.report(q)) // cannot fail
-		_ = m.Respond(response)                  // the Auditor asks again
+		_ = m.Respond(response)                  // the Inquiry asks again
 	}
 }
 

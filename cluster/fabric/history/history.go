@@ -144,7 +144,7 @@ func (h *History) attach(s *Stream) {
 	k.Check = func() error { return streams.CheckVersion(h.Link.Connection) }
 	k.FreeSubjects = func(ctx context.Context) error { return h.retirer.retireStreams(ctx, h.api) }
 	if h.cfg.IsEmbedded {
-		k.Auditor = &streams.Auditor{Prefix: h.cfg.Prefix, Log: h.node.Log, IsReader: true}
+		k.Inquiry = &streams.Inquiry{Prefix: h.cfg.Prefix, Log: h.node.Log, IsReader: true}
 	}
 	if want := k.Want; h.cfg.Removable {
 		k.Want = func(have jetstream.StreamConfig) jetstream.StreamConfig {

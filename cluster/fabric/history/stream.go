@@ -244,7 +244,7 @@ func (s *Stream) messageLimit() int64 {
 // invalidate forces a check of the stream before its next use, for example after a
 // reconnect.
 func (s *Stream) invalidate() {
-	s.keeper.Auditor.Reset()
+	s.keeper.Inquiry.Reset()
 	s.mu.Lock()
 	s.verified = false
 	s.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// A witness is a replica that an Auditor asks.
+// A witness is a replica that an Inquiry asks.
 type witness struct {
 	server      string
 	isLeader    bool
@@ -84,7 +84,7 @@ func (c *census) isConclusive() bool {
 	return worst.isProven(true) && !c.needsComparison
 }
 
-// A verdict is the result of one round of an audit.
+// A verdict is the result of one round of an inquiry.
 type verdict int
 
 const (
@@ -106,5 +106,5 @@ func (c *census) verdict(isPatient bool) verdict {
 	case c.suspect > 0:
 		return renewEpoch
 	}
-	return keepEpoch // a silent replica that has lost power runs its own audit
+	return keepEpoch // a silent replica that has lost power runs its own inquiry
 }

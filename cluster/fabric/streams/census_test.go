@@ -62,12 +62,12 @@ func TestOneEpochPerLoss(t *testing.T) {
 	}
 }
 
-func TestEachLeaderIsAudited(t *testing.T) {
-	var a Auditor
+func TestEachLeaderNeedsAnInquiry(t *testing.T) {
+	var a Inquiry
 	for i, leader := range []string{"n1", "n1", "n2"} {
 		got := a.isDue(&jetstream.StreamInfo{Cluster: &jetstream.ClusterInfo{Leader: leader}})
 		if want := i != 1; got != want {
-			t.Errorf("check %d: got an audit %v, want %v", i, got, want)
+			t.Errorf("check %d: got an inquiry %v, want %v", i, got, want)
 		}
 		a.isPassed = true
 	}

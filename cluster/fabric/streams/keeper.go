@@ -38,7 +38,7 @@ type Keeper struct {
 	IsUsable func(have, want jetstream.StreamConfig) bool
 	// FreeSubjects removes this stream's subjects from obsolete streams. It may be nil.
 	FreeSubjects func(context.Context) error
-	Auditor      *Auditor // nil if the stream has no epoch, or NATS is external
+	Inquiry      *Inquiry // nil if the stream has no epoch, or NATS is external
 	Log          *conditions.Log
 
 	// These fields may change between calls to Reconcile.
@@ -68,7 +68,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 		return k.createOrUpdateStream(ctx, now, want, 1, k.API().CreateStream, "stream created")
 	}
 	if err != nil {
-		k.Auditor.Reset() // a stream with one replica returns without an election
+		k.Inquiry.Reset() // a stream with one replica returns without an election
 		return nil, fmt.Errorf("stream %s is not responding: %w", k.Name, ExplainError(err))
 	}
 	info := stream.CachedInfo()
@@ -78,8 +78,8 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	if IsRestoring(info.Config) {
 		return nil, k.discardIncomplete(ctx, wasLeader)
 	}
-	// The audit precedes any update, which could otherwise bring back the old epoch.
-	if info, err = k.Auditor.Audit(ctx, k.API(), info); err != nil {
+	// The inquiry precedes any update, which could otherwise bring back the old epoch.
+	if info, err = k.Inquiry.Run(ctx, k.API(), info); err != nil {
 		return nil, err
 	}
 	have, want := info.Config, k.desiredConfig(info.Config)

@@ -69,5 +69,5 @@ func ReplicaSubject(prefix, server string) string {
 // LossSubject returns the subject on which a server repeats the ID of its power loss when it returns.
 func LossSubject(prefix string) string { return "_" + prefix + ".power.lost" }
 
-// RenewalSubject returns the subject that carries the name of each stream whose epoch an Auditor has ended.
+// RenewalSubject returns the subject that carries the name of each stream whose epoch an Inquiry has ended.
 func RenewalSubject(prefix string) string { return "_" + prefix + ".power.renewed" }
