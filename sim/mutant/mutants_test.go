@@ -938,6 +938,15 @@ var mutants = []mutant{
 		tries:  on(testsTier, "cluster/fabric/history"),
 	},
 	{
+		name:   "block-cache",
+		breaks: "the blocks that NATS has loaded can fill a node's memory",
+		file:   "cluster/fabric/embedded/internals_cache.go",
+		old:    "if bytes > limit {",
+		new:    "if false {",
+		wants:  "TestLoadedBlocksAreLimited",
+		tries:  on(testsTier, "cluster/fabric/embedded"),
+	},
+	{
 		name:   "pause-hold",
 		breaks: "a new process passes over numbered messages before its subscriptions are restored",
 		file:   "cluster/fabric/live/catchup/tracker.go",

@@ -34,6 +34,7 @@
 //
 //   - diskLoop stops JetStream while the disk is full.
 //   - syncLoop writes the changed files of the store to the disk.
+//   - cacheLoop limits the memory of the blocks that the server has loaded.
 //   - reviewLoop checks the streams after a power loss. It runs announceLoop and waits for it.
 //   - companionLoop lets a sole server elect itself leader. It runs only in
 //     clustered mode.

@@ -25,7 +25,7 @@ var privateFields = map[string]map[string]string{
 	"SublistResult": {"psubs": "[]*server.subscription", "qsubs": "[][]*server.subscription"},
 	"jsAccount":     {"mu": "sync.RWMutex", "streams": "map[string]*server.stream"},
 	"fileStore":     {"mu": "sync.RWMutex", "syncTmr": "*time.Timer", "syncMu": "sync.Mutex", "blks": "[]*server.msgBlock"},
-	"msgBlock":      {"mu": "sync.RWMutex", "last": "server.msgId", "llts": "int64", "lsts": "int64", "ctmr": "*time.Timer"},
+	"msgBlock":      {"mu": "sync.RWMutex", "last": "server.msgId", "rbytes": "uint64", "llts": "int64", "lsts": "int64", "ctmr": "*time.Timer"},
 	"msgId":         {"seq": "uint64"},
 	"stream":        {"mu": "sync.RWMutex", "directSub": "*server.subscription", "cfgMu": "sync.RWMutex", "cfg": "server.StreamConfig"},
 	"StoreMsg":      {"subj": "string", "msg": "[]uint8", "seq": "uint64", "ts": "int64"},

@@ -6,7 +6,6 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -136,17 +135,6 @@ func (r Replica) Release(from, before uint64) {
 	}
 	first := sort.Search(blocks.Len(), func(i int) bool { return endOf(i) >= from })
 	for i := first; i < blocks.Len() && endOf(i) < before; i++ {
-		expireBlock(blocks.Index(i).Interface())
-	}
-}
-
-// expireBlock makes a block appear unread, and starts the server's own expiry of its caches.
-func expireBlock(block any) {
-	mu := fieldOf[sync.RWMutex](block, "mu")
-	mu.Lock()
-	defer mu.Unlock()
-	*fieldOf[int64](block, "llts"), *fieldOf[int64](block, "lsts") = 0, 0
-	if timer := *fieldOf[*time.Timer](block, "ctmr"); timer != nil {
-		timer.Reset(0)
+		expireBlock(blocks.Index(i).Interface(), "llts", "lsts")
 	}
 }

@@ -2,8 +2,11 @@ package embedded
 
 import (
 	"fmt"
+	"runtime/debug"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -61,8 +64,8 @@ func TestReplicaIsScanned(t *testing.T) {
 	}
 }
 
-func TestScannedBlocksAreReleased(t *testing.T) {
-	const messages = 40
+// startCold returns a server whose stream S has messages of half a MiB, none of which is in memory.
+func startCold(t *testing.T, messages int) (*Server, jetstream.JetStream) {
 	cfg := standaloneOptions(t)
 	e, js := startWithClient(t, cfg)
 	must(js.CreateStream(t.Context(), historyConfig("S", jetstream.FileStorage)))
@@ -70,7 +73,47 @@ func TestScannedBlocksAreReleased(t *testing.T) {
 		must(js.Publish(testkit.Context(t), fmt.Sprint("S.", i), make([]byte, mib/2)))
 	}
 	e.Close()
-	e, js = startWithClient(t, cfg)
+	return startWithClient(t, cfg)
+}
+
+func TestLoadedBlocksAreLimited(t *testing.T) {
+	const messages, limit = 56, 8 * mib
+	e, js := startCold(t, messages)
+	stream, r := must(js.Stream(testkit.Context(t), "S")), e.Replicas(testLive)["S"]
+	forInnerBlocks := func(visit func(block any)) {
+		defer readLock(r.store, "mu")()
+		for blocks, i := fieldValue(r.store, "blks"), 1; i < blocks.Len()-1; i++ {
+			mu := fieldOf[sync.RWMutex](blocks.Index(i).Interface(), "mu")
+			mu.Lock()
+			visit(blocks.Index(i).Interface())
+			mu.Unlock()
+		}
+	}
+	forInnerBlocks(func(block any) { *fieldOf[time.Duration](block, "cexp") = time.Hour })
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // now only trimBlocks can drop a block
+	// readAll returns the size of the blocks that it has made the server load.
+	readAll := func() (bytes uint64) {
+		forInnerBlocks(func(block any) { *fieldOf[uint64](block, "cloads") = 0 })
+		for i := 0; i < messages; i += 3 {
+			must(stream.GetLastMsgForSubject(testkit.Context(t), fmt.Sprint("S.", i)))
+		}
+		forInnerBlocks(func(block any) { bytes += *fieldOf[uint64](block, "cloads") * *fieldOf[uint64](block, "rbytes") })
+		return bytes
+	}
+	all := readAll()
+	if trimBlocks(e.server, all); all <= 2*limit || readAll() != 0 {
+		t.Fatalf("got %d bytes of blocks, want more than %d that stay loaded", all, 2*limit)
+	}
+	testkit.Eventually(t, "only the blocks beyond the limit are loaded again", func() bool {
+		trimBlocks(e.server, limit)
+		again := readAll()
+		return again >= all-limit && again < all
+	})
+}
+
+func TestScannedBlocksAreReleased(t *testing.T) {
+	const messages = 40
+	e, js := startCold(t, messages)
 	r := e.Replicas(testLive)["S"]
 	listed := func() (blocks int) {
 		defer readLock(r.store, "mu")()

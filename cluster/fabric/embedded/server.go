@@ -305,6 +305,7 @@ func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader Stream
 	}
 	loops.Go(func() { e.diskLoop(ctx, reader) })
 	loops.Go(func() { e.syncLoop(ctx) })
+	loops.Go(func() { e.cacheLoop(ctx) })
 	loops.Go(func() { e.reviewLoop(ctx) })
 	if e.clustered {
 		loops.Go(func() { e.companionLoop(ctx) })

@@ -1,0 +1,97 @@
+package embedded
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/proto/support/memlimit"
+	"hawser/proto/support/ticks"
+)
+
+// nats-server keeps each block that it has loaded for ten seconds, however many there are. The garbage collector
+// needs several cycles to free one sooner, so publications on quiet channels could hold a node at its memory limit.
+
+const (
+	blockCacheTime     = 10 * time.Second // defaultCacheBufferExpiration in nats-server
+	blockCacheShare    = 8                // the loaded blocks may use one part in this many of the node's memory
+	minBlockCacheBytes = 32 << 20
+	// The blocks are counted once per calmCacheTick, and once per busyCacheTick while half of the limit is in use.
+	calmCacheTick, busyCacheTick = time.Second, 100 * time.Millisecond
+)
+
+// A loadedBlock is a block that the server has read within blockCacheTime.
+type loadedBlock struct {
+	block  any
+	readAt int64 // nanoseconds since 1970
+	bytes  uint64
+}
+
+// cacheLoop limits the memory of the blocks that the server has loaded.
+func (e *Server) cacheLoop(ctx context.Context) {
+	limit := max(memlimit.Size(os.DirFS("/"))/blockCacheShare, minBlockCacheBytes)
+	for tick := calmCacheTick; ticks.Sleep(ctx, tick); {
+		tick = calmCacheTick
+		if e.running.Load() && trimBlocks(e.server, limit) > limit/2 {
+			tick = busyCacheTick
+		}
+	}
+}
+
+// trimBlocks makes the server drop the blocks beyond the limit that it has not read for longest. It returns the
+// size of the loaded blocks before that.
+func trimBlocks(s *server.Server, limit uint64) (bytes uint64) {
+	var loaded []loadedBlock
+	for _, stream := range listStreams(s.GlobalAccount()) {
+		if r := (Replica{stream, stream.Store()}); r.store != nil && r.hasKnownTypes() {
+			loaded = r.appendLoaded(loaded)
+		}
+	}
+	slices.SortFunc(loaded, func(a, b loadedBlock) int { return cmp.Compare(b.readAt, a.readAt) })
+	for _, b := range loaded {
+		bytes += b.bytes
+		if bytes > limit {
+			expireBlock(b.block, "llts") // its list of subjects remains, and spares the next publication the load
+		}
+	}
+	return bytes
+}
+
+// appendLoaded omits the first and the last block, which every write to a full stream needs.
+func (r Replica) appendLoaded(loaded []loadedBlock) []loadedBlock {
+	if r.store.Type() != server.FileStorage {
+		return loaded
+	}
+	defer readLock(r.store, "mu")()
+	blocks, oldest := fieldValue(r.store, "blks"), time.Now().Add(-blockCacheTime).UnixNano()
+	for i := 1; i < blocks.Len()-1; i++ {
+		block := blocks.Index(i).Interface()
+		mu := fieldOf[sync.RWMutex](block, "mu")
+		if !mu.TryRLock() { // the block is in use
+			continue
+		}
+		if readAt := *fieldOf[int64](block, "llts"); readAt > oldest {
+			loaded = append(loaded, loadedBlock{block, readAt, *fieldOf[uint64](block, "rbytes")})
+		}
+		mu.RUnlock()
+	}
+	return loaded
+}
+
+// expireBlock clears the named times of a block's last use, and starts the server's own expiry of its caches.
+func expireBlock(block any, times ...string) {
+	mu := fieldOf[sync.RWMutex](block, "mu")
+	mu.Lock()
+	defer mu.Unlock()
+	for _, name := range times {
+		*fieldOf[int64](block, name) = 0
+	}
+	if timer := *fieldOf[*time.Timer](block, "ctmr"); timer != nil {
+		timer.Reset(0)
+	}
+}
