@@ -284,6 +284,7 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 var harmless = []string{
 	"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
 	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", "tenant-storage",
+	"memory-is-low", "state-channels-are-full",
 	checkup.LinkRunbook, checkup.TenantsRunbook, checkup.SettingsRunbook, checkup.CredentialsRunbook,
 }
 
