@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 )
 
@@ -91,6 +92,9 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 // upgrade replaces the binary of every node with the operator's command.
 func (s *scaleRun) upgrade(ctx context.Context) error {
 	return s.step(ctx, "upgrade", func(r *Run) error {
+		if err := s.awaitWeights(ctx); err != nil {
+			return err
+		}
 		began := time.Now()
 		output := testbed.NewTail(func(line []byte) { s.progress("%s", line) })
 		args := []string{"cluster", "restart", "--upgrade"}
@@ -109,6 +113,22 @@ func (s *scaleRun) upgrade(ctx context.Context) error {
 		}
 		r.add("upgrade_seconds", time.Since(began).Seconds())
 		return s.cluster.AwaitHealthy(ctx)
+	})
+}
+
+// awaitWeights waits until the nodes have regained the weight that an earlier fault has cost them, because
+// an upgrade without --force refuses to start before that.
+func (s *scaleRun) awaitWeights(ctx context.Context) error {
+	if s.options.isCrowded() {
+		return nil
+	}
+	const limit = 3 * time.Minute // a node regains a quarter of its weight every 30 seconds
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("a node is still unhealthy after %v", limit))
+	defer cancel()
+	admin := testbed.Admin(s.cluster.Nodes()...)
+	return ticks.Await(ctx, time.Second, func() bool {
+		list, err := admin.Nodes(ctx)
+		return err == nil && !slices.ContainsFunc(list.Nodes, func(n api.Node) bool { return n.HealthPermille < 1000 })
 	})
 }
 
