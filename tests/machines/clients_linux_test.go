@@ -34,8 +34,9 @@ const (
 
 // crowd holds the clients of a scenario and the backend that publishes to them.
 type crowd struct {
-	clients []*listener
-	press   *press
+	clients  []*listener
+	press    *press
+	wantsGap bool // every client must be told of a gap
 }
 
 // listener is a client and a record of the disruptions that its user would notice.
@@ -204,9 +205,10 @@ func (w *crowd) report(t *testing.T) {
 				continue
 			}
 			l.mu.Lock()
-			if lost, doubled := l.heard.Skipped(), l.heard.Late+l.heard.Twice; lost > 0 || doubled > 0 || l.gaps > 0 {
-				t.Errorf("client %d: %d publications lost, %d doubled, told of %d gaps; want none",
-					i, lost, doubled, l.gaps)
+			lost, doubled, isTold := l.heard.Skipped(), l.heard.Late+l.heard.Twice, l.gaps > 0
+			if lost > 0 && !isTold || doubled > 0 || isTold != w.wantsGap {
+				t.Errorf("client %d: %d publications lost, %d doubled, told of %d gaps; want a gap: %v",
+					i, lost, doubled, l.gaps, w.wantsGap)
 			}
 			if l.cuts > 0 {
 				cut++

@@ -157,8 +157,9 @@ func hang(t *testing.T, c *cluster, w *crowd) {
 }
 
 // powerLoss cuts the power to all machines at the same time. The cluster must recover
-// without intervention.
+// without intervention, and report a gap because it may have lost confirmed publications.
 func powerLoss(t *testing.T, c *cluster, w *crowd) {
+	w.wantsGap = true
 	for _, m := range c.members {
 		m.cutPower(t)
 	}
