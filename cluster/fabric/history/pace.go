@@ -15,7 +15,7 @@ const (
 	// slowReadTime is the time until the start of a response from which a read counts as slow. NATS needs
 	// about 10ms for each block that it loads.
 	slowReadTime = 500 * time.Millisecond
-	slowFor      = 30 * time.Second // how long a stream counts as slow after such a read
+	slowFor      = 30 * time.Second // how long a stream counts as slow if no prompt read follows
 	// Limits on the reads of one stream that are in progress.
 	minWindow, firstWindow, maxWindow = 4, 16, maxRounds
 	paceTick                          = 100 * time.Millisecond // how often waiting and overdue reads are reviewed
@@ -36,11 +36,11 @@ type pace struct {
 	overdue []*get // reads that have timed out, and on which a server may still be working
 	repeats []*get // reads that wait for an equal read in overdue
 
-	patience           time.Duration // see overdueBackoff
-	latency            time.Duration // of the last response
-	answeredAt, slowAt time.Time     // when the last response, and the last slow one, began
-	shrunkAt           time.Time
-	isReviewing        bool // a call to review is scheduled
+	patience    time.Duration // see overdueBackoff
+	latency     time.Duration // of the last response
+	answeredAt  time.Time     // when that response began
+	shrunkAt    time.Time
+	isReviewing bool // a call to review is scheduled
 
 	tableAt, tableDue time.Time // when a table last responded, and when to ask one again; see askTable
 }
@@ -105,8 +105,12 @@ func (g *get) repeats(earlier *get) bool {
 // recordResponse is called when the response to a read begins, even after its timeout.
 func (p *pace) recordResponse(g *get) {
 	now := p.reader.Now()
-	p.answeredAt, p.latency, p.patience = now, now.Sub(g.sent), overdueBackoff.First
+	p.answeredAt, p.patience = now, overdueBackoff.First
 	p.overdue = slices.DeleteFunc(p.overdue, func(other *get) bool { return other == g })
+	if g.id <= p.reader.lostThrough { // the failure explains any delay
+		return
+	}
+	p.latency = now.Sub(g.sent)
 	if p.latency < slowReadTime {
 		if len(p.waiting) > 0 { // only a window that is in use is known to be safe
 			p.window = min(p.window+1, maxWindow)
@@ -114,7 +118,6 @@ func (p *pace) recordResponse(g *get) {
 		return
 	}
 	p.reader.slowReads.Add(1)
-	p.slowAt = now
 	if !g.sent.Before(p.shrunkAt) { // the reads of one window halve it once
 		p.window, p.shrunkAt = max(p.window/2, minWindow), now
 	}
@@ -133,13 +136,16 @@ func (p *pace) recordEnd(g *get, err *status.Error) {
 	p.release()
 }
 
-func (p *pace) isSlow() bool { return p.reader.Now().Sub(p.slowAt) < slowFor }
+// isSlow depends only on the last response, because a server that was frozen sends slow ones too.
+func (p *pace) isSlow() bool {
+	return p.latency >= slowReadTime && p.reader.Now().Sub(p.answeredAt) < slowFor
+}
 
 // mayBeLost reports whether a failure is a likelier reason for the silence of a read than an overload.
 func (p *pace) mayBeLost(g *get) bool {
 	r := p.reader
 	hidesFailures := !r.IsEmbedded() && p.stream.IsReplicated()
-	return g.id <= r.lostThrough || !p.isSlow() && (hidesFailures || r.isRouteStalled())
+	return g.id <= r.lostThrough || r.isRouteStalled() || hidesFailures && !p.isSlow()
 }
 
 // review gives up on overdue reads, and fails the reads that have waited for them too long.

@@ -124,6 +124,37 @@ func TestLostReadIsRepeated(t *testing.T) {
 	}
 }
 
+// TestOneFreezeAfterAnother verifies that the late response of a server that was frozen does not make
+// reads wait for the next frozen server.
+func TestOneFreezeAfterAnother(t *testing.T) {
+	for name, c := range map[string]struct {
+		isNoticed, readsBetween bool
+		want                    time.Duration
+	}{
+		"the first freeze was noticed": {true, false, slowReadTime},
+		"a prompt read has followed":   {false, true, slowReadTime},
+		"the stream still seems slow":  {false, false, streams.ReadTimeout + paceTick},
+	} {
+		r, done := newPaceRig(8*time.Second), 0
+		r.queueGet(r.stream, streams.Query{Seq: 1}, func(streams.Response) {})
+		if r.pass(3 * time.Second); c.isNoticed {
+			r.ReportLoss()
+		}
+		r.pass(6 * time.Second)
+		if r.cost = 0; c.readsBetween {
+			r.insist(1, new(int))
+		}
+		r.pass(time.Second)
+		r.isSilent, r.hasStalledRoute = true, func() bool { return true }
+		r.insist(0, &done)
+		r.pass(hedgeBackoff.First / 2)
+		r.isSilent = false
+		if r.pass(c.want); done != 1 {
+			t.Errorf("%s: the read has not succeeded after %v", name, c.want)
+		}
+	}
+}
+
 func TestWindowFollowsTheServer(t *testing.T) {
 	const channels = 2000
 	r, done := newPaceRig(200*time.Millisecond), 0
@@ -182,7 +213,8 @@ func TestExpensiveReadsAreNotHedged(t *testing.T) {
 		r := newPaceRig(0)
 		r.isSilent, r.hasStalledRoute = true, func() bool { return true }
 		if c.isSlow {
-			r.paceOf(r.stream).slowAt = r.now
+			p := r.paceOf(r.stream)
+			p.latency, p.answeredAt = slowReadTime, r.now
 		}
 		r.queueGet(r.stream, c.query, func(streams.Response) {})
 		if r.pass(time.Second); len(r.received) > 1 != c.isHedged {

@@ -61,7 +61,7 @@ func (r *Reader) hedgeIfCheap(g *get) {
 	case g.isForTable:
 		r.hedge(g, hedgeBackoff.First)
 	case g.pace != nil && isSmall && !g.pace.isSlow():
-		r.hedge(g, max(hedgeBackoff.First, 2*g.pace.latency))
+		r.hedge(g, max(hedgeBackoff.First, min(2*g.pace.latency, slowReadTime)))
 	}
 }
 
