@@ -4227,7 +4227,7 @@ function readCount(name, value) {
 }
 
 // src/options.ts
-var VERSION = "0.5.0";
+var VERSION = "0.6.0";
 var defaults = {
   clientName: "hawser-js",
   clientVersion: VERSION,

@@ -4156,7 +4156,7 @@ function readCount(name, value) {
   if (!Number.isSafeInteger(value) || value < 0) throw invalidValue(name, "an integer of at least 0", value);
   return value;
 }
-var VERSION = "0.5.0";
+var VERSION = "0.6.0";
 var defaults = {
   clientName: "hawser-js",
   clientVersion: VERSION,
