@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -241,6 +242,7 @@ func (m *Manager) coreLoop(ctx context.Context) {
 }
 
 func (w *coreWatch) check(ctx context.Context, now time.Time) {
+	w.recallStrays()
 	s, current := w.cfg.Peers.State(), w.CoreInUse()
 	core, isLinked := s.Cores[current]
 	if current != w.core {
@@ -296,19 +298,46 @@ func (w *coreWatch) moveTo(ctx context.Context, target string) {
 		"node", w.endpoint.Node, "from", w.core, "core", target)
 }
 
-// move moves the links to the target. It gives up if the current core node fails meanwhile, because the
-// move would then delay the switch.
-func (w *coreWatch) move(ctx context.Context, target string) error {
+// move moves the links to the target. It gives up if a core node that takes part fails meanwhile, because the
+// links on that node would otherwise wait for the end of the move.
+func (m *Manager) move(ctx context.Context, target string) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	watching.Go(func() {
 		defer cancel()
-		_ = ticks.Await(ctx, coreCheck, func() bool { return !w.cfg.Peers.State().Cores[w.CoreInUse()].Accepting })
+		_ = ticks.Await(ctx, coreCheck, func() bool {
+			return slices.ContainsFunc(append(m.uplink.Strays(), m.uplink.Core(), target), m.hasFailed)
+		})
 	})
-	return w.uplink.Move(ctx, target)
+	err := m.uplink.Move(ctx, target)
+	if err != nil {
+		m.recallStrays()
+	}
+	return err
 }
+
+// hasFailed reports whether another node's server cannot deliver, as far as this node knows.
+func (m *Manager) hasFailed(core string) bool {
+	return core != m.endpoint.Node && !m.cfg.Peers.State().Cores[core].Accepting
+}
+
+// recallStrays reconnects the links that an unfinished move has left on a core node that has failed since. They
+// cannot move back, and may include the link that receives all heartbeats. If the core node in use is silent too,
+// the failover takes care of them.
+func (m *Manager) recallStrays() {
+	for _, core := range m.uplink.Strays() {
+		if m.hasFailed(core) && (!m.hasFailed(m.uplink.Core()) || !m.isUplinkSilent()) {
+			m.cfg.Logger.Warn("reconnecting the NATS connections that had moved to a core node that has failed",
+				"node", m.endpoint.Node, "from", core, "core", m.uplink.Core())
+			m.uplink.Recall(core)
+		}
+	}
+}
+
+// isUplinkSilent reports whether the core node in use has sent nothing for most of a heartbeat timeout.
+func (m *Manager) isUplinkSilent() bool { return m.uplink.Silence() >= m.cfg.Timeout*2/3 }
 
 // patience returns how long a client stays with a failing core node. An overloaded node can miss heartbeats,
 // and subscribing again would only add to the load, so the client waits longer while data still arrives. It also
@@ -317,7 +346,7 @@ func (w *coreWatch) patience(isLinked bool, channels int64) time.Duration {
 	patience := maxCoreOutage
 	if isLinked { // the core node itself reports the failure
 		patience = w.cfg.Timeout / 3
-	} else if w.uplink.Silence() >= w.cfg.Timeout*2/3 || w.isCoreSilent() {
+	} else if w.isUplinkSilent() || w.isCoreSilent() {
 		patience = 0
 	}
 	cost := time.Duration(channels) * waitPerChannel

@@ -412,7 +412,7 @@ func (m *Manager) vacateServer(ctx context.Context) error {
 		if target == "" {
 			return errors.New("no other core node is available")
 		}
-		if err := m.uplink.Move(ctx, target); err != nil {
+		if err := m.move(ctx, target); err != nil {
 			return err
 		}
 	}

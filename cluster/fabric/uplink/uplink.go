@@ -227,6 +227,25 @@ func (u *Uplink) elsewhere(core string) []*Conn {
 // IsOn reports whether the given core node is in use, and has all connections.
 func (u *Uplink) IsOn(core string) bool { return u.Core() == core && len(u.elsewhere(core)) == 0 }
 
+// Strays returns the core nodes, other than the one in use, on which an unfinished move has left connections.
+func (u *Uplink) Strays() (cores []string) {
+	for _, c := range u.elsewhere(u.Core()) {
+		if core := c.core(); core != "" && !slices.Contains(cores, core) {
+			cores = append(cores, core)
+		}
+	}
+	return cores
+}
+
+// Recall closes the connections to one of the Strays, so that they reconnect to the core node in use.
+func (u *Uplink) Recall(core string) {
+	for _, c := range u.open() {
+		if c.core() == core {
+			c.fail(errAbandoned)
+		}
+	}
+}
+
 // Move moves all connections to the given core node without losing a message. After an error, some of
 // them may have moved, and the caller must call Move again.
 func (u *Uplink) Move(ctx context.Context, core string) error {
