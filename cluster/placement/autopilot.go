@@ -93,6 +93,7 @@ type member struct {
 	Healthy  bool
 	For      time.Duration // time since the Healthy field last changed
 	Behind   uint64        // number of missing log entries, if the node has not caught up for behindAfter
+	UpToDate bool          // the node has every entry that was committed before it was asked
 
 	Rank        voterRank
 	IsOutranked bool // enough nodes have a better Rank to be all the voters, even if some of them are down

@@ -199,6 +199,7 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 			ids = append(ids, m.ID)
 		}
 	}
+	committed := g.raft.CommitIndex()
 	answers := g.requestStatuses(ctx, ids, g.cfg.TransportTimeout)
 	since, reasons := make(map[string]healthSince, len(members)), make(map[string]string)
 	goals := make(map[string]logGoal, len(answers))
@@ -208,6 +209,7 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 		reason := g.unhealthyReason(*m, answer, responded)
 		m.Healthy, reasons[m.ID] = reason == "", reason
 		if responded && m.Member {
+			m.UpToDate = answer.LastIndex >= committed
 			goals[m.ID], m.Behind = g.autopilot.goals[m.ID].advance(now, answer.LastIndex, g.raft.LastIndex())
 		}
 		verdict, known := g.autopilot.since[m.ID]

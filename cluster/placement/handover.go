@@ -103,8 +103,11 @@ func (g *Group) hasCommittedInTerm() bool {
 }
 
 // chooseSuccessor returns the node that can become the leader soonest. In order of
-// importance, it prefers nodes that are healthy, are voters, are standbys, and are active
-// in the ring. If a standby is chosen, it may still be catching up with the log.
+// importance, it prefers nodes that are healthy, are voters, are standbys, are active in the
+// ring, and are up to date. If a standby is chosen, it may still be catching up with the log.
+//
+// A node that has just restarted is healthy, but raft can wait for 10 seconds before it sends that
+// node the missing entries. A transfer to it would time out.
 func chooseSuccessor(members []member, view *ring.View) (next member, found bool) {
 	able := slices.DeleteFunc(slices.Clone(members), func(m member) bool {
 		isFailedVoter := m.Voter && !m.Healthy
@@ -116,7 +119,7 @@ func chooseSuccessor(members []member, view *ring.View) (next member, found bool
 	active := func(m member) bool { return view.Node(m.ID).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE }
 	return slices.MaxFunc(able, func(a, b member) int {
 		return cmp.Or(compareBool(a.Healthy, b.Healthy), compareBool(a.Voter, b.Voter), compareBool(a.Member, b.Member),
-			compareBool(active(a), active(b)))
+			compareBool(active(a), active(b)), compareBool(a.UpToDate, b.UpToDate))
 	}), true
 }
 

@@ -41,6 +41,33 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
+// TestHandOverAfterRestart verifies that a voter that has just returned is not chosen while its log is
+// incomplete. It gets heartbeats at once, but raft waits for up to 10 seconds before it sends entries again.
+func TestHandOverAfterRestart(t *testing.T) {
+	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Autopilot.MaxSilence = 5 * time.Second })
+	c.bootstrap("n1", "n2", "n3")
+	c.register("n1", "n2", "n3")
+	restarted, err := c.leader().HandOver(testContext(t), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.stop(c.node(restarted))
+	c.do(setWeight("n1", 50))
+	testkit.Stays(t, 3*time.Second, "the voter is stopped", func() bool { return c.node(restarted) == nil })
+	g := c.start(restarted)
+	testkit.Eventually(t, "the voter gets heartbeats", func() bool { return !g.raft.LastContact().IsZero() })
+
+	leader := c.leader()
+	committed := leader.raft.CommitIndex()
+	next, err := leader.HandOver(testContext(t), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := c.node(next).raft.LastIndex(); got < committed {
+		t.Errorf("chose %s, whose log ends at %d of %d", next, got, committed)
+	}
+}
+
 // TestHandOverNoticesReelection verifies that a node stops waiting for a successor if the
 // leadership has already come back to it.
 func TestHandOverNoticesReelection(t *testing.T) {
