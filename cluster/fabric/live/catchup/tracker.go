@@ -314,7 +314,9 @@ func (t *Tracker) tick() {
 		switch {
 		case !t.isRunning(s) && s.mark == nil:
 			t.abandon(s)
-			t.removeSource(s)
+			if t.ticks-s.heardAt >= retentionMarks { // until then, the lane could fetch a delivered message again
+				t.removeSource(s)
+			}
 		case s.completeAt == t.ticks:
 		case t.isGone(s):
 			t.abandon(s)

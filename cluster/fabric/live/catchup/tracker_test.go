@@ -192,6 +192,22 @@ func TestRestartedSenderIsNotAwaited(t *testing.T) {
 	w.expectLost(news)
 }
 
+// A new sender's first message can precede its first mark.
+func TestSenderWithoutMarkIsRemembered(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news)
+	cfg := w.sender.cfg
+	cfg.Process, cfg.Start = "sender-2", w.now
+	w.sender, w.isMuted = NewSender(cfg, w.sender.link), true
+	w.sender.conn = w
+	w.send(news)
+	w.wait(retentionMarks - 5)
+	w.isMuted = false
+	w.wait(2)
+	w.expect(news, 1)
+	w.expectLost()
+}
+
 // TestBrokenLink covers a sender whose messages reach only other nodes.
 func TestBrokenLink(t *testing.T) {
 	cutOff := func(seconds int) *world {
@@ -299,6 +315,7 @@ func TestForgedStampsAreContained(t *testing.T) {
 	w.send("hw.user.b.ann")
 	w.wait(patience)
 	w.expect("hw.user.b.ann", 1)
+	w.wait(retentionMarks - patience)
 	if got := len(w.tracker.sources); got != 2 {
 		t.Errorf("the lane still tracks %d senders", got)
 	}
