@@ -18,6 +18,9 @@ const (
 	NoticeWithin = 20 * time.Second
 	// moveWithin is how long before its report a move may have begun.
 	moveWithin = 10 * time.Second
+	// copyWithin is how long after a move the new connection may still deliver what the old one has delivered. A node
+	// cannot recognize a delay of up to 3 seconds in transit, and may then hold its deliveries for 10 (absence.MaxHold).
+	copyWithin = 15 * time.Second
 	// everything is above all numbers.
 	everything = math.MaxUint64
 )
@@ -82,9 +85,11 @@ type Account struct {
 	advanced   time.Time // when the client's position last changed
 	warnings   []period  // when the client knew that it could miss publications without history
 	moves      []period
-	repeats    []time.Time // when publications without history arrived twice, since the last checkpoint
-	judged     int         // how many of the feed's publications a checkpoint has settled
-	state      string      // the client's current map
+	overlap    overlap   // of the latest move
+	since      time.Time // when the client last subscribed
+	repeats    []repeat  // since the last checkpoint
+	judged     int       // how many of the feed's publications a checkpoint has settled
+	state      string    // the client's current map
 }
 
 // place is a node that has served a client.
@@ -138,6 +143,7 @@ func (a *Account) Subscribed() {
 			return e.Rewind && e.to.IsZero()
 		})
 	}
+	a.since = time.Now()
 	a.setStatus(true, a.degraded)
 }
 
@@ -197,6 +203,7 @@ func (a *Account) Moved() {
 	defer a.lock()()
 	now := time.Now()
 	a.moves = append(a.moves, period{now.Add(-moveWithin), now.Add(time.Second)})
+	a.overlap = overlap{at: now, last: a.feed.started}
 }
 
 // Gap records that the server has told the client about missing publications.
@@ -285,7 +292,7 @@ func (a *Account) Received(data []byte) {
 	case a.client.Forbidden != "":
 	case a.feed.Class == Fire: // publications through different nodes may overtake each other
 		if arrival == Twice {
-			a.repeats = append(a.repeats, time.Now())
+			a.recordRepeat(n)
 		} else if n < last && a.feed.KeepsNodeOrder {
 			a.checkNodeOrder(n)
 		}
@@ -303,7 +310,7 @@ func (a *Account) Received(data []byte) {
 // checkNodeOrder reports a violation if a publication was overtaken by another one of the same node.
 func (a *Account) checkNodeOrder(n uint64) {
 	all := a.feed.publications
-	i, isConfirmed := slices.BinarySearchFunc(all, n, func(p publication, n uint64) int { return cmp.Compare(p.n, n) })
+	i, isConfirmed := a.feed.find(n)
 	if !isConfirmed || all[i].node == "" || slices.ContainsFunc(a.moves, all[i].overlaps) {
 		return
 	}

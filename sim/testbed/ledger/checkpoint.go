@@ -3,7 +3,6 @@ package ledger
 import (
 	"fmt"
 	"slices"
-	"time"
 )
 
 // Checkpoint holds the publications that had been confirmed at one moment.
@@ -69,8 +68,8 @@ func (c *Checkpoint) Close() {
 		}
 		if repeats := a.unexplainedRepeats(); len(repeats) > 0 {
 			a.counts.Repeated += uint64(len(repeats))
-			c.ledger.report("P15", fmt.Sprintf("%s: received %d publications twice without a move, first at %s",
-				a.describeAt(repeats[0]), len(repeats), repeats[0].Format(timeFormat)))
+			c.ledger.report("P15", fmt.Sprintf("%s: received %d publications twice without an excuse, first %s",
+				a.describeAt(repeats[0].at), len(repeats), a.describeRepeat(repeats[0])))
 		}
 		missing := 0
 		a.repeats = nil
@@ -114,13 +113,4 @@ func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
 		}
 	}
 	return lost
-}
-
-// unexplainedRepeats returns when publications without history arrived twice outside of all moves and exceptions.
-func (a *Account) unexplainedRepeats() []time.Time {
-	return slices.DeleteFunc(slices.Clone(a.repeats), func(at time.Time) bool {
-		excepts := func(e *exception) bool { return e.Repeat != nil && e.overlaps(period{at, at}) && e.Repeat(a.feed) }
-		return slices.ContainsFunc(a.moves, period{at, at}.overlaps) ||
-			slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
-	})
 }

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -130,6 +131,11 @@ func (f *Feed) Progress() (started, confirmed uint64) {
 	f.ledger.mu.Lock()
 	defer f.ledger.mu.Unlock()
 	return f.started, f.confirmed
+}
+
+// find returns the index of a number in f.publications, and reports whether it is there.
+func (f *Feed) find(n uint64) (index int, isConfirmed bool) {
+	return slices.BinarySearchFunc(f.publications, n, func(p publication, n uint64) int { return cmp.Compare(p.n, n) })
 }
 
 // countRequired returns how many numbers above "after", up to and including "last", must arrive.
