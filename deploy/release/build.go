@@ -17,6 +17,9 @@ import (
 	"hawser/edge/client/js"
 )
 
+// modulePath is the module path in go.mod.
+const modulePath = "hawser"
+
 type platform struct{ system, arch string } // GOOS and GOARCH values
 
 func (p platform) String() string { return p.system + "/" + p.arch }
@@ -74,7 +77,7 @@ func buildAll(ctx context.Context, o options) ([]*build, error) {
 
 func moduleRoot(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Path}} {{.Dir}}").Output()
-	root, ours := strings.CutPrefix(strings.TrimSpace(string(out)), "hawser ")
+	root, ours := strings.CutPrefix(strings.TrimSpace(string(out)), modulePath+" ")
 	if err != nil || !ours {
 		return "", fmt.Errorf("this command must be run in the hawser repository (go list -m printed %q)",
 			bytes.TrimSpace(out))

@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"time"
 
@@ -100,6 +102,13 @@ func newImage(b *build) (*image, error) {
 	if b.revision != "" {
 		labels["org.opencontainers.image.revision"] = b.revision
 	}
+	if strings.Contains(modulePath, ".") { // the path has a host name
+		labels["org.opencontainers.image.source"] = "https://" + modulePath
+	}
+	repository, err := b.imageRepository()
+	if err != nil {
+		return nil, err
+	}
 	spec := imageSpec{
 		Architecture: b.arch, OS: b.system, Variant: b.variant(), Created: b.time,
 		Config: imageDefaults{
@@ -119,7 +128,22 @@ func newImage(b *build) (*image, error) {
 		History: []history{{Created: b.time, CreatedBy: "go run ./deploy/release"}},
 	}
 	config, err := json.Marshal(spec)
-	return &image{platform: b.platform, name: "hawser:" + b.version, time: b.time, layer: layer.Bytes(), config: config}, err
+	return &image{platform: b.platform, name: repository + ":" + b.version, time: b.time, layer: layer.Bytes(), config: config}, err
+}
+
+var chartRepository = regexp.MustCompile(`(?m)^  repository: "(.*)"$`)
+
+// imageRepository returns the default image of the Helm chart, or "hawser" if the chart has none.
+func (b *build) imageRepository() (string, error) {
+	values, err := b.file("deploy/helm/hawser/values.yaml")
+	if err != nil {
+		return "", err
+	}
+	match := chartRepository.FindSubmatch(values.body)
+	if match == nil {
+		return "", fmt.Errorf("%s has no quoted image.repository", values.name)
+	}
+	return cmp.Or(string(match[1]), "hawser"), nil
 }
 
 // imageFiles returns the contents of the image's layer.

@@ -77,8 +77,12 @@ func writeLayout(w io.Writer, images []*image) error {
 	if err != nil {
 		return err
 	}
-	_, tag, _ := strings.Cut(images[0].name, ":")
-	d.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag, "io.containerd.image.name": "docker.io/library/" + images[0].name}
+	name := images[0].name
+	tag := name[strings.LastIndexByte(name, ':')+1:]
+	if !strings.Contains(name, "/") {
+		name = "docker.io/library/" + name
+	}
+	d.Annotations = map[string]string{"org.opencontainers.image.ref.name": tag, "io.containerd.image.name": name}
 	top, err := json.Marshal(index{SchemaVersion: 2, MediaType: typeIndex, Manifests: []descriptor{d}})
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package main
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -23,7 +24,9 @@ const pythonDir = "edge/client/python/"
 // files is the content of the release archive.
 func (d *dist) writePortable(b *build, files []file) {
 	d.write("hawser-npm-"+b.version+".tgz", func(w io.Writer) error { _, err := w.Write(js.Package()); return err })
-	d.write("hawser-"+b.version+"-py3-none-any.whl", b.writeWheel)
+	wheel, err := b.wheelName()
+	d.err = cmp.Or(d.err, err)
+	d.write(wheel+"-py3-none-any.whl", func(w io.Writer) error { return b.writeWheel(w, wheel) })
 	var chart []file
 	for _, f := range files {
 		if name, ok := strings.CutPrefix(f.name, "deploy/helm/"); ok {
@@ -33,9 +36,27 @@ func (d *dist) writePortable(b *build, files []file) {
 	d.write("hawser-chart-"+b.version+".tgz", func(w io.Writer) error { return packGzip(w, chart, b.time) })
 }
 
+var (
+	projectName = regexp.MustCompile(`(?m)^name = "(.+)"$`)
+	separators  = regexp.MustCompile(`[-_.]+`)
+)
+
+// wheelName returns the distribution's name and version in the form that a wheel's file names require.
+func (b *build) wheelName() (string, error) {
+	project, err := b.file(pythonDir + "pyproject.toml")
+	if err != nil {
+		return "", err
+	}
+	match := projectName.FindSubmatch(project.body)
+	if match == nil {
+		return "", fmt.Errorf("%s has no name", project.name)
+	}
+	return separators.ReplaceAllString(string(match[1]), "_") + "-" + b.version, nil
+}
+
 // writeWheel writes the Python SDK in the binary distribution format. It does not use setuptools, so that
 // a release needs only Go and is reproducible.
-func (b *build) writeWheel(w io.Writer) error {
+func (b *build) writeWheel(w io.Writer, wheel string) error {
 	sdk := os.DirFS(filepath.Join(b.root, pythonDir))
 	sources, err := fs.Glob(sdk, "hawser/*.py")
 	if err != nil {
@@ -52,7 +73,7 @@ func (b *build) writeWheel(w io.Writer) error {
 	for _, name := range sources {
 		files = append(files, file{name: name, body: text[name]})
 	}
-	info := "hawser-" + b.version + ".dist-info/"
+	info := wheel + ".dist-info/"
 	files = append(files,
 		file{name: info + "LICENSE", body: text["LICENSE"]},
 		file{name: info + "METADATA", body: wheelMetadata(text["pyproject.toml"], text["README.md"])},
@@ -70,7 +91,7 @@ var quoted = regexp.MustCompile(`"([^"]*)"`)
 // wheelMetadata translates the project table of pyproject.toml, in which every value is on one line.
 func wheelMetadata(project, readme []byte) []byte {
 	headers := map[string]string{"name": "Name", "version": "Version", "description": "Summary", "license": "License",
-		"requires-python": "Requires-Python", "classifiers": "Classifier", "dependencies": "Requires-Dist"}
+		"requires-python": "Requires-Python", "classifiers": "Classifier", "dependencies": "Requires-Dist", "urls": "Home-page"}
 	out := []byte("Metadata-Version: 2.1\n")
 	for line := range bytes.Lines(project) {
 		if key, value, _ := bytes.Cut(line, []byte(" = ")); headers[string(key)] != "" {

@@ -22,8 +22,8 @@ func Version() string {
 }
 
 // versionIn adds the commit from the build information to release. The main module may be hawser
-// itself or a program that depends on hawser. Such a program must use a replace directive,
-// because hawser's module path does not include a host name.
+// itself or a program that depends on hawser. Such a program may use a replace directive,
+// and must do so if hawser's module path does not include a host name.
 func versionIn(info *debug.BuildInfo, release string) string {
 	var version string
 	for _, module := range append([]*debug.Module{&info.Main}, info.Deps...) {

@@ -10,16 +10,16 @@ func TestVersion(t *testing.T) {
 	const none = "v0.0.0-00010101000000-000000000000" // the version that go get writes for a replaced module
 	app := debug.Module{Path: "example.org/app", Version: "v0.0.0-20260101000000-ffffffffffff"}
 	replaced := func(version string) *debug.Module {
-		return &debug.Module{Path: "hawser", Version: none, Replace: &debug.Module{Path: "git.example.org/hawser.git", Version: version}}
+		return &debug.Module{Path: modulePath, Version: none, Replace: &debug.Module{Path: "git.example.org/hawser.git", Version: version}}
 	}
 	for name, test := range map[string]struct {
 		info debug.BuildInfo
 		want string
 	}{
-		"a tag":                  {debug.BuildInfo{Main: debug.Module{Path: "hawser", Version: "v0.4.0"}}, "v0.4.0"},
-		"a commit":               {debug.BuildInfo{Main: debug.Module{Path: "hawser", Version: commit}}, "v0.4.0+0123456789ab"},
-		"local changes":          {debug.BuildInfo{Main: debug.Module{Path: "hawser", Version: commit + "+dirty"}}, "v0.4.0+0123456789ab.dirty"},
-		"go run":                 {debug.BuildInfo{Main: debug.Module{Path: "hawser", Version: "(devel)"}}, "v0.4.0"},
+		"a tag":                  {debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: "v0.4.0"}}, "v0.4.0"},
+		"a commit":               {debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: commit}}, "v0.4.0+0123456789ab"},
+		"local changes":          {debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: commit + "+dirty"}}, "v0.4.0+0123456789ab.dirty"},
+		"go run":                 {debug.BuildInfo{Main: debug.Module{Path: modulePath, Version: "(devel)"}}, "v0.4.0"},
 		"go tool":                {debug.BuildInfo{Main: *replaced("v0.4.0")}, "v0.4.0"},
 		"inside another program": {debug.BuildInfo{Main: app, Deps: []*debug.Module{replaced(commit)}}, "v0.4.0+0123456789ab"},
 		"a directory":            {debug.BuildInfo{Main: app, Deps: []*debug.Module{replaced("")}}, "v0.4.0"},

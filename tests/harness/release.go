@@ -41,7 +41,7 @@ var Previous, Outdated = Releases[len(Releases)-1], Releases[len(Releases)-2]
 // earlier release is built, which reduces the build time by a third. Dependencies use the
 // default flags and come from the build cache. The -trimpath flag is left to GOFLAGS,
 // because setting it only here would recompile all dependencies.
-var releaseFlags = []string{"-gcflags=" + Module + "/...=-dwarf=false -l"}
+var releaseFlags = []string{"-gcflags=./...=-dwarf=false -l"}
 
 func newRelease(r *Release) *Release {
 	r.tree = sync.OnceValues(r.checkOut)

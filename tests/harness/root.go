@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -61,3 +62,15 @@ func MustRead(t *testing.T, path string) string {
 
 // Module is the module path in go.mod.
 const Module = "hawser"
+
+// ReadSourceFor reads a Go file that imports hawser's packages, and adapts its imports to the source
+// tree of a release, which can have another module path.
+func ReadSourceFor(tree, file string) ([]byte, error) {
+	mod, err := os.ReadFile(filepath.Join(tree, "go.mod"))
+	if err != nil {
+		return nil, err
+	}
+	first, _, _ := strings.Cut(string(mod), "\n")
+	source, err := os.ReadFile(file)
+	return []byte(strings.ReplaceAll(string(source), `"`+Module+"/", `"`+strings.TrimPrefix(first, "module ")+"/")), err
+}

@@ -212,7 +212,14 @@ func AppCommands(t *testing.T, release *Release) map[string][]string {
 		if version == "release" {
 			flags = release.flags()
 		}
-		main := filepath.Join(present, "main.go") // the first release does not contain the program
+		source, err := ReadSourceFor(root, filepath.Join(present, "main.go"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		main := filepath.Join(t.TempDir(), "main.go") // the first release does not contain the program
+		if err := os.WriteFile(main, source, 0o600); err != nil {
+			t.Fatal(err)
+		}
 		for _, dir := range []string{appDir, formerAppDir} {
 			if _, err := os.Stat(filepath.Join(root, dir)); err == nil {
 				main = "./" + dir

@@ -40,7 +40,7 @@ func (h hook) install(from, to string) error {
 		}
 		text = before + "\nfunc " + function + "Replaced(" + after
 	}
-	replacements, err := os.ReadFile(h.source)
+	replacements, err := harness.ReadSourceFor(from, h.source)
 	if err != nil {
 		return err
 	}

@@ -35,9 +35,11 @@ async function buildCommonJs() {
   const entryPoints = ["hawser", "react", "app", "mirror"].map((name) => `dist/${name}.js`);
   await build({ ...bundle, bundle: false, format: "cjs", entryPoints, outdir: "dist/cjs" });
   // require("yjs") always loads CommonJS, so the provider must too. It finds the application's copy of the SDK by the package's name.
-  const contents = readFileSync(new URL("dist/yjs.js", import.meta.url), "utf8").replaceAll('"./hawser.js"', '"hawser"');
-  await build({ ...bundle, bundle: false, format: "cjs", stdin: { contents }, outfile: "dist/yjs.cjs" });
-  const dist = new URL("dist/", import.meta.url);
+  // The name is inserted afterwards, because esbuild would also derive variable names from it.
+  const dist = new URL("dist/", import.meta.url), provider = new URL("yjs.cjs", dist);
+  const manifest = JSON.parse(readFileSync(new URL("package.json", import.meta.url), "utf8"));
+  await build({ ...bundle, bundle: false, format: "cjs", stdin: { contents: readFileSync(new URL("yjs.js", dist), "utf8") }, outfile: "dist/yjs.cjs" });
+  writeFileSync(provider, readFileSync(provider, "utf8").replaceAll('"./hawser.js"', JSON.stringify(manifest.name)));
   writeFileSync(new URL("cjs/package.json", dist), '{ "type": "commonjs", "sideEffects": false }\n');
   for (const name of readdirSync(dist)) {
     if (name.endsWith(".d.ts")) copyFileSync(new URL(name, dist), new URL(`cjs/${name}`, dist));

@@ -84,7 +84,7 @@ page("apps/recipes/express.md", async (p) => {
   p.write("server.mjs", p.code("// server.mjs"));
   p.write("helpers.mjs", p.code("// helpers.mjs", "apps/recipes/README.md"));
   await p.start("hawser dev");
-  await p.shell(`mkdir node_modules; ln -s "${ROOT}"tests/manual/js/node_modules/express* node_modules; ln -s "${ROOT}edge/client/js" node_modules/hawser`);
+  await p.shell(`mkdir -p "$(dirname node_modules/hawser)"; ln -s "${ROOT}"tests/manual/js/node_modules/express* node_modules; ln -s "${ROOT}edge/client/js" node_modules/hawser`);
   p.spawn(`npm() { :; }\n${p.code("npm install")}`); // tools.js runs this block with the registry
   await p.listening(3000);
   const stream = await p.start("curl -c cookies", '"subscribed"');

@@ -66,7 +66,7 @@ page("start/tutorial-php.md", async (p) => {
 page("apps/sdks.md", async (p) => {
   await p.dev();
   p.write("package.json", "{}");
-  await p.sh("npm install");
+  await p.sh("curl -fOJ");
   assert.equal(await p.shell(`node -p 'typeof require("hawser").Hawser'`), "function");
   await p.js("new Hawser");
   await p.expect({ text: "hello" });

@@ -37,7 +37,7 @@ page("start/tutorial-python.md", async (p) => {
 
   await p.shell("rm -r site; git init -q; git add edge; git -c user.name=test -c user.email=test@example.org commit -qm SDK");
   p.placeholders["https://git.example.org/team/hawser.git"] = `file://${p.dir}`;
-  await p.shell(p.code("pip install", "apps/sdks.md"));
+  await p.shell(p.code("git+https", "apps/sdks.md"));
   assert.match(p.read("site/hawser/api.py"), /class App/);
 });
 
