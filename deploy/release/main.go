@@ -10,13 +10,14 @@
 //   - hawser-linux-ARCH.deb and .rpm: packages with the same files and the systemd unit.
 //   - hawser-image-ARCH.tar: a container image for "docker load" and "podman load".
 //   - hawser-image.oci.tar: a multi-architecture image as an OCI layout.
-//   - hawser-npm-VERSION.tgz, hawser-VERSION-py3-none-any.whl and hawser-chart-VERSION.tgz:
+//   - hawser-npm-VERSION.tgz, NAME-VERSION-py3-none-any.whl and hawser-chart-VERSION.tgz:
 //     the JavaScript SDK, the Python SDK and the Helm chart.
 //   - SHA256SUMS: the checksums, written last.
 //
 // The output is reproducible for a given commit and Go version. The release version is the
 // one in edge/client/js/package.json. The command needs neither
-// Docker nor a registry, and it does not publish anything.
+// Docker nor a registry, and it does not publish anything. The command in the
+// directory rename sets the public names.
 package main
 
 import (

@@ -5,10 +5,11 @@
 // edge/client/js/package.json. Git's insteadOf setting lets Go fetch that repository from a
 // fictitious host.
 //
-// The tests compile hawser twice and contact the npm registry, so they run only with
+// The tests compile hawser three times and contact the npm registry, so they run only with
 // HAWSER_TEST_INSTALL=1, which CI sets. They require git, and also npm and Node.js for the
-// JavaScript SDK. The container image runs under podman if it is available, or in a chroot
-// if the user is root. The test log shows which method was used.
+// JavaScript SDK, and Python with pip, setuptools and wheel for the Python SDK. The container
+// image runs under podman if it is available, or in a chroot if the user is root. The test log
+// shows which method was used.
 //
 // Each node has two goroutines: one reads its log and one waits for it to exit.
 package install

@@ -18,8 +18,11 @@ import (
 // It installs both from a Git URL with the commands in the manual.
 func TestGoModule(t *testing.T) {
 	required(t, "git")
+	if strings.Contains(harness.Module, ".") {
+		t.Skip("the module has a public path, so TestRename runs the manual's commands")
+	}
 	r := hosted(t)
-	env := r.environ(goEnviron(t)...)
+	env := r.environ(goEnviron(t, harness.Module)...)
 	app := t.TempDir()
 	sh := func(line string) string { return run(t, app, env, strings.Fields(line)...) }
 	sh("go mod init example.org/app")
@@ -67,7 +70,7 @@ func TestGoModule(t *testing.T) {
 // The build flags match the release build, which has already compiled the same
 // dependencies. The hawser packages have a different import path here and must be compiled
 // again. Omitting debug information and inlining for them saves a third of the time.
-func goEnviron(t *testing.T) []string {
+func goEnviron(t *testing.T, module string) []string {
 	t.Helper()
 	out, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()
 	if err != nil {
@@ -81,6 +84,6 @@ func goEnviron(t *testing.T) []string {
 		"GOSUMDB=off",
 		"GOWORK=off",
 		"CGO_ENABLED=0",
-		"GOFLAGS=-trimpath -modcacherw '-gcflags=hawser/...=-dwarf=false -l'",
+		"GOFLAGS=-trimpath -modcacherw '-gcflags=" + module + "/...=-dwarf=false -l'",
 	}
 }

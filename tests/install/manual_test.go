@@ -79,5 +79,5 @@ func TestCopyImage(t *testing.T) {
 // releaseCommand returns the manual's command that builds a release.
 func releaseCommand(t *testing.T) string {
 	t.Helper()
-	return strings.TrimSpace(harness.Example(t, "develop/releasing.md", "go run"))
+	return strings.TrimSpace(harness.Example(t, "develop/releasing.md", "go run ./deploy/release\n"))
 }

@@ -75,7 +75,35 @@ func TestArchive(t *testing.T) {
 		}
 		program.Close()
 	}
-	n := dev(t, hawser)
+	checkPubSub(t, hawser)
+}
+
+// TestDeb runs the binary of the Debian package. Package machines installs the package with dpkg and
+// runs a cluster under systemd, which requires root.
+func TestDeb(t *testing.T) {
+	required(t, "git")
+	requireDpkg(t)
+	checkDeb(t, filepath.Join(dist(t), "hawser-linux-"+runtime.GOARCH+".deb"))
+}
+
+func requireDpkg(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("dpkg-deb"); err != nil || runtime.GOOS != "linux" {
+		t.Skip("requires Linux and the program dpkg-deb")
+	}
+}
+
+func checkDeb(t *testing.T, deb string) {
+	t.Helper()
+	dir := t.TempDir()
+	run(t, dir, environ(), "dpkg-deb", "--extract", deb, ".")
+	checkPubSub(t, filepath.Join(dir, "usr/bin/hawser"))
+}
+
+// checkPubSub starts a node, and verifies that hawser sub receives a message from hawser pub.
+func checkPubSub(t *testing.T, hawser string) {
+	t.Helper()
+	n, dir := dev(t, hawser), t.TempDir()
 	sub := exec.Command(hawser, "sub", "demo", "chat", "--count=1", "--url=ws://"+n.edge)
 	sub.Env = environ()
 	got := make(chan string, 1)

@@ -25,7 +25,7 @@ type repository struct {
 	tag string // such as v0.1.0
 }
 
-var published = sync.OnceValues(publish)
+var published = sync.OnceValues(func() (*repository, error) { return publish(root) })
 
 // hosted returns the repository that all tests install from.
 func hosted(t *testing.T) *repository {
@@ -37,10 +37,10 @@ func hosted(t *testing.T) *repository {
 	return r
 }
 
-// publish commits the current work tree to a new repository. The tests therefore cover
+// publish commits a work tree to a new repository. The tests therefore cover
 // uncommitted changes and do not depend on this clone's history.
-func publish() (*repository, error) {
-	text, err := os.ReadFile(filepath.Join(root, "edge/client/js/package.json"))
+func publish(tree string) (*repository, error) {
+	text, err := os.ReadFile(filepath.Join(tree, "edge/client/js/package.json"))
 	var sdk struct{ Version string }
 	if err == nil {
 		err = json.Unmarshal(text, &sdk)
@@ -52,8 +52,7 @@ func publish() (*repository, error) {
 	if r.dir, err = os.MkdirTemp(scratch, "host-"); err != nil {
 		return nil, err
 	}
-	tree, err := filepath.Abs(root)
-	if err != nil {
+	if tree, err = filepath.Abs(tree); err != nil {
 		return nil, err
 	}
 	store := filepath.Join(r.dir, "hawser.git")

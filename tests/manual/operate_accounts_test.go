@@ -27,6 +27,7 @@ var _ = []bool{
 	account("operate/tls.md", runBy("tests/machines.TestManual", "```ini"),
 		runBy("tests/balancers.TestHAProxyClosesSessionsOfVanishedNode", "```haproxy")),
 	account("reference/upgrades.md", runBy("tests/machines.TestManual", "SIGUSR2")),
-	account("develop/releasing.md", runBy("tests/install.TestReproducible", "go run")),
+	account("develop/releasing.md", runBy("tests/install.TestReproducible", "go run ./deploy/release\n"),
+		runBy("tests/install.TestRename", "-repository", "-dropreplace")),
 	account("../../tests/README.md", runBy("tests/previous.TestPreviousRelease", "./tests/previous")),
 }
