@@ -10,6 +10,7 @@ import hawser
 async def main() -> None:
     async with hawser.connect(sys.argv[1]) as client:
         chat = client.subscribe("chat")
+        await chat.ready()
         await client.publish("chat", "hello")
         async for message in chat:
             print("got", json.dumps(message.data))
