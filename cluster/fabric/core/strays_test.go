@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/uplink"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
 )
 
@@ -104,7 +105,7 @@ func TestTargetFailsDuringMove(t *testing.T) {
 				if test.refuses && !slices.Equal(m.uplink.Strays(), []string{"a"}) {
 					t.Fatalf("got links on %v before the heartbeats are overdue, want one on a", m.uplink.Strays())
 				}
-				time.Sleep(time.Until(cores.failAt))
+				ticks.Sleep(t.Context(), time.Until(cores.failAt))
 				w.check(t.Context(), time.Now())
 				if time.Since(cores.failAt) > 2*coreCheck {
 					t.Errorf("the node has waited for a until %v after its heartbeats were overdue", time.Since(cores.failAt))
@@ -131,7 +132,7 @@ func answerBarriers(conn net.Conn, isUp func() bool) {
 
 // keepPinging sends data until the connection is closed.
 func keepPinging(conn net.Conn) {
-	for err := error(nil); err == nil; time.Sleep(coreCheck) {
+	for err := error(nil); err == nil; ticks.Sleep(context.Background(), coreCheck) {
 		_, err = fmt.Fprint(conn, "PING\r\n")
 	}
 }
