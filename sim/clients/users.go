@@ -20,8 +20,9 @@ import (
 )
 
 // Balancer returns the address of a region's simulated load balancer. Clients dial a node directly
-// only when the server asks them to move to that node.
-func Balancer(region string) string { return strings.TrimPrefix(region+".front.sim:80", ".") }
+// only when the server asks them to move to that node. The name is local, because nodes that accept anonymous
+// clients on loopback refuse the SDK's HTTP fallback under any other name.
+func Balancer(region string) string { return strings.TrimPrefix(region+".front.localhost:80", ".") }
 
 // Config connects the simulated clients and backends to a cluster. Fields are required unless noted.
 type Config struct {
