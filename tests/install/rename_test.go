@@ -164,11 +164,14 @@ func (r *renamed) testPython(t *testing.T) {
 
 func (r *renamed) testDownloads(t *testing.T) {
 	requireDpkg(t)
+	required(t, "sha256sum")
 	dir, dist := t.TempDir(), filepath.Join(r.tree, "dist")
 	for _, pattern := range []string{`curl .*\.deb`, `curl .*\.tar\.gz\nmkdir`} {
 		r.sh(t, dir, harness.Substitute(t, r.command(t, "operate/install.md", pattern),
 			publicHomepage+"/releases/download/"+r.tag, "file://"+dist, "amd64", runtime.GOARCH))
 	}
+	verify := strings.Split(r.command(t, "operate/install.md", "The packages are not signed"), "`") // contains two commands
+	r.sh(t, dir, harness.Substitute(t, verify[1]+"\n"+verify[3], publicHomepage+"/releases/download/"+r.tag, "file://"+dist))
 	r.sh(t, dir, "hawser-release/hawser version")
 	deb := filepath.Join(dir, "hawser-linux-"+runtime.GOARCH+".deb")
 	checkDeb(t, deb)

@@ -37,7 +37,7 @@ func run(root string, args []string, stdout io.Writer) error {
 		return err
 	}
 	if status != "" {
-		return fmt.Errorf("the work tree has uncommitted changes; commit or remove them first:\n%s", status)
+		return errors.New(`the work tree has uncommitted changes, which "git status" lists; commit or remove them first`)
 	}
 	files, err := readTree(root)
 	if err != nil {

@@ -26,6 +26,9 @@ const (
 // reservedElement matches the parts of a module path that have a special meaning to the go command.
 var reservedElement = regexp.MustCompile(`/(internal|vendor)(/|$)|/v[0-9.]+$`)
 
+// schemeAndHost matches the part of an address in which case does not matter.
+var schemeAndHost = regexp.MustCompile(`^(\w+://)?[^/]*`)
+
 // parseNames reads and validates the command line.
 func parseNames(args []string) (names, error) {
 	var n names
@@ -52,6 +55,9 @@ func parseNames(args []string) (names, error) {
 	}
 	if flags.NArg() > 0 {
 		return n, fmt.Errorf("unexpected argument %q; this command accepts only flags", flags.Arg(0))
+	}
+	for _, address := range []*string{&n.module, &n.image, &n.downloads} {
+		*address = schemeAndHost.ReplaceAllStringFunc(strings.TrimRight(*address, "/"), strings.ToLower)
 	}
 	for _, o := range options {
 		if !regexp.MustCompile(`^` + o.pattern + `$`).MatchString(*o.value) {

@@ -59,7 +59,7 @@ func TestRenameTwice(t *testing.T) {
 		t.Errorf("the profile has no function of the new module (%v)", err)
 	}
 	files[cpuProfile] = string(profile)
-	stale := regexp.MustCompile(`not published to|has been published\.|git\.example\.org|mod edit -replace| hawser:\d+\.\d|(npm|pip) install hawser\b`)
+	stale := regexp.MustCompile(`not published to|published packages|git clone URL|has been published\.|git\.example\.org|mod edit -replace| hawser:\d+\.\d|(npm|pip) install hawser\b`)
 	for name, text := range files {
 		for _, old := range []string{"first.example/team", "first.example:5000", "@first/sdk", "first-sdk", `"hawser/edge`, `from 'hawser'`, `import("hawser")`} {
 			if strings.Contains(text, old) {
@@ -68,6 +68,11 @@ func TestRenameTwice(t *testing.T) {
 		}
 		if isGuide := strings.HasSuffix(name, ".md") && name != "deploy/manual/develop/releasing.md"; isGuide && stale.MatchString(text) {
 			t.Errorf("%s still contains %q; add the passage to places.txt", name, stale.FindString(text))
+		}
+	}
+	for _, name := range []string{"edge/client/js/README.md", "edge/client/python/README.md"} {
+		if text := files[name]; strings.Contains(text, "](../") || !strings.Contains(text, "](https://final.example/Team/ws/blob/v") {
+			t.Errorf("%s must link to the repository's address, and have no relative link to another directory", name)
 		}
 	}
 }
@@ -114,6 +119,18 @@ func TestInvalidNames(t *testing.T) {
 		if _, err := parseNames(append(strings.Fields(firstNames), option)); err == nil || !strings.Contains(err.Error(), "invalid "+name) {
 			t.Errorf("%s: got %v, want an error that names the flag", option, err)
 		}
+	}
+}
+
+func TestNormalizedAddresses(t *testing.T) {
+	want, err := parseNames(strings.Fields(finalNames))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := parseNames(strings.Fields(finalNames +
+		" -repository https://Final.Example/Team/ws/ -image FINAL.example/ws -downloads https://FINAL.example/files/VERSION/"))
+	if err != nil || got != want {
+		t.Errorf("got %+v and %v, want %+v", got, err, want)
 	}
 }
 

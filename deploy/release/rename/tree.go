@@ -35,6 +35,9 @@ func readTree(root string) (tree, error) {
 	return files, nil
 }
 
+// manualLink matches a link from an SDK's README to the manual, before or after an earlier run.
+var manualLink = regexp.MustCompile(`\]\((\.\./\.\./\.\.|https://[^\s)]+/blob/[^/]+)/deploy/manual/`)
+
 // rename returns the files that change, with their new contents.
 func (files tree) rename(to names) (tree, error) {
 	var sdk struct{ Name, Version string }
@@ -60,6 +63,10 @@ func (files tree) rename(to names) (tree, error) {
 		if result[cpuProfile], err = renameProfile(files[cpuProfile], module, to.module); err != nil {
 			return nil, fmt.Errorf("%s: %w", cpuProfile, err)
 		}
+	}
+	// npm and PyPI display these files, and relative links do not work there.
+	for _, name := range []string{"edge/client/js/README.md", "edge/client/python/README.md"} {
+		result[name] = manualLink.ReplaceAllLiteralString(result[name], to.fill("]({homepage}/blob/v{version}/deploy/manual/", sdk.Version))
 	}
 	for _, p := range places() {
 		err = errors.Join(err, p.rewrite(result, to.fill(p.after, sdk.Version)))
