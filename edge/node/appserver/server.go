@@ -70,7 +70,7 @@ const callsTimeout = 250 * time.Millisecond
 func New(env component.Env, deps Deps) (*Server, error) {
 	sv, cfg := &Server{env: env, deps: deps, failures: newAppFailures(env.Conditions, env.Node)}, env.Config()
 	var err error
-	if sv.keys, err = cfg.Applications.ReadKeys(); err != nil {
+	if sv.keys, err = cfg.WithoutRevokedAPIKeys().Applications.ReadKeys(); err != nil {
 		return nil, err
 	}
 	// The API may use up to half of each NATS queue. The other half is reserved for
@@ -177,7 +177,7 @@ func (sv *Server) Arrivals() uint64 { return sv.arrivals.Load() }
 
 // Stage implements component.Stager. It reads the API keys.
 func (sv *Server) Stage(next config.Config) (component.Change, error) {
-	keys, err := next.Applications.ReadKeys()
+	keys, err := next.WithoutRevokedAPIKeys().Applications.ReadKeys()
 	return component.Change{Commit: func() error {
 		sv.keys = keys
 		return nil
@@ -186,7 +186,7 @@ func (sv *Server) Stage(next config.Config) (component.Change, error) {
 
 // Reload applies the staged API keys and the channel rules of c, after the protocols have changed.
 func (sv *Server) Reload(c config.Config) error {
-	access := appapi.Access{Keys: sv.keys, Gateways: sv.deps.Gateways(c)}
+	access := appapi.Access{Keys: sv.keys, Gateways: sv.deps.Gateways(c.WithoutRevokedAPIKeys())}
 	return sv.deps.Rules(c, func(rules []config.ChannelRule) error {
 		access.Rules = rules
 		sv.app.Reload(access)

@@ -41,8 +41,7 @@ func (c Config) credentials() (all []credential) {
 			case isSecret:
 				add("(secret)", fingerprint.OfSecret(text))
 			case k.Path == "applications.keys":
-				key, _ := appapi.ParseKey(text) // checkApplications reports an invalid key
-				add(key.Name, fingerprint.OfHash(hex.EncodeToString(key.Hash[:])))
+				add(parseAPIKey(text))
 			case holdsPublicKeys(k.Path):
 				_, keys := cutKeyID(text)
 				for _, f := range fingerprint.OfPEM(keys) {
@@ -124,6 +123,25 @@ func (c Config) FindAdded(before Config, revoked fingerprint.Set) string {
 // IsRevoked reports whether the cluster has revoked a secret.
 func (c Config) IsRevoked(secret string) bool {
 	return fingerprintsOf(c.Revoked).Has(fingerprint.OfSecret(secret))
+}
+
+// WithoutRevokedAPIKeys returns c without the API keys that findRevoked tolerates, so that they grant no access.
+func (c Config) WithoutRevokedAPIKeys() Config {
+	revoked := fingerprintsOf(c.Revoked)
+	c.Applications.Keys = slices.DeleteFunc(slices.Clone(c.Applications.Keys), func(text string) bool {
+		_, credential := parseAPIKey(text)
+		return revoked.Has(credential)
+	})
+	if revoked.Has(fingerprint.OfAPIKey(c.Centrifugo.APIKey.Reveal())) {
+		c.Centrifugo.APIKey = ""
+	}
+	return c
+}
+
+// parseAPIKey returns the name and the fingerprints of an entry of applications.keys.
+func parseAPIKey(text string) (name string, f fingerprint.Credential) {
+	key, _ := appapi.ParseKey(text) // checkApplications reports an invalid key
+	return key.Name, fingerprint.OfHash(hex.EncodeToString(key.Hash[:]))
 }
 
 // findRevoked returns the revoked credentials of c. Release 0.5.0 could store one in another form than

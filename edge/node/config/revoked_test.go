@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,6 +80,25 @@ func TestRevokedInAnotherForm(t *testing.T) {
 	c.Source = FromFiles
 	if err := c.Validate(); !strings.Contains(fmt.Sprint(err), "was revoked") {
 		t.Errorf("a file: got %v, want a refusal", err)
+	}
+}
+
+// TestRevokedAPIKeysGrantNothing covers a revoked key that release 0.5.0 has left in the stored settings.
+func TestRevokedAPIKeysGrantNothing(t *testing.T) {
+	hash := fmt.Sprintf("%x", sha256.Sum256([]byte("leaked")))
+	other := "other:app:publish:" + strings.Repeat("ab", sha256.Size)
+	c := Default()
+	c.Centrifugo.APIKey, c.Applications.Keys = "leaked", []string{"web:app:publish:" + hash, other}
+	if got := c.WithoutRevokedAPIKeys(); got.Centrifugo.APIKey == "" || len(got.Applications.Keys) != 2 {
+		t.Error("a key was dropped without a revocation")
+	}
+	c.Revoked = []settings.Revocation{{Key: "applications.keys", Fingerprint: fingerprint.Of(hash)}}
+	got := c.WithoutRevokedAPIKeys()
+	if got.Centrifugo.APIKey != "" || !slices.Equal(got.Applications.Keys, []string{other}) {
+		t.Errorf("got the keys %q and %v, want only the other one", got.Centrifugo.APIKey.Reveal(), got.Applications.Keys)
+	}
+	if !strings.HasPrefix(c.Applications.Keys[0], "web:") {
+		t.Error("the original settings have changed")
 	}
 }
 
