@@ -14,11 +14,15 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
+	"hawser/proto/support/ticks"
 )
 
 // upgradeCheckTimeout is the default timeout of the request that starts an upgrade. A node allows
 // its new binary 30 seconds for the check.
 const upgradeCheckTimeout = 40 * time.Second
+
+// readinessWait limits awaitReadiness.
+const readinessWait = 10 * time.Second
 
 func newNodeUpgrade(p command.Process) *cobra.Command {
 	var how api.UpgradeNode
@@ -141,8 +145,21 @@ func awaitNodeUpgrade(
 	case err != nil:
 		return nil, fmt.Errorf("the upgrade of %s has started, but its result is unknown: %w\n"+
 			"if the admin tokens have changed, this is expected; check the node's log", running.Node, r.Explain(err))
+	case u.State == api.UpgradeDone:
+		awaitReadiness(ctx, c, u.Node)
 	}
 	return u, nil
+}
+
+// awaitReadiness gives an upgraded node a moment to find its leader, so that the next command of a script does not
+// see a failure. The upgrade has succeeded even if the node stays unready, for example because it is drained.
+func awaitReadiness(ctx context.Context, c *adminclient.Client, id string) {
+	ctx, cancel := context.WithTimeout(ctx, readinessWait)
+	defer cancel()
+	_ = ticks.Await(ctx, readinessWait/50, func() bool {
+		n, err := c.Node(ctx, id)
+		return err == nil && (n.State != "active" || n.PausedSince == nil && n.Status != nil && n.Status.Ready)
+	})
 }
 
 func upgradeTable(w io.Writer, u *api.Upgrade) {

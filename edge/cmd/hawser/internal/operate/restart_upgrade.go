@@ -18,7 +18,10 @@ func (x *restart) canUpgrade(ctx context.Context, id string) (yes bool, err erro
 		return false, nil
 	}
 	err = x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
-		_, err := c.UpgradeNode(ctx, id, api.UpgradeNode{Reason: restartNote}, adminclient.DryRun())
+		u, err := c.UpgradeNode(ctx, id, api.UpgradeNode{Reason: restartNote}, adminclient.DryRun())
+		if err == nil && x.dryRun { // shows a machine that lacks the new binary
+			fmt.Fprintf(x.w, "%s can be upgraded in place: %s → %s\n", id, u.From, u.To)
+		}
 		if yes = err == nil; !adminclient.CannotUpgrade(err) {
 			return err
 		}

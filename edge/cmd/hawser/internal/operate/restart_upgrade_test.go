@@ -22,6 +22,10 @@ func TestClusterUpgrade(t *testing.T) {
 			t.Errorf("got %+v, want exit code %d and %q without a drain", r, code, want)
 		}
 	}
+	if r := f.Run("cluster", "restart", "--upgrade", "--dry-run", "n1", "n2"); r.Code != command.ExitOK ||
+		strings.Count(r.Stdout, " can be upgraded in place: test → newer\n") != 2 {
+		t.Errorf("got %+v, want the versions of both nodes", r)
+	}
 	f.RefuseUpgrade("n1", api.Errorf(api.ReasonRefused, "unknown key edge.colour"))
 	upgrade(command.ExitFailed, "n1 cannot be upgraded: refused: unknown key edge.colour")
 	if got := f.View().Node("n2").GetProgram(); got != "test" {
