@@ -237,7 +237,7 @@ func (u *Uplink) Strays() (cores []string) {
 	return cores
 }
 
-// Recall closes the connections to one of the Strays, so that they reconnect to the core node in use.
+// Recall closes the connections to a core node that Strays has returned, so that they reconnect to the one in use.
 func (u *Uplink) Recall(core string) {
 	for _, c := range u.open() {
 		if c.core() == core {

@@ -13,7 +13,7 @@ type repeat struct {
 	subscribedAt, moved time.Time // the client's latest subscription and move before then; moved may be zero
 }
 
-// An overlap describes the publications that both connections of a move may deliver. The guarantee is
+// An overlap describes the publications that may arrive both before and after a client moves. The guarantee is
 // one delivery per connection, and the new node can be behind the old one.
 type overlap struct {
 	at     time.Time // when the move was reported
