@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -150,7 +151,11 @@ func (r *renamed) testPython(t *testing.T) {
 		}
 	}
 	if python == "" {
-		t.Skip("no python3 has pip, setuptools and wheel")
+		stop := t.Skip
+		if os.Getenv("HAWSER_REQUIRE_CLIENTS") != "" {
+			stop = t.Fatal
+		}
+		stop("no python3 has pip, setuptools and wheel")
 	}
 	// pip finds the wheel in the release, and uses the installed setuptools. The value 0 turns isolation off.
 	pip := `pip() { PIP_NO_INDEX=1 PIP_FIND_LINKS="` + r.tree + `/dist" PIP_NO_BUILD_ISOLATION=0 PIP_TARGET=site ` + python + ` -m pip "$@"; }; `
