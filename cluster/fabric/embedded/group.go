@@ -70,10 +70,10 @@ func (e *Server) Group(nodes []string) *Group {
 		if node == "" && PeerID(r.Name) == r.Peer {
 			node = r.Name
 		}
-		up := !r.Offline
-		heard, known := e.servers.isUp(node, now)
-		if known {
-			up = heard // heartbeats reveal a failure in seconds, whereas NATS takes minutes
+		// Heartbeats and routes reveal a failure in seconds, whereas NATS takes minutes.
+		up, known := e.servers.isUp(node, now)
+		if !known {
+			up = !r.Offline && e.canReach(r.Peer)
 		}
 		g.Servers = append(g.Servers, GroupServer{Node: node, Peer: r.Peer, Up: up, Ours: e.servers.isOurs(node)})
 	}
@@ -84,6 +84,16 @@ func (e *Server) Group(nodes []string) *Group {
 		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Peer, b.Peer))
 	})
 	return g
+}
+
+// canReach reports whether the given peer ID is that of this server, or of a server that it has a route to.
+func (e *Server) canReach(peer string) bool {
+	for name := range e.connectedServers() {
+		if PeerID(name) == peer {
+			return true
+		}
+	}
+	return peer == PeerID(e.cfg.name())
 }
 
 // Count returns the number of servers. It returns 0 if g is nil or has no leader.

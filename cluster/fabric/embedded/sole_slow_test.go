@@ -3,11 +3,13 @@
 package embedded
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/natstest"
 	"hawser/tests/testkit"
 )
 
@@ -48,4 +50,24 @@ func TestJoinersDoNotElect(t *testing.T) {
 	}
 	testkit.Eventually(t, "both servers have joined", func() bool { return first.Group(nil).Count() == 3 })
 	wantStream(t, js, "S", created)
+}
+
+// TestCrashedJoinerIsDown verifies that a server counts as down if it disappears before its node
+// has sent a heartbeat, and without NATS's shutdown event. Otherwise it could not be removed for minutes.
+func TestCrashedJoinerIsDown(t *testing.T) {
+	first, _ := startWithClient(t, soleOptions(t.TempDir()))
+	second := startHeld(t, "n2")
+	t.Run("joins", func(t *testing.T) {
+		link := natstest.StartTap(t) // breaks at the end of the subtest
+		link.Forward(first.cfg.Cluster.Listen)
+		if err := errors.Join(second.Follow("n1"), second.Admit(t.Context(), []string{"nats://" + link.Addr()})); err != nil {
+			t.Fatal(err)
+		}
+		testkit.Eventually(t, "both servers are up", func() bool {
+			group := first.Group(nil)
+			return group.Count() == 2 && group.Up() == 2
+		})
+	})
+	second.Close()
+	testkit.Eventually(t, "only the first server is up", func() bool { return first.Group(nil).Up() == 1 })
 }
