@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -167,6 +168,30 @@ func (m *machine) cutPower(t *testing.T) {
 	}
 	run(t, "kill", "-KILL", string(pid))
 	_ = m.nspawn.Wait() // the error only reports how the machine stopped
+	m.changeBootID(t)
+}
+
+// changeBootID makes a node's store look as if another boot had written it. The service's own
+// mount of /proc shows the host's boot ID, which stays the same when a container restarts.
+func (m *machine) changeBootID(t *testing.T) {
+	t.Helper()
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = filepath.WalkDir(filepath.Join(m.dir, "disk"), func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.Name() != "hawser.unsynced" {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(path, bytes.ReplaceAll(text, bytes.TrimSpace(boot), []byte("an-earlier-boot")), 0o600)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // command returns a command that runs text in the machine's shell, like ssh.
