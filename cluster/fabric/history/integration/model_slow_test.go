@@ -4,6 +4,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/url"
@@ -23,6 +24,7 @@ import (
 	"hawser/cluster/fabric/fabrictest"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
@@ -367,23 +369,34 @@ func (m *model) publishLoop(ctx context.Context, nc *nats.Conn, channel string, 
 			Data:    []byte(text),
 			Header:  nats.Header{"Nats-Msg-Id": {text}},
 		}
-		stored := natstest.Poll(func() bool {
+		store := func() bool {
 			once, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			ack, err := js.PublishMsg(once, msg)
-			if err == nil {
+			var ack *jetstream.PubAck
+			if ack, err = js.PublishMsg(once, msg); err == nil {
 				m.truth.add(channel, ack.Sequence, text)
 			}
 			return err == nil
-		})
-		if !stored {
-			m.t.Errorf("%s was never stored", text)
+		}
+		// A NATS server that loses and regains the leadership can keep the ID of a message that it has
+		// dropped (processStreamLeaderChange in 2.15.3). A backend must then retry until the ID expires.
+		if !natstest.Poll(store) && isDuplicatePending(err) {
+			testkit.PollFor(streams.DuplicateWindow+natstest.Patience, store)
+		}
+		if err != nil {
+			m.t.Errorf("%s was never stored: %v", text, err)
 			return
 		}
 		if rng.IntN(8) == 0 {
 			ticks.Sleep(ctx, time.Duration(rng.IntN(40))*time.Millisecond) // makes the load bursty
 		}
 	}
+}
+
+// isDuplicatePending reports whether err is "duplicate message id is in process".
+func isDuplicatePending(err error) bool {
+	refusal, ok := errors.AsType[*jetstream.APIError](err)
+	return ok && refusal.ErrorCode == 10158
 }
 
 // resume fetches the publications after a random earlier position from a random node.
