@@ -16,6 +16,7 @@ import (
 	"github.com/lxzan/gws"
 
 	"hawser/proto/cause"
+	"hawser/proto/codec"
 )
 
 const (
@@ -61,7 +62,11 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 	if header == nil {
 		header = make(http.Header)
 	}
-	header.Set("Sec-WebSocket-Protocol", s.codec.Subprotocol())
+	offer := s.codec.Subprotocol()
+	if s.streams && s.codec != codec.JSON { // a node of release 0.5.0 streams only JSON
+		offer += ", " + codec.JSON.Subprotocol()
+	}
+	header.Set("Sec-WebSocket-Protocol", offer)
 	ws, response, err := gws.NewClientFromConn(s, &gws.ClientOption{
 		Addr:               t.url.String(),
 		RequestHeader:      header,
@@ -79,6 +84,9 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		return c.upgradeFailure(ctx, s, t, response, err)
 	}
 	s.ws, s.wire.opened = ws, true
+	if s.streams && ws.SubProtocol() == codec.JSON.Subprotocol() {
+		s.codec = codec.JSON
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.upgraded = true

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"hawser/proto/codec"
 )
 
 // errNoURL ends an attempt to move to another node when no URLs are left to try.
@@ -90,9 +88,7 @@ func (c *Client) shakeHands(ctx context.Context, t target, attempt int, streams 
 		return o
 	}
 	s := c.newSocket(conn, attempt)
-	if s.place = t; streams {
-		s.streams, s.codec = true, codec.JSON
-	}
+	s.place, s.streams = t, streams
 	defer context.AfterFunc(ctx, s.closeNow)()
 	c.setStep("during the WebSocket handshake with %s", t.addr())
 	if o.err = c.upgrade(ctx, s, t); o.err == nil {

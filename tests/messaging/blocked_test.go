@@ -5,12 +5,14 @@ package messaging
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
 
 	"hawser/edge/client"
 	"hawser/edge/client/httpstream"
+	"hawser/proto/cause"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -59,6 +61,49 @@ channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}
 		got.Want(t, []byte("1"))
 		if err := c.Close(ctx); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+// TestFallbackKeepsPayloads verifies that the HTTP fallback alters no payload of the binary subprotocol, in
+// either direction, and that the limits on the size of a message apply to the frames and not to their encoding.
+func TestFallbackKeepsPayloads(t *testing.T) {
+	t.Parallel()
+	for _, engine := range []string{"auto", "goroutine"} {
+		const limit = 32 << 10
+		h := harness.Start(t, harness.Setup{Config: `
+edge: {engine: ` + engine + `, max_message_bytes: 32KiB}
+auth: {allow_anonymous: true}
+channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}]`})
+		ended := make(chan error, 1)
+		subscribe := func(cfg client.Config) (*client.Client, *harness.Sink) {
+			c, got := harness.DialSDK(t, h, cfg), new(harness.Sink)
+			if _, err := c.Subscribe(testkit.Context(t), "news",
+				func(_ context.Context, p client.Publication) { got.Add(p.Data) }); err != nil {
+				t.Fatal(err)
+			}
+			return c, got
+		}
+		streaming, streamed := subscribe(client.Config{Dial: new(harness.Firewall).Dial, MaxMessageBytes: limit})
+		_, direct := subscribe(client.Config{})
+		subscribe(client.Config{Dial: new(harness.Firewall).Dial, MaxMessageBytes: limit / 2,
+			OnState: func(_ context.Context, change client.StateChange) {
+				if change.From == client.Connected && len(ended) == 0 {
+					ended <- change.Err
+				}
+			}})
+		payloads := [][]byte{[]byte("plain text"), []byte(`"quoted"`), []byte(" {\n}\n"), {0, 0xff, '\n'},
+			bytes.Repeat([]byte{0xff}, limit-100)}
+		for _, data := range payloads {
+			if err := streaming.Publish(testkit.Context(t), "news", data); err != nil {
+				t.Fatal(err)
+			}
+		}
+		streamed.Want(t, payloads...)
+		direct.Want(t, payloads...)
+		testkit.Eventually(t, "the client with the lower limit is disconnected", func() bool { return len(ended) > 0 })
+		if end, ok := errors.AsType[*client.DisconnectError](<-ended); !ok || end.Code != cause.TooBig {
+			t.Errorf("%s: the client with the lower limit ended with %v, want too_big", engine, end)
 		}
 	}
 }

@@ -19,6 +19,8 @@ import (
 
 	"hawser/edge/frame"
 	"hawser/proto/cause"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 )
 
 const (
@@ -53,13 +55,15 @@ type stream struct {
 	cancel context.CancelCauseFunc
 	work   sync.WaitGroup
 
-	url    string      // URL for command requests; set before sendCommands starts
-	secret []byte      // first line of each command request; empty if the node did not send a secret
-	header http.Header // headers for every request
+	url      string         // URL for command requests; set before sendCommands starts
+	secret   []byte         // first line of each command request; empty if the node did not send a secret
+	header   http.Header    // headers for every request
+	protocol codec.Protocol // the subprotocol that the node has chosen; set before sendCommands starts
 }
 
 // Dial returns a connection that is ready for the client's WebSocket handshake. No network
-// request is made until the handshake starts.
+// request is made until the handshake starts. The handshake selects the binary subprotocol if the
+// client prefers it and the node can stream it, and otherwise JSON.
 func Dial(cfg Config) net.Conn {
 	near, far := net.Pipe()
 	s := &stream{Conn: near, cfg: cfg, far: far}
@@ -115,6 +119,9 @@ func (s *stream) serve() error {
 		}
 	}
 	s.header.Set("Accept", lines)
+	if strings.HasPrefix(handshake.Header.Get("Sec-WebSocket-Protocol"), codec.Proto.Subprotocol()) {
+		s.header.Set("Accept", lines+"; protocol="+codec.Proto.Subprotocol())
+	}
 	answer, err := s.post(s.ctx, s.url, nil)
 	if err != nil {
 		return err
@@ -128,7 +135,7 @@ func (s *stream) serve() error {
 	if err != nil {
 		return err
 	}
-	var opened struct{ Stream, Secret string }
+	var opened struct{ Stream, Secret, Protocol string }
 	if json.Unmarshal(first, &opened) != nil || opened.Stream == "" {
 		return errors.New("invalid streaming response: the server is not hawser, or a proxy modified the response")
 	}
@@ -136,9 +143,12 @@ func (s *stream) serve() error {
 	if opened.Secret != "" { // release 0.2.0 does not send a secret
 		s.secret = []byte("secret=" + opened.Secret + "\n")
 	}
+	if opened.Protocol == codec.Proto.Subprotocol() { // release 0.5.0 always uses JSON
+		s.protocol = codec.Proto
+	}
 	proof := sha1.Sum([]byte(handshake.Header.Get("Sec-WebSocket-Key") + guid))
 	if _, err := fmt.Fprintf(s.far, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: %s\r\nSec-WebSocket-Protocol: %s\r\n\r\n",
-		base64.StdEncoding.EncodeToString(proof[:]), handshake.Header.Get("Sec-WebSocket-Protocol")); err != nil {
+		base64.StdEncoding.EncodeToString(proof[:]), s.protocol.Subprotocol()); err != nil {
 		return err
 	}
 	s.work.Go(func() { s.cancel(s.sendCommands(in)) })
@@ -162,6 +172,10 @@ func querySeparator(url string) string {
 
 // readLine reads one line and strips the newline. A line that is too long is truncated.
 func (s *stream) readLine(in *bufio.Reader) (line []byte, err error) {
+	limit := s.cfg.MaxMessageBytes
+	if !s.protocol.Text() {
+		limit = base64.StdEncoding.EncodedLen(limit) + len(`""`)
+	}
 	for {
 		part, err := in.ReadSlice('\n')
 		line = append(line, part...)
@@ -170,7 +184,7 @@ func (s *stream) readLine(in *bufio.Reader) (line []byte, err error) {
 			return line[:len(line)-1], nil
 		case !errors.Is(err, bufio.ErrBufferFull):
 			return nil, err
-		case len(line) > s.cfg.MaxMessageBytes:
+		case len(line) > limit:
 			return line, nil
 		}
 	}
@@ -194,8 +208,17 @@ func (s *stream) forwardLine(line []byte) (ended bool, err error) {
 			return true, err
 		}
 		b, ended = frame.AppendClose(nil, cause.Code(end.Close.Code), end.Close.Reason), true
-	default:
+	case s.protocol.Text():
 		b = frame.Append(nil, frame.Text, line)
+	default:
+		var payload []byte
+		if err := json.Unmarshal(line, &payload); err != nil { // decodes a string as base64
+			if len(line) <= s.cfg.MaxMessageBytes {
+				return true, err
+			}
+			payload = line // it was truncated, and the client rejects it as too large
+		}
+		b = frame.Append(nil, frame.Binary, payload)
 	}
 	_, err = s.far.Write(b)
 	return ended, err
@@ -215,7 +238,8 @@ func (s *stream) sendCommands(in *bufio.Reader) error {
 		case frame.Pong:
 			continue
 		case frame.Ping:
-			payload = []byte(`{"ping":{}}`)
+			payload = codec.AppendClient(nil, s.protocol,
+				&clientv1.ClientMessage{Body: &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}})
 		case frame.Close:
 			payload = nil // an empty request closes the stream
 		default:

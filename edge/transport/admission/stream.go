@@ -1,9 +1,11 @@
 package admission
 
 import (
+	"mime"
 	"net/http"
 	"strings"
 
+	"hawser/proto/codec"
 	"hawser/proto/names"
 )
 
@@ -42,6 +44,16 @@ func isCommand(r *http.Request) bool {
 // OpensStream reports whether a request asks for a new event stream.
 func OpensStream(r *http.Request) bool {
 	return wantsStream(r) && r.Method != http.MethodOptions && !isCommand(r)
+}
+
+// StreamProtocol returns the subprotocol that r requests for an event stream. It is JSON, unless a
+// POST request names the binary subprotocol in a parameter of its Accept header.
+func StreamProtocol(r *http.Request) codec.Protocol {
+	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Accept")) // has no parameters after an error
+	if r.Method == http.MethodPost && parameters["protocol"] == codec.Proto.Subprotocol() {
+		return codec.Proto
+	}
+	return codec.JSON
 }
 
 // StreamType returns the event stream media type that r accepts, or "" if it accepts

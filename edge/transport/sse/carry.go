@@ -10,6 +10,7 @@ import (
 
 	"hawser/edge/transport/admission"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 	handoverv1 "hawser/proto/support/handover/v1"
 )
 
@@ -28,6 +29,9 @@ func (d *Direct) Export() *handoverv1.EventStream {
 	}
 	if in := d.inbox; in != nil {
 		state.Name, state.Tenant, state.Secret, state.UsesSecret = in.name, in.tenant, in.secret, in.usesSecret.Load()
+		if !in.protocol.Text() {
+			state.Secret, state.BinarySecret = "", in.secret
+		}
 	} else {
 		state.Follower = d.follower.export()
 	}
@@ -55,10 +59,13 @@ func Import(state *handoverv1.EventStream) (d *Direct, err error) {
 		d.follower, err = importFollower(state.GetFollower())
 		return d, err
 	}
-	if state.GetSecret() == "" {
+	d.inbox = &inbox{name: state.GetName(), tenant: state.GetTenant(), secret: state.GetSecret()}
+	if d.inbox.secret == "" {
+		d.inbox.secret, d.inbox.protocol = state.GetBinarySecret(), codec.Proto
+	}
+	if d.inbox.secret == "" {
 		return nil, errors.New("sse: the state of an event stream lacks its secret")
 	}
-	d.inbox = &inbox{name: state.GetName(), tenant: state.GetTenant(), secret: state.GetSecret()}
 	d.inbox.usesSecret.Store(state.GetUsesSecret())
 	return d, nil
 }

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"hawser/edge/transport/admission"
-	"hawser/proto/codec"
 )
 
 // ErrNoStream is returned if an event stream does not exist or the sender may not use it.
@@ -197,7 +196,7 @@ func (s *Server) Command(tenant, name string, body []byte) error {
 	if err != nil {
 		return err
 	}
-	return c.receiver.Receive(commandFrame(commands))
+	return c.receiver.Receive(commandFrame(c.protocol, commands))
 }
 
 // serve opens an event stream. Unless the engine adopts the socket, it blocks until the stream ends.
@@ -218,10 +217,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 	}
 	name := newName(s.config.Load().Node, r)
 	_, path, _ := s.admission.ReadPath(r) // ServeHTTP has already validated the path
-	request := admission.Request{HTTP: r, Tenant: tenant, Path: path, Protocol: codec.JSON, Token: admission.Bearer(r.Header.Get("Authorization"))}
+	request := admission.Request{HTTP: r, Tenant: tenant, Path: path, Protocol: admission.StreamProtocol(r),
+		Token: admission.Bearer(r.Header.Get("Authorization"))}
 	var first []byte
 	if len(commands) > 0 {
-		first = commandFrame(commands)
+		first = commandFrame(request.Protocol, commands)
 	}
 	if !s.engine.CanAdopt(r) {
 		c := &streamConn{control: control, started: make(chan struct{}), done: make(chan struct{})}

@@ -3,6 +3,7 @@ package sse
 import (
 	"bytes"
 	"crypto/rand"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"net/http"
@@ -11,7 +12,9 @@ import (
 	"unique"
 
 	"hawser/edge/frame"
+	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
+	"hawser/proto/codec"
 )
 
 // Receiver passes the client's frames to the engine.
@@ -33,6 +36,7 @@ type stream struct {
 type inbox struct {
 	// Immutable once the inbox is registered.
 	name, tenant, secret string
+	protocol             codec.Protocol
 	receiver             Receiver
 
 	usesSecret atomic.Bool // set once a command includes the secret; later commands must also include it
@@ -43,12 +47,17 @@ type inbox struct {
 func (c *stream) open(w http.ResponseWriter, r *http.Request, name, tenant string, f *follower) {
 	c.out, c.follower = *newOutput(w, r), f
 	first := struct {
-		Stream string `json:"stream"`
-		Secret string `json:"secret,omitempty"`
+		Stream   string `json:"stream"`
+		Secret   string `json:"secret,omitempty"`
+		Protocol string `json:"protocol,omitempty"`
 	}{Stream: name}
 	if f == nil {
 		first.Secret = rand.Text()
-		c.inbox = &inbox{name: name, tenant: unique.Make(tenant).Value(), secret: first.Secret}
+		c.inbox = &inbox{name: name, tenant: unique.Make(tenant).Value(), secret: first.Secret,
+			protocol: admission.StreamProtocol(r)}
+		if !c.inbox.protocol.Text() {
+			first.Protocol = c.inbox.protocol.Subprotocol()
+		}
 	}
 	data, _ := json.Marshal(first)
 	if f != nil {
@@ -67,9 +76,12 @@ func clientFrame(op frame.Opcode, payload []byte) []byte {
 
 // commandFrame returns the commands as one client message. If there are no commands, it returns a
 // frame that closes the connection normally.
-func commandFrame(commands []byte) []byte {
+func commandFrame(p codec.Protocol, commands []byte) []byte {
 	if len(commands) == 0 {
 		return clientFrame(frame.Close, frame.AppendClosePayload(nil, cause.ClientClosed, ""))
+	}
+	if !p.Text() {
+		return clientFrame(frame.Binary, commands)
 	}
 	return clientFrame(frame.Text, commands)
 }
@@ -93,6 +105,8 @@ func (c *stream) translate(frames []byte, engine sender) (closed bool) {
 			c.follower.handleText(payload, &c.out, engine)
 		case h.Op == frame.Text:
 			c.out.writeEvent("", "", payload)
+		case h.Op == frame.Binary:
+			c.out.writeEvent("", "", append(base64.StdEncoding.AppendEncode([]byte{'"'}, payload), '"'))
 		}
 	}
 	return closed

@@ -714,7 +714,10 @@ type EventStream struct {
 	// WebSocket frames that the node has yet to send to itself on the client's behalf.
 	Replies [][]byte `protobuf:"bytes,14,rep,name=replies,proto3" json:"replies,omitempty"`
 	// Present if the stream is read-only.
-	Follower      *Follower `protobuf:"bytes,15,opt,name=follower,proto3" json:"follower,omitempty"`
+	Follower *Follower `protobuf:"bytes,15,opt,name=follower,proto3" json:"follower,omitempty"`
+	// Takes the place of secret if the stream carries the binary subprotocol. Release 0.5.0 would drop
+	// the frames of such a stream, but closes one that has no secret.
+	BinarySecret  string `protobuf:"bytes,16,opt,name=binary_secret,json=binarySecret,proto3" json:"binary_secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -852,6 +855,13 @@ func (x *EventStream) GetFollower() *Follower {
 		return x.Follower
 	}
 	return nil
+}
+
+func (x *EventStream) GetBinarySecret() string {
+	if x != nil {
+		return x.BinarySecret
+	}
+	return ""
 }
 
 // Follower is the subscription logic of a read-only event stream.
@@ -1339,7 +1349,7 @@ const file_support_handover_v1_process_proto_rawDesc = "" +
 	"\fwrite_closed\x18\x05 \x01(\bR\vwriteClosed\x12\x1d\n" +
 	"\n" +
 	"peer_ended\x18\x06 \x01(\bR\tpeerEnded\x120\n" +
-	"\x05guest\x18\a \x01(\v2\x1a.hawser.handover.v1.SocketR\x05guest\"\x93\x04\n" +
+	"\x05guest\x18\a \x01(\v2\x1a.hawser.handover.v1.SocketR\x05guest\"\xb8\x04\n" +
 	"\vEventStream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -1358,7 +1368,8 @@ const file_support_handover_v1_process_proto_rawDesc = "" +
 	"\bfinished\x18\f \x01(\bR\bfinished\x12\x16\n" +
 	"\x06unsent\x18\r \x01(\fR\x06unsent\x12\x18\n" +
 	"\areplies\x18\x0e \x03(\fR\areplies\x128\n" +
-	"\bfollower\x18\x0f \x01(\v2\x1c.hawser.handover.v1.FollowerR\bfollower\x1a9\n" +
+	"\bfollower\x18\x0f \x01(\v2\x1c.hawser.handover.v1.FollowerR\bfollower\x12#\n" +
+	"\rbinary_secret\x18\x10 \x01(\tR\fbinarySecret\x1a9\n" +
 	"\vHeaderEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x04\n" +
