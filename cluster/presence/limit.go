@@ -74,6 +74,17 @@ func (r *registry) retryEvictions(now time.Time, p *outbox) {
 	}
 }
 
+// countEviction counts the eviction of a local session once, although the owner repeats its request.
+func (s *Service) countEviction(c *clusterv1.Claim) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h := s.local.held[entry{key{tenant: c.GetTenant(), user: c.GetUser()}, c.GetSession()}]
+	if h != nil && !h.isEvicted {
+		h.isEvicted = true
+		s.evictions.Add(1)
+	}
+}
+
 // connectedSessions returns the sessions that are currently connected, oldest first. The
 // order is approximate because the nodes' clocks may differ. Ties are broken by session ID,
 // so that the order is the same on every node.

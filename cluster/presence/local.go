@@ -39,6 +39,7 @@ type localClaim struct {
 	identity
 	since       int64 // start time in Unix ms of the newest connection (user lists) or the first connection (channel lists)
 	generations []uint64
+	isEvicted   bool // the newest connection has been counted as evicted
 }
 
 // A feed tracks the updates that this node sends to one owner of member lists.
@@ -120,7 +121,7 @@ func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time)
 	default:
 		l.feedFor(e.key).remove(e.digest(h.since))
 	}
-	h.since, h.generations = now.UnixMilli(), append(h.generations, generation)
+	h.since, h.generations, h.isEvicted = now.UnixMilli(), append(h.generations, generation), false
 	c := claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED)
 	l.feedsFor(e, func(s *feed) {
 		s.add(e.digest(h.since))

@@ -318,7 +318,7 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 		return // the owner repeats its eviction requests
 	}
 	for _, e := range m.GetEvict() {
-		s.evictions.Add(1)
+		s.countEviction(e)
 		s.deps.Sink.Evict(e.GetTenant(), e.GetSession())
 	}
 }

@@ -66,6 +66,13 @@ func TestLimit(t *testing.T) {
 		if got, want := strings.Join(evicted, " "), "s0 s1 s2 s3"; got != want {
 			t.Errorf("evicted %q, want %q", got, want)
 		}
+		var counted uint64
+		for _, n := range w.nodes {
+			counted += n.service.Stats().Evictions
+		}
+		if counted != 4 {
+			t.Errorf("counted %d evictions, want 4 although the requests were repeated", counted)
+		}
 	})
 }
 
