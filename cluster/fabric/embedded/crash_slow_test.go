@@ -43,8 +43,9 @@ func crashLeader(t *testing.T) *crashedLeader {
 		x.electors[i].crashes.observe(c.servers[n].connectedServers(), time.Now())
 		x.groups[i] = c.group(n, group)
 	}
-	c.group(leader, group).Stop()
-	c.group(leader, group).WaitForStop()
+	stopped := c.group(leader, group) // the server forgets a group that has stopped
+	stopped.Stop()
+	stopped.WaitForStop()
 	return x
 }
 
