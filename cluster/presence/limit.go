@@ -78,7 +78,7 @@ func (r *registry) retryEvictions(now time.Time, p *outbox) {
 func (s *Service) countEviction(c *clusterv1.Claim) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := s.local.held[entry{key{tenant: c.GetTenant(), user: c.GetUser()}, c.GetSession()}]
+	h := s.local.held[entry{keyOfClaim(c), c.GetSession()}]
 	if h != nil && !h.isEvicted {
 		h.isEvicted = true
 		s.evictions.Add(1)
