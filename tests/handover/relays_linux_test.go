@@ -17,13 +17,13 @@ import (
 	"hawser/tests/testkit"
 )
 
-// startRelay starts two nodes with TLS, of which the first relays all its WebSockets to the second.
-func startRelay(t *testing.T, binary string) (entry, home *node) {
+// startPair starts the nodes n1 and n2 with TLS.
+func startPair(t *testing.T, binary string, args ...string) (*harness.Cluster, map[string]*node) {
 	files, nodes := peertest.NewCA(t).Files(t, "edge"), map[string]*node{}
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors,
 		Config: strings.Replace(baseConfig, "true}", "true, resume_secret: "+harness.Secret+"}", 1) +
 			"edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, accept_rate: 0}\n",
-		Args: append(slowPings(), "--edge.ebpf=off", "--edge.tls_cert_file="+files.Cert,
+		Args: append(append(slowPings(), args...), "--edge.ebpf=off", "--edge.tls_cert_file="+files.Cert,
 			"--edge.tls_key_file="+files.Key),
 		Binary: func(n *harness.Node) string {
 			p := &node{
@@ -39,6 +39,12 @@ func startRelay(t *testing.T, binary string) (entry, home *node) {
 	for _, n := range c.Nodes {
 		nodes[n.ID].Process = n.Process
 	}
+	return c, nodes
+}
+
+// startRelay starts two nodes with TLS, of which the first relays all its WebSockets to the second.
+func startRelay(t *testing.T, binary string) (entry, home *node) {
+	c, nodes := startPair(t, binary)
 	_, err := c.Admin().SetWeight(testkit.Context(t), "n2", 0)
 	must(t, err)
 	testkit.Eventually(t, "n2 accepts no sessions", func() bool {

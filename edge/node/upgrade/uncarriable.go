@@ -16,8 +16,13 @@ import (
 
 // This file deals with the connections that a handover cannot carry; see transport.Kinds.
 
-// maxMoveWait limits how long a handover waits for a client to move to another node.
-const maxMoveWait = 3 * time.Second
+const (
+	// maxMoveWait limits how long a handover waits for a client to move to another node.
+	maxMoveWait = 3 * time.Second
+	// maxMoveRounds limits how often a client is asked to move. With random balancing over three
+	// nodes, one client in 6,561 returns every time.
+	maxMoveRounds = 8
+)
 
 // uncarriable returns the connections that cannot be carried.
 func (up *Upgrader) uncarriable(carrier transport.Carrier) []*actors.Conn {
@@ -26,9 +31,9 @@ func (up *Upgrader) uncarriable(carrier transport.Carrier) []*actors.Conn {
 	return withoutConns(all, carrier.Conns())
 }
 
-// withoutConns removes the carried connections and those that have ended from all.
-func withoutConns(all []*actors.Conn, carried map[*actors.Conn]bool) []*actors.Conn {
-	return slices.DeleteFunc(all, func(c *actors.Conn) bool { return carried[c] || hasEnded(c) })
+// withoutConns removes the excluded connections and those that have ended from all.
+func withoutConns(all []*actors.Conn, excluded map[*actors.Conn]bool) []*actors.Conn {
+	return slices.DeleteFunc(all, func(c *actors.Conn) bool { return excluded[c] || hasEnded(c) })
 }
 
 func hasEnded(c *actors.Conn) bool {
@@ -37,32 +42,67 @@ func hasEnded(c *actors.Conn) bool {
 }
 
 // moveUncarriable asks the clients that cannot be carried to move to other nodes, at the rate of a
-// drain. It returns the number of connections that have ended by the time it stops waiting.
+// drain. It returns the number of their sessions that have left by the time it stops waiting.
+//
+// The node stays ready, so a load balancer sends some of the clients back to it. Further rounds
+// therefore ask the SDK clients that have arrived in the meantime.
 func (up *Upgrader) moveUncarriable(ctx context.Context, carrier transport.Carrier) (moved int) {
-	targets := up.moveTargets()
-	conns := up.uncarriable(carrier)
+	targets, conns := up.moveTargets(), up.uncarriable(carrier)
 	if len(targets) == 0 || len(conns) == 0 {
 		return 0
 	}
-	cfg, next := up.env.Config(), 0
-	drain.ForEachPaced(ctx, conns, drain.Rate(len(conns), cfg.Node), func(c *actors.Conn) {
-		to := targets[next%len(targets)]
-		next++
+	cfg := up.env.Config()
+	asked, sessions := make(map[*actors.Conn]bool), make(map[string]bool)
+	invite := func(c *actors.Conn) {
+		to := targets[len(asked)%len(targets)]
+		asked[c] = true
+		if _, session, _, ok := c.Session(); ok {
+			sessions[session] = true
+		}
 		c.Invite(&clientv1.Move{
 			Url:      to.GetPublicUrl(),
 			Node:     to.GetId(),
 			WithinMs: uint32(cfg.Cluster.MoveWithin.Milliseconds()),
 			Reason:   "drain",
 		})
-	})
-	wait, cancel := context.WithTimeout(ctx, min(cfg.Cluster.MoveWithin, maxMoveWait))
+	}
+	// Random balancing over two nodes needs two requests per client on average. A sticky balancer
+	// returns every client, so more requests would only add load.
+	maxRequests, rate := 2*len(conns)+maxMoveRounds, drain.Rate(len(conns), cfg.Node)
+	ctx, cancel := context.WithTimeout(ctx, cfg.Node.DrainTimeout+maxMoveWait)
 	defer cancel()
-	asked := len(conns)
-	_ = ticks.Await(wait, drain.PollInterval, func() bool {
+	for range maxMoveRounds {
+		drain.ForEachPaced(ctx, conns, rate, invite)
+		awaitEnd(ctx, conns, min(cfg.Cluster.MoveWithin, maxMoveWait))
+		conns = sdkClients(withoutConns(up.uncarriable(carrier), asked))
+		conns = conns[:min(len(conns), maxRequests-len(asked))]
+		if len(conns) == 0 || ctx.Err() != nil {
+			break
+		}
+	}
+	for _, c := range up.uncarriable(carrier) {
+		_, session, _, _ := c.Session()
+		delete(sessions, session)
+	}
+	return len(sessions)
+}
+
+// awaitEnd waits until all connections have ended or the timeout has expired. It modifies conns.
+func awaitEnd(ctx context.Context, conns []*actors.Conn, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_ = ticks.Await(ctx, drain.PollInterval, func() bool {
 		conns = slices.DeleteFunc(conns, hasEnded)
 		return len(conns) == 0
 	})
-	return asked - len(conns)
+}
+
+// sdkClients removes the connections from conns that are not known to follow every move request.
+func sdkClients(conns []*actors.Conn) []*actors.Conn {
+	return slices.DeleteFunc(conns, func(c *actors.Conn) bool {
+		_, _, _, hasSession := c.Session()
+		return !hasSession || !c.UsesSDK()
+	})
 }
 
 // moveTargets returns the other nodes in the placement ring. It prefers this node's pool.
