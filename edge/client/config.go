@@ -143,7 +143,8 @@ type Config struct {
 	// called concurrently. The default is the DialContext method of a zero net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// TLS configures wss connections. By default, the client verifies the URL's host name
-	// against the system's root certificates.
+	// against the system's root certificates. The client uses HTTP/1.1, and ignores "h2" in
+	// NextProtos.
 	TLS *tls.Config
 	// Header contains additional headers for the handshake request, such as those required
 	// by a proxy.

@@ -84,8 +84,10 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		return c.upgradeFailure(ctx, s, t, response, err)
 	}
 	s.ws, s.wire.opened = ws, true
-	if s.streams && ws.SubProtocol() == codec.JSON.Subprotocol() {
+	if s.streams && s.codec != codec.JSON && ws.SubProtocol() == codec.JSON.Subprotocol() {
 		s.codec = codec.JSON
+		c.warningLogger().Warn("client uses JSON on the HTTP fallback, which adds quotes to text payloads; " +
+			"the node is older than 0.6.0, or a proxy has changed the Accept header")
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

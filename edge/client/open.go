@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
@@ -175,7 +176,7 @@ func (c *Client) dialBy(ctx context.Context, t target, streams bool) (net.Conn, 
 	if !streams {
 		return c.dial(ctx, t)
 	}
-	transport := &http.Transport{DialContext: c.cfg.Dial, TLSClientConfig: c.cfg.TLS.Clone(), DisableCompression: true}
+	transport := &http.Transport{DialContext: c.cfg.Dial, TLSClientConfig: c.tlsConfig(), DisableCompression: true}
 	return httpstream.Dial(httpstream.Config{Transport: transport, TLS: t.url.Scheme == "wss", MaxMessageBytes: c.cfg.MaxMessageBytes}), nil
 }
 
@@ -205,10 +206,7 @@ func (c *Client) dial(ctx context.Context, t target) (net.Conn, error) {
 	if t.url.Scheme != "wss" {
 		return conn, nil
 	}
-	config := c.cfg.TLS.Clone() // Clone returns nil for a nil config
-	if config == nil {
-		config = new(tls.Config)
-	}
+	config := c.tlsConfig()
 	if config.ServerName == "" {
 		config.ServerName = t.url.Hostname()
 	}
@@ -219,6 +217,17 @@ func (c *Client) dial(ctx context.Context, t target) (net.Conn, error) {
 		return nil, fmt.Errorf("TLS handshake with %s: %w", t.addr(), err)
 	}
 	return secure, nil
+}
+
+// tlsConfig returns a copy of Config.TLS that does not offer HTTP/2, which the client does not speak.
+// An http.Transport adds that offer to a configuration that the application shares with it.
+func (c *Client) tlsConfig() *tls.Config {
+	if c.cfg.TLS == nil {
+		return new(tls.Config)
+	}
+	config := c.cfg.TLS.Clone()
+	config.NextProtos = slices.DeleteFunc(slices.Clone(config.NextProtos), func(name string) bool { return name == "h2" })
+	return config
 }
 
 func (c *Client) newSocket(conn net.Conn, attempt int) *socket {

@@ -76,7 +76,7 @@ func (c *Client) findNamed(ctx context.Context, d machine.Dial) (named *target, 
 func (c *Client) lookupHome(ctx context.Context, usual target, resume string) (target, error) {
 	ctx, cancel := context.WithTimeout(ctx, placeTimeout)
 	defer cancel()
-	transport := &http.Transport{DialContext: c.cfg.Dial, TLSClientConfig: c.cfg.TLS.Clone(), DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: c.cfg.Dial, TLSClientConfig: c.tlsConfig(), DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()
 	request, err := c.placeRequest(ctx, usual.url, resume)
 	if err != nil {

@@ -3,6 +3,7 @@ package httpstream
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha1"
 	"encoding/base64"
@@ -79,14 +80,30 @@ func Dial(cfg Config) net.Conn {
 	return s
 }
 
-// Read implements net.Conn. If the HTTP stream failed, Read returns the stream's error
-// instead of io.EOF.
+// Read implements net.Conn.
 func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.Conn.Read(p)
-	if why := context.Cause(s.ctx); errors.Is(err, io.EOF) && why != nil && !errors.Is(why, io.EOF) {
-		err = why
+	return n, s.explain(err)
+}
+
+// Write implements net.Conn.
+func (s *stream) Write(p []byte) (int, error) {
+	n, err := s.Conn.Write(p)
+	return n, s.explain(err)
+}
+
+// SetReadDeadline implements net.Conn.
+func (s *stream) SetReadDeadline(t time.Time) error { return s.explain(s.Conn.SetReadDeadline(t)) }
+
+// SetWriteDeadline implements net.Conn.
+func (s *stream) SetWriteDeadline(t time.Time) error { return s.explain(s.Conn.SetWriteDeadline(t)) }
+
+// explain replaces the error of a closed pipe with the reason why the HTTP stream has ended.
+func (s *stream) explain(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe) {
+		return cmp.Or(context.Cause(s.ctx), err)
 	}
-	return n, err
+	return err
 }
 
 // Close implements net.Conn. It aborts the HTTP stream without sending a close message.
@@ -118,6 +135,7 @@ func (s *stream) serve() error {
 			delete(s.header, name)
 		}
 	}
+	s.header.Del("Accept-Encoding") // the stream is not decompressed
 	s.header.Set("Accept", lines)
 	if strings.HasPrefix(handshake.Header.Get("Sec-WebSocket-Protocol"), codec.Proto.Subprotocol()) {
 		s.header.Set("Accept", lines+"; protocol="+codec.Proto.Subprotocol())
