@@ -26,12 +26,16 @@ func TestBalancerReturnsClient(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			_, nodes := startPair(t, harness.HawserBinary(t), "--cluster.placement=accept")
+			_, nodes := startPair(t, harness.HawserBinary(t), "--cluster.placement=accept",
+				"--cluster.public_url=wss://balancer.test")
 			var dials atomic.Int64
 			harness.DialSDK(t, nodes["n2"].Process, client.Config{
 				URL: "wss://balancer.test/ws/demo",
 				TLS: tls12(cbcSuite),
-				Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+				Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+					if address != "balancer.test:443" {
+						t.Errorf("the client bypassed the balancer and dialed %s", address)
+					}
 					to := nodes["n2"]
 					if dials.Add(1) > 1+tc.returns {
 						to = nodes["n1"]
