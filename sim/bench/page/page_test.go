@@ -120,7 +120,11 @@ func TestWrite(t *testing.T) {
 
 	lossy := reportAll(1)
 	lossy.Runs[0].Values = append(lossy.Runs[0].Values, bench.Value{Name: "lost_count", Value: 1})
-	for want, report := range map[string]bench.Report{"lost_count is 1": lossy, "does not report": {}} {
+	for want, report := range map[string]bench.Report{
+		"lost_count is 1": lossy,
+		"does not report": {},
+		"is negative":     reportAll(-1),
+	} {
 		p.measure = func(string, int) (bench.Report, error) { return report, nil }
 		if err := p.write(root); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)

@@ -38,10 +38,14 @@ func (r *results) samples(figure string) (servers []string, values map[string][]
 			servers = append(servers, run.Target)
 		}
 		for _, v := range run.Values {
-			if run.Scenario+"/"+run.Case+"/"+v.Name == figure {
-				values[run.Target] = append(values[run.Target], v.Value)
-				slices.Sort(values[run.Target])
+			if run.Scenario+"/"+run.Case+"/"+v.Name != figure {
+				continue
 			}
+			if v.Value < 0 {
+				return nil, nil, fmt.Errorf("%s: %s is negative (%v), so its baseline is wrong", run.Target, figure, v.Value)
+			}
+			values[run.Target] = append(values[run.Target], v.Value)
+			slices.Sort(values[run.Target])
 		}
 	}
 	if len(values) == 0 {
