@@ -65,8 +65,8 @@ func TestWrite(t *testing.T) {
 	wanted := map[string][]string{
 		"README.md": {"| CPU per connect | 2,000 µs | 4,100 µs |\n",
 			"| 2,000 MB | 4,100 MB |\n", "go test ./...", "stores 6,100 publications"},
-		"deploy/manual/reference/benchmarks.md": {"| Memory per idle connection | 2.0 KB (0.84 to 13) |",
-			"\n## Long runs\n"},
+		"deploy/manual/reference/benchmarks.md": {"| Memory with idle clients | 2,000 MB (840 to 13,000) |",
+			"| Memory per idle connection | 13 KB |", "\n## Long runs\n"},
 		"deploy/manual/images/benchmarks.svg": {`width="105"`, `width="210"`, "</svg>"},
 	}
 	for name := range wanted {
