@@ -25,12 +25,11 @@ var unobserved = []struct{ file, old, new string }{
 	// Causes reported by the kernel.
 	{"edge/transport/tcp/end_linux.go", "func readKernelState(fd int) (s kernelState) {", "$ return"},
 	{"edge/node/journaling/losses.go", "	w.Run(ctx)\n", "	_ = w\n"}, // grouping of similar connection losses
-	{"edge/node/monitors/process.go", ", p.goroutines.Run)", ")"},
+	{"edge/node/monitors/process.go", ", p.goroutines.Run", ""},
 }
 
-// buildUnobserved builds hawser with the unobserved edits and returns the path of the
-// binary.
-func buildUnobserved(t *testing.T) string {
+// writeUnobserved writes the edited files, and returns the path of their overlay for go build.
+func writeUnobserved(t *testing.T) string {
 	t.Helper()
 	dir, replace := t.TempDir(), map[string]string{}
 	for _, e := range unobserved {
@@ -45,20 +44,34 @@ func buildUnobserved(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
+	overlay := filepath.Join(dir, "overlay.json")
 	list, err := json.Marshal(map[string]any{"Replace": replace})
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "overlay.json"), list, 0o600)
+		err = os.WriteFile(overlay, list, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(t.Context(), "go", "build", "-overlay", filepath.Join(dir, "overlay.json"),
-		"-o", filepath.Join(dir, "hawser"), "./edge/cmd/hawser")
+	return overlay
+}
+
+// TestUnobservedEditsApply detects an outdated edit without the long measurement.
+func TestUnobservedEditsApply(t *testing.T) {
+	t.Parallel()
+	writeUnobserved(t)
+}
+
+// buildUnobserved builds hawser with the unobserved edits and returns the path of the
+// binary.
+func buildUnobserved(t *testing.T) string {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), "hawser")
+	command := exec.CommandContext(t.Context(), "go", "build", "-overlay", writeUnobserved(t), "-o", binary, "./edge/cmd/hawser")
 	command.Dir = harness.FromRoot(".")
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	return filepath.Join(dir, "hawser")
+	return binary
 }
 
 // liveAndEnd opens connections that subscribe, receive publications and close. A tenth of
@@ -84,6 +97,17 @@ func liveAndEnd(t *testing.T, h *harness.Process, nc *nats.Conn, clients, public
 	}
 }
 
+// heapPerConn returns the growth of the heap for each idle connection.
+func heapPerConn(t *testing.T, h *harness.Process) float64 {
+	t.Helper()
+	const idle = 9000
+	harness.NeedFiles(t, 2*idle+1000)
+	before := h.SettledHeap()
+	all, _ := crowdOf(t, h, idle, 1, true)
+	defer atOnce(t, all, 64, (*returner).leave)
+	return (h.SettledHeap() - before) / idle
+}
+
 // TestObservationCost verifies that instrumentation has a negligible cost. This covers
 // determining why connections end, tracing at the default sampling rate and counting
 // connection states. Each round runs on both builds in turn.
@@ -91,15 +115,26 @@ func TestObservationCost(t *testing.T) {
 	if os.Getenv("HAWSER_SCALE") == "" {
 		t.Skip("a measurement of minutes: set HAWSER_SCALE=1")
 	}
-	const rounds, clients, publications, idle, warm = 200, 100, 20, 5000, 10
-	harness.NeedFiles(t, 2*idle+1000)
+	const rounds, clients, publications, warm = 200, 100, 20, 10
 	_, endpoint := harness.StartCollector(t)
-	args := []string{"--edge.accept_rate=0", "--edge.rate_messages=0", "--admin.pprof"}
-	with := harness.Start(t, harness.Setup{Plain: true, Environ: []string{endpoint}, Args: args})
-	without := harness.Start(t, harness.Setup{Binary: buildUnobserved(t), Args: args})
-	apps := map[*harness.Process]*nats.Conn{
-		with:    harness.ConnectApp(t, with.NATS),
-		without: harness.ConnectApp(t, without.NATS),
+	apps := map[*harness.Process]*nats.Conn{}
+	start := func(s harness.Setup) *harness.Process {
+		// An embedded server would add its caches to the heap, and they vary by megabytes.
+		url := harness.StartNATS(t).URL()
+		s.Args = []string{"--nats.url=" + url, "--edge.accept_rate=0", "--edge.rate_messages=0", "--admin.pprof",
+			"--edge.ping_interval=10m"} // the idle clients do not answer pings
+		h := harness.Start(t, s)
+		apps[h] = harness.ConnectApp(t, url)
+		return h
+	}
+	with := start(harness.Setup{Plain: true, Environ: []string{endpoint}})
+	without := start(harness.Setup{Binary: buildUnobserved(t)})
+	// The heap is measured first. After the rounds, a node still releases their memory, which would
+	// lower the result.
+	heapWith, heapWithout := heapPerConn(t, with), heapPerConn(t, without)
+	t.Logf("heap per connection: %.0f bytes with observation, %.0f without", heapWith, heapWithout)
+	if more := heapWith - heapWithout; more > 50 {
+		t.Errorf("a connection takes %.0f bytes more, want 50 at most", more)
 	}
 	var ratios []float64
 	var used, usedWithout, all, allWithout time.Duration
@@ -119,17 +154,6 @@ func TestObservationCost(t *testing.T) {
 		used, usedWithout = now, nowWithout
 	}
 	slices.Sort(ratios)
-	heap := func(h *harness.Process) float64 {
-		before := h.SettledHeap()
-		all, _ := crowdOf(t, h, idle, 1, true)
-		defer atOnce(t, all, 64, (*returner).leave)
-		return (h.SettledHeap() - before) / idle
-	}
-	bytes := heap(with) - heap(without)
-	t.Logf("CPU with observation, as a multiple of without: %.3f in all, %.3f in the middle round, "+
-		"quartiles %.3f and %.3f; heap: %.0f bytes more for a connection",
-		float64(all)/float64(allWithout), ratios[len(ratios)/2], ratios[len(ratios)/4], ratios[len(ratios)*3/4], bytes)
-	if bytes > 50 {
-		t.Errorf("a connection takes %.0f bytes more, want 50 at most", bytes)
-	}
+	t.Logf("CPU with observation, as a multiple of without: %.3f in all, %.3f in the middle round, quartiles %.3f and %.3f",
+		float64(all)/float64(allWithout), ratios[len(ratios)/2], ratios[len(ratios)/4], ratios[len(ratios)*3/4])
 }
