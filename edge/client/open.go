@@ -134,7 +134,8 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 		defer cancel()
 	}
 	s := o.socket
-	defer context.AfterFunc(ctx, s.closeNow)()
+	keep := context.AfterFunc(ctx, s.closeNow)
+	defer keep()
 	if before != nil {
 		before(s)
 	}
@@ -147,7 +148,7 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	if err == nil && answer == nil {
 		err = errors.New("unexpected response type for the connect command")
 	}
-	if err == nil && ctx.Err() == nil {
+	if err == nil && ctx.Err() == nil && keep() { // from here on, the timeout cannot close an accepted socket
 		s.setLimits(c.limitsOf(answer))
 		if failure := c.logIn(ctx, s); failure != nil {
 			return nil, failure

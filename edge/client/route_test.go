@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,6 +125,43 @@ func TestSlowConnectSucceeds(t *testing.T) {
 		connect(t, startWithHosts(t, f, f.dial, f.dial, f.dial, f.dial))
 		if got := f.commands(); len(got) != 2 {
 			t.Errorf("the nodes received %q, want two connects", got)
+		}
+	})
+}
+
+// stallingConn is a connection on which the first read deadline after the connect command takes a
+// while to set, as in a process that is short of CPU time.
+type stallingConn struct {
+	net.Conn
+	stall *atomic.Int64 // in nanoseconds
+}
+
+func (c stallingConn) SetReadDeadline(t time.Time) error {
+	<-time.After(time.Duration(c.stall.Swap(0)))
+	return c.Conn.SetReadDeadline(t)
+}
+
+func TestAcceptedConnectionOutlivesTheConnectTimeout(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		f, stall, states := newFake(t), new(atomic.Int64), new(recorder)
+		f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage {
+			m := connectedAnswer(0)
+			m.GetConnected().PingMs, m.GetConnected().PongMs = 60_000, 60_000
+			if len(f.commands()) == 1 {
+				stall.Store(int64(DefaultConnectTimeout + time.Second))
+			}
+			return m
+		}
+		connect(t, start(t, f, func(cfg *Config) {
+			cfg.OnState = states.states()
+			cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := f.dial(ctx, network, address)
+				return stallingConn{conn, stall}, err
+			}
+		}))
+		synctest.Wait()
+		if got := states.text(); got != "connected" || stall.Load() != 0 {
+			t.Errorf("got the states %q, want only connected, after the stall", got)
 		}
 	})
 }
