@@ -79,7 +79,8 @@ type Account struct {
 	sequence   Sequence
 	subscribed bool
 	degraded   bool
-	mayRewind  bool      // see Exception.Rewind; it applies only to a connection's first publication
+	isNew      bool      // the client has no position, and has received nothing on its current connection
+	mayRewind  bool      // see Exception.Rewind; it applies only while isNew is true
 	mayLack    uint64    // the client knows that it may miss the numbers up to this one
 	mayHave    uint64    // a forbidden client may still receive the numbers up to this one
 	advanced   time.Time // when the client's position last changed
@@ -138,7 +139,7 @@ func (a *Account) Undelivered() uint64 {
 func (a *Account) Subscribed() {
 	defer a.lock()()
 	if a.mayLack == everything {
-		a.mayLack, a.advanced = a.feed.started, time.Now()
+		a.mayLack, a.advanced, a.isNew = a.feed.started, time.Now(), true
 		a.mayRewind = slices.ContainsFunc(a.feed.ledger.exceptions, func(e *exception) bool {
 			return e.Rewind && e.to.IsZero()
 		})
@@ -280,13 +281,14 @@ func (a *Account) Received(data []byte) {
 	}
 	a.counts.Received++
 	a.feed.delivered = max(a.feed.delivered, n)
-	if a.mayRewind && a.feed.Class == History && n <= a.sequence.Last {
+	isFirst := a.isNew
+	a.isNew = false
+	if isFirst && a.mayRewind && a.feed.Class == History && n <= a.sequence.Last {
 		a.sequence = Sequence{Last: n - 1}
 		for _, straggler := range a.feed.unconfirmedUpTo(n - 1) {
 			a.sequence.skip(straggler)
 		}
 	}
-	a.mayRewind = false
 	last := a.sequence.Last
 	switch arrival := a.sequence.Record(n); {
 	case a.client.Forbidden != "":
@@ -298,6 +300,9 @@ func (a *Account) Received(data []byte) {
 		}
 	case arrival == Late && slices.Contains(a.feed.unconfirmed, n): // its request has outlasted the publisher's timeout
 	case n == last && n == a.feed.lost[1]: // the stream has lost it together with its idempotency key
+	case arrival != InOrder && isFirst:
+		a.counts.Repeated++
+		a.report("P1", "received publication %d on a new connection, after %d on the previous one", n, last)
 	case arrival != InOrder:
 		a.counts.Repeated++
 		a.report("P1", "received publication %d after %d", n, last)

@@ -267,6 +267,25 @@ func TestViolationsNameTheNode(t *testing.T) {
 	})
 }
 
+func TestRepeatTellsWhetherTheConnectionIsNew(t *testing.T) {
+	var l Ledger
+	f := l.AddFeed(Feed{Name: "acme/news", Class: History})
+	a := f.Open(Client{})
+	a.Subscribed()
+	f.BeginMany(2)
+	a.Received(f.Payload(1))
+	a.Received(f.Payload(2))
+	a.Interrupted()
+	a.Subscribed()
+	a.Received(f.Payload(1))
+	a.Received(f.Payload(2))
+	got, _ := l.Violations()
+	if len(got) != 2 || !strings.Contains(got[0].String(), "publication 1 on a new connection, after 2") ||
+		!strings.HasSuffix(got[1].String(), "publication 2 after 2") {
+		t.Errorf("got %q, want two violations, of which only the first names the new connection", got)
+	}
+}
+
 func TestRewindAppliesOnlyToNewConnections(t *testing.T) {
 	const start = "sub p p p 1 2 3 "
 	for _, c := range []struct {
