@@ -58,7 +58,7 @@ func (r *run) perform(ctx context.Context, s Step) error {
 		action, disruptive = r.operation(s.Action), false
 	}
 	if disruptive {
-		defer r.ledger.Except(r.disruption())()
+		defer r.ledger.Except(r.disruption(s))()
 		defer r.exceptOlderRelease(s)()
 	}
 	s, err := r.aimAtTarget(ctx, s)
@@ -94,12 +94,14 @@ func (r *run) awaitLinks(ctx context.Context) error {
 }
 
 // disruption returns the exceptions that apply whenever a node or a link is out of service.
-func (r *run) disruption() ledger.Exception {
+func (r *run) disruption(s Step) ledger.Exception {
 	return ledger.Exception{
 		// Only hawser's own protocol has a notice for losses between regions.
 		Loss: func(c ledger.Client, f *ledger.Feed, _ string) bool {
 			return f.Shared && c.Region == "west" && !c.Warned
 		},
+		// A Pusher or raw client may reconnect to a node that a broken link has left behind.
+		Rewind: s.Action == CutLink || s.Action == Isolate,
 		// A stream may drop publications before a leader has indexed them.
 		Gap:  func(*ledger.Feed) bool { return r.config.has(ShortRetention) },
 		Lead: cutOffLead,
