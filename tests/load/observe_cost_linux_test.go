@@ -3,7 +3,6 @@
 package load
 
 import (
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/proto/cause"
+	"hawser/sim/stack/patch"
 	"hawser/tests/harness"
 )
 
@@ -31,24 +31,16 @@ var unobserved = []struct{ file, old, new string }{
 // writeUnobserved writes the edited files, and returns the path of their overlay for go build.
 func writeUnobserved(t *testing.T) string {
 	t.Helper()
-	dir, replace := t.TempDir(), map[string]string{}
+	edited := map[string]string{}
 	for _, e := range unobserved {
 		name, _ := filepath.Abs(harness.FromRoot(e.file)) // the next call reports any error
 		text, err := os.ReadFile(name)
 		if err != nil || strings.Count(string(text), e.old) != 1 {
 			t.Fatalf("%s: %v, want %q in it once", e.file, err, e.old)
 		}
-		replace[name] = filepath.Join(dir, strings.ReplaceAll(e.file, "/", "_"))
-		put := strings.Replace(e.new, "$", e.old, 1)
-		if err := os.WriteFile(replace[name], []byte(strings.Replace(string(text), e.old, put, 1)), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		edited[name] = strings.Replace(string(text), e.old, strings.Replace(e.new, "$", e.old, 1), 1)
 	}
-	overlay := filepath.Join(dir, "overlay.json")
-	list, err := json.Marshal(map[string]any{"Replace": replace})
-	if err == nil {
-		err = os.WriteFile(overlay, list, 0o600)
-	}
+	overlay, err := patch.WriteOverlay(t.TempDir(), edited)
 	if err != nil {
 		t.Fatal(err)
 	}
