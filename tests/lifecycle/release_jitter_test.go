@@ -18,8 +18,9 @@ import (
 // TestReleaseJitter delays the pongs of the clients on the node that runs a new release. It
 // verifies that the operator tools name the release, the node loses weight and the rollout
 // stops. All of these effects must end when the delays end.
+//
+// The test is not parallel, because the clients of other tests in this process would delay the pongs on all nodes.
 func TestReleaseJitter(t *testing.T) {
-	t.Parallel()
 	nats := harness.StartNATS(t)
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes: 3,

@@ -3,6 +3,7 @@
 package lifecycle
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -17,7 +18,10 @@ func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	// With anonymous access, plain HTTP otherwise accepts only local host names.
 	named := "--edge.origins=http://balancer"
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: append(slices.Clone(harness.GentleDrain), named)})
+	// All clients share this process. If it is short of CPU time, faster moves queue up until they time out.
+	rate := fmt.Sprint("--node.drain_rate=", min(150, harness.Scaled(t, 400)))
+	args := append(slices.Clone(harness.GentleDrain), named, rate)
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: args})
 	harness.NeedFiles(t, 20_000)
 	channels := harness.ChannelNames(30)
 	for _, n := range c.Nodes[1:] {
