@@ -20,12 +20,16 @@ import (
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
+	"hawser/tests/testkit"
 )
 
 // openTenantPair returns the leader node, which also forwards, and another node. They share an
 // external server that has 64 MiB of storage.
 func openTenantPair(t *testing.T, registered ...*tenants.Tenant) (leader, other *fabrictest.TenantNode) {
-	t.Parallel()
+	// With the race detector, several pairs on a busy machine cannot create their streams within streams.CheckTimeout.
+	if !testkit.RaceEnabled {
+		t.Parallel()
+	}
 	return openSerialTenantPair(t, registered...)
 }
 

@@ -96,7 +96,11 @@ func TestEntryOutlastsABurst(t *testing.T) {
 	r := fabrictest.NewRecorder()
 	a, b, backend := numberingPair(t, r)
 	fabrictest.Subscribe(t, a, "demo", "rare")
-	const rounds, unheard = 20, 2500
+	const rounds = 20
+	unheard := 2500
+	if testkit.RaceEnabled {
+		unheard = 400 // a node that needs more than 10 s for the burst is a slow consumer
+	}
 	for i := range rounds {
 		for range unheard {
 			_ = backend.Publish("hw.fire.demo.unheard", nil) // a failure would recur below
