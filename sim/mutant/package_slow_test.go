@@ -30,6 +30,11 @@ func (m *mutant) failsTest(t *testing.T, dir string) bool {
 	if out, err := run(""); err != nil || !strings.Contains(out, "--- PASS: "+m.wants+" ") {
 		t.Fatalf("%s does not pass without the mutant: %v\n%s", m.wants, err, out)
 	}
-	out, _ := run(m.name) // a failure is the intended result
-	return strings.Contains(out, "--- FAIL: "+m.wants+" ")
+	// Another mechanism, such as a periodic mark, can make up for the mutant in a single run in real time.
+	for range 3 {
+		if out, _ := run(m.name); strings.Contains(out, "--- FAIL: "+m.wants+" ") {
+			return true
+		}
+	}
+	return false
 }

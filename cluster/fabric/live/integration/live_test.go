@@ -54,9 +54,17 @@ func TestFullLaneCatchesUp(t *testing.T) {
 	a, b, backend := numberingPair(t, r)
 	release := sync.OnceFunc(func() { close(r.released) })
 	defer release()
-	b.Live().HandleConnect() // the first mark would reveal the loss by itself
 	for _, channel := range []string{"api", "nats"} {
 		fabrictest.Subscribe(t, a, "demo", channel)
+	}
+	// The first mark would reveal the loss by itself, because it makes the lane ask the sender for a list.
+	// The round trips let the mark and that list arrive before the lane stalls.
+	for range 20 {
+		b.Live().HandleConnect()
+		if err := fabrictest.Publish(b, "demo", "api", nil); err != nil {
+			t.Fatal(err)
+		}
+		natstest.Take(t, "a first publication", r.Got)
 	}
 	if err := fabrictest.Publish(b, "demo", "api", []byte("stall")); err != nil {
 		t.Fatal(err)
