@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -178,7 +179,9 @@ func (s *streams) handleConn(raw net.Conn) {
 }
 
 func (s *streams) reject(conn net.Conn, err error) {
-	if s.ctx.Err() == nil && !errors.Is(err, io.EOF) {
+	// A caller that gives up resets the connection if it has not read the peer port's response.
+	hasLeft := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	if s.ctx.Err() == nil && !hasLeft {
 		s.refused.Add(1)
 		s.log.Warn("rejected a Raft connection", "remote", conn.RemoteAddr().String(), "err", err)
 	}
