@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -251,7 +252,8 @@ func (l *Link) handleError(_ *nats.Conn, sub *nats.Subscription, err error) {
 		return
 	}
 	var broken *net.OpError
-	if errors.As(err, &broken) || errors.Is(err, net.ErrClosed) { // handleDisconnect reports this failure
+	isClosed := errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) // an embedded server uses a pipe
+	if errors.As(err, &broken) || isClosed {                                      // handleDisconnect reports this failure
 		l.Log.Debug("network error on NATS link", "link", l.Name, "err", err)
 		return
 	}

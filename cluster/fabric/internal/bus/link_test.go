@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -20,9 +21,10 @@ import (
 // TestLinkErrorLevels verifies that a broken connection is logged only at debug level,
 // because Outage already reports it.
 func TestLinkErrorLevels(t *testing.T) {
-	for want, err := range map[string]error{
-		"level=DEBUG": &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
-		"level=ERROR": errors.New("nats: permissions violation"),
+	for err, want := range map[error]string{
+		&net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE}: "level=DEBUG",
+		io.ErrClosedPipe: "level=DEBUG",
+		errors.New("nats: permissions violation"): "level=ERROR",
 	} {
 		var out bytes.Buffer
 		log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
