@@ -426,6 +426,14 @@ func (f *Fabric) StandsAside() bool {
 	return s.Err != nil && len(s.Broken) > 0
 }
 
+// HasBetterLeaders reports whether other servers should lead the streams because this node has a broken link.
+// See [peers.Table.HasBetterLeaders] for the criteria.
+func (f *Fabric) HasBetterLeaders() bool {
+	f.peers.mu.Lock()
+	defer f.peers.mu.Unlock()
+	return f.peers.table.HasBetterLeaders()
+}
+
 // IsRecovering reports whether this node can be expected to recover if it is not ready. This is the case
 // while it learns the subscriptions of the other nodes after its start. It is also the case while a client
 // receives data from its core node, because the client is then resubscribing, overloaded or about to switch.

@@ -203,6 +203,15 @@ func (t *Table) Detour(node string, now time.Time) string {
 	return ""
 }
 
+// HasBetterLeaders reports whether this node has a broken link, while all the core nodes that it is linked with are
+// accepting and have none. None of them then has a reason to hand a leader role back.
+func (t *Table) HasBetterLeaders() bool {
+	hasFurtherBreak := slices.ContainsFunc(t.peers, func(p *peer) bool {
+		return p.linked && !p.last.IsClient && (!p.last.Accepting || len(p.last.Unlinked) > 0)
+	})
+	return len(t.state.Broken) > 0 && len(t.state.Cores) > 0 && !hasFurtherBreak
+}
+
 // Linked returns the peers that must know of a subscription before it is confirmed. A client is not among
 // them, because it publishes only through the server of an accepting peer.
 func (t *Table) Linked() (ids []ID) {

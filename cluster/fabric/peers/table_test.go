@@ -405,6 +405,42 @@ func TestNodeWithMoreBrokenLinksStandsAside(t *testing.T) {
 	m.wantAccepting("n2", "n3", "n4", "n5")
 }
 
+// TestBetterLeaders verifies that two nodes never pass a leader role back and forth.
+func TestBetterLeaders(t *testing.T) {
+	for name, c := range map[string]struct {
+		size int
+		cuts [][2]string
+		want []string
+	}{
+		"no broken link":       {3, nil, nil},
+		"one link of three":    {3, [][2]string{{"n1", "n3"}}, []string{"n1", "n3"}},
+		"one link of five":     {5, [][2]string{{"n1", "n3"}}, []string{"n1", "n3"}},
+		"an isolated node":     {3, [][2]string{{"n1", "n3"}, {"n2", "n3"}}, nil},
+		"two links of a node":  {5, [][2]string{{"n1", "n3"}, {"n2", "n3"}}, []string{"n3"}},
+		"two links of any two": {5, [][2]string{{"n1", "n3"}, {"n2", "n4"}}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMesh(t, c.size)
+			want := func(when string, want ...string) {
+				t.Helper()
+				m.want("with better leaders "+when, slices.DeleteFunc(slices.Clone(m.names), func(node string) bool {
+					return !m.tables[node].HasBetterLeaders()
+				}), want...)
+			}
+			for _, link := range c.cuts {
+				m.cut[link] = true
+			}
+			m.run(10 * time.Second)
+			want("during the fault", c.want...)
+			for _, link := range c.cuts {
+				m.heal(link[0], link[1])
+			}
+			m.run(5 * time.Second)
+			want("after the repair")
+		})
+	}
+}
+
 func TestResetRouteIsALoss(t *testing.T) {
 	m := newMesh(t, 3)
 	m.connect("n1", "n2") // no heartbeat is lost

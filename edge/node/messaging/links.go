@@ -134,6 +134,33 @@ func (br *Broker) standAsideLoop(ctx context.Context) {
 	}
 }
 
+// yieldStreamsLoop hands over the JetStream leader roles of the end of a broken link that keeps serving. NATS has
+// no pre-vote, so the other end would depose this leader every few seconds for as long as it wins the elections.
+func (br *Broker) yieldStreamsLoop(ctx context.Context) {
+	var wait time.Duration
+	for range ticks.Each(ctx, CheckInterval) {
+		if !br.fabric.HasBetterLeaders() || br.fabric.StandsAside() {
+			wait = 0
+			continue
+		}
+		member := br.deps.Member()
+		if member == nil || !br.fabric.Role().IsLeading() {
+			ticks.Sleep(ctx, standAsideInterval) // IsLeading lists all streams
+			continue
+		}
+		broken := br.fabric.BrokenLinks()
+		reachable := slices.DeleteFunc(runningOthers(member, br.env.Node), func(node string) bool {
+			return slices.Contains(broken, node)
+		})
+		if err := br.fabric.HandOverLeaders(ctx, reachable, StepDownWait); err != nil && br.fabric.Role().IsLeading() {
+			br.env.Log.Info("this node has a broken link and cannot give up a JetStream leader role; retrying",
+				"node", br.env.Node, "err", err)
+		}
+		wait = handOverBackoff.Next(wait)
+		ticks.Sleep(ctx, wait)
+	}
+}
+
 // linkTroubles reports the broken links. Both ends use the same words, so "hawser doctor" merges their findings.
 func (br *Broker) linkTroubles() (all []*clusterv1.Trouble) {
 	for _, other := range br.fabric.BrokenLinks() {

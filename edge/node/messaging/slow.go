@@ -28,8 +28,8 @@ const (
 	verdictInterval, verdictLife = 2 * time.Second, 8 * time.Second
 )
 
-// handOverBackoff is the wait between the attempts of a slow node to give up a leader role. Each attempt can
-// hold the writes of all nodes.
+// handOverBackoff is the wait between the attempts of a node to give up a leader role. Each attempt can hold the
+// writes of all nodes.
 var handOverBackoff = backoff.Policy{First: 2 * time.Second, Max: time.Minute}
 
 // slowCall tells a node which core node is slow. It uses the peer port, because the NATS messages to that node
@@ -144,7 +144,7 @@ func (sc *SlowCores) verdictLoop(ctx context.Context) {
 			continue
 		}
 		sent, sentAt = v, time.Now()
-		for _, node := range sc.runningOthers() {
+		for _, node := range runningOthers(sc.deps.Member, sc.env.Node) {
 			if v.IsSilent && node == v.Node {
 				continue
 			}
@@ -234,7 +234,7 @@ func (sc *SlowCores) handOverLoop(ctx context.Context, isLeading func() bool, ha
 }
 
 func (sc *SlowCores) handOverStreams(ctx context.Context) error {
-	return sc.deps.Fabric.HandOverLeaders(ctx, sc.runningOthers(), StepDownWait)
+	return sc.deps.Fabric.HandOverLeaders(ctx, runningOthers(sc.deps.Member, sc.env.Node), StepDownWait)
 }
 
 // handOverRaft is needed because a leader that is paused again and again neither evicts nodes nor reduces weights.
@@ -245,9 +245,9 @@ func (sc *SlowCores) handOverRaft(ctx context.Context) error {
 }
 
 // runningOthers includes the evicted nodes, because they may only have been behind the slow core node.
-func (sc *SlowCores) runningOthers() (ids []string) {
-	for _, n := range sc.deps.Member.View().State.GetNodes() {
-		if n.GetId() != sc.env.Node && n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
+func runningOthers(member *membership.Member, self string) (ids []string) {
+	for _, n := range member.View().State.GetNodes() {
+		if n.GetId() != self && n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {
 			ids = append(ids, n.GetId())
 		}
 	}

@@ -40,7 +40,7 @@ func (r *run) perform(ctx context.Context, s step) error {
 	ticks.Sleep(ctx, s.length-time.Since(began))
 	finishDiagnosis()
 	if s.length >= longFault {
-		err = errors.Join(r.checkDuringFault(ctx, s), r.checkSettingsChange(ctx, s))
+		err = errors.Join(r.checkLeaders(ctx, s), r.checkDuringFault(ctx, s), r.checkSettingsChange(ctx, s))
 	}
 	r.log.Info("the fault ends")
 	return errors.Join(err, end())

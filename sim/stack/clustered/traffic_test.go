@@ -252,15 +252,9 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatie
 
 // publishOnNATS publishes as a backend does, and waits until the server has received the publication.
 func (r *run) publishOnNATS(ctx context.Context, m *member, f *feed, n uint64) error {
-	socket, err := r.net.Host("ops").DialContext(ctx, "tcp", m.Host.IP()+natsPort)
+	conn, err := r.connectNATS(ctx, m)
 	if err != nil {
 		return err
-	}
-	defer socket.Close()
-	conn, err := nats.Connect("", nats.InProcessServer(openSocket{socket}), nats.UserInfo("sim", secret),
-		nats.NoReconnect(), nats.Timeout(attemptTimeout))
-	if err != nil {
-		return errors.Join(err, ctx.Err())
 	}
 	defer conn.Close()
 	metadata := ledger.MetadataOf(n)
@@ -274,6 +268,21 @@ func (r *run) publishOnNATS(ctx context.Context, m *member, f *feed, n uint64) e
 		return err
 	}
 	return conn.FlushWithContext(ctx)
+}
+
+// connectNATS logs in to a node's NATS port as a backend.
+func (r *run) connectNATS(ctx context.Context, m *member) (*nats.Conn, error) {
+	socket, err := r.net.Host("ops").DialContext(ctx, "tcp", m.Host.IP()+natsPort)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := nats.Connect("", nats.InProcessServer(openSocket{socket}), nats.UserInfo("sim", secret),
+		nats.NoReconnect(), nats.Timeout(attemptTimeout))
+	if err != nil {
+		socket.Close()
+		return nil, errors.Join(err, ctx.Err())
+	}
+	return conn, nil
 }
 
 // openSocket passes a connection to nats.go.
