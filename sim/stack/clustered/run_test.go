@@ -120,7 +120,8 @@ func (r *run) performAndCheck(ctx context.Context, s step) error {
 func (r *run) returnClients(ctx context.Context) error {
 	dropped := false
 	for _, c := range r.clients {
-		if c.node.Load() != c.home && c.Drop() {
+		isHome := c.node.Load() == c.home && c.subscribedAt.Load() == c.home
+		if !isHome && c.Drop() {
 			dropped = true
 		}
 	}

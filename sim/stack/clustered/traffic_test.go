@@ -86,7 +86,7 @@ type client struct {
 	name string
 	home *member
 	node atomic.Pointer[member] // the node of the newest connection
-	// subscribedAt differs from node while the client moves, and after a move that has failed.
+	// subscribedAt is the node of the last connect. A move changes only node, whether it succeeds or fails.
 	subscribedAt atomic.Pointer[member]
 }
 
