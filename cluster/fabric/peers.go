@@ -147,6 +147,7 @@ func (w *peerWatch) Observe() {
 		Connected: f.endpoint.Control.IsConnected(),
 		Breaks:    f.endpoint.Control.Breaks.Load(),
 		Core:      f.role.CoreInUse(),
+		IsSplit:   f.role.IsSplit(),
 		IsClient:  f.role.IsClient(),
 		TurnsAway: f.role.TurnsAway(),
 		IsBehind:  f.live.IsBehind(),

@@ -97,6 +97,9 @@ func (m *Manager) CoreInUse() string {
 	return m.uplink.Core()
 }
 
+// IsSplit reports whether an unfinished move has left the node's connections on different servers.
+func (m *Manager) IsSplit() bool { return m.uplink != nil && len(m.uplink.Strays()) > 0 }
+
 func (m *Manager) dialCore(ctx context.Context, core string, purpose uplink.Purpose) (net.Conn, error) {
 	cluster := m.cluster.Load()
 	if cluster == nil {

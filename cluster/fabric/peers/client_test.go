@@ -62,6 +62,29 @@ func TestPlannedMoveIsNotReported(t *testing.T) {
 
 // TestClientRecoversBeforeTheTimeout verifies that no client waits for the silence of a core node that has
 // crashed. A node that stays unready for that long would start moving its clients away.
+// TestStalledMoveDelaysAllPeers covers a client whose heartbeats still pass through its previous core node, while a
+// broken link holds up the publications on its next one.
+func TestStalledMoveDelaysAllPeers(t *testing.T) {
+	m := newCoreMesh(t)
+	wantDelayed := func(when string, want int) {
+		t.Helper()
+		if got := m.tables["n4"].State().Delayed; len(got) != want {
+			t.Errorf("%s: got %v, want %d delayed peers", when, got, want)
+		}
+	}
+	m.run(2 * interval)
+	m.split = "n4"
+	m.run(timeout)
+	wantDelayed("during a short move", 0)
+	m.run(3 * interval)
+	wantDelayed("during a stalled move", len(m.names)-1)
+	m.split = ""
+	m.run(2 * timeout)
+	wantDelayed("after the move", len(m.names)-1)
+	m.run(maxBacklogTime)
+	wantDelayed("long after the move", 0)
+}
+
 func TestClientRecoversBeforeTheTimeout(t *testing.T) {
 	m := newCoreMesh(t)
 	m.kill("n1")

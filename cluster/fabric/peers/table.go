@@ -47,6 +47,8 @@ type Surroundings struct {
 	// Core is the other node whose server this node uses, or "". While a node changes its role, it can
 	// use a core node without being a client.
 	Core string
+	// IsSplit is true while the node's connections are on different servers, because a move is unfinished.
+	IsSplit bool
 	// IsClient, TurnsAway, IsBehind and IsQuiet are repeated in the node's heartbeats.
 	IsClient, TurnsAway, IsBehind, IsQuiet bool
 	// Origin and Inherited are repeated there too.
@@ -90,7 +92,7 @@ type State struct {
 	AwaitsCatchUp bool
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
 	Cores map[string]Core
-	// Delayed holds the origins that have recently missed heartbeats, and whose publications may therefore
+	// Delayed holds the origins that have recently been silent, or may have been, and whose publications may therefore
 	// arrive late. Each value is the origin's latest possible start time on the local clock.
 	// The map must not be modified.
 	Delayed map[string]time.Time
@@ -146,6 +148,7 @@ type Table struct {
 	returned    time.Duration // Uptime of this node's latest heartbeat that has come back, or 0
 	since       time.Time     // when the node last connected to NATS
 	stalledAt   time.Time     // when a route last led to a silent peer
+	splitAt     time.Time     // when Surroundings.IsSplit last became true
 	lostAt      time.Time     // when State.Losses last increased
 	changed     bool
 
@@ -412,6 +415,9 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 	}
 	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway ||
 		s.IsBehind != t.around.IsBehind
+	if s.IsSplit && !t.around.IsSplit {
+		t.splitAt = now
+	}
 	t.around = s
 	for _, p := range t.peers {
 		if s.IsClient || p.last.IsClient { // the route is closed deliberately when a node becomes a client

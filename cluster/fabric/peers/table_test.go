@@ -32,6 +32,7 @@ type mesh struct {
 	coreOf map[string]string // the server that each client uses
 	breaks map[string]uint64
 	muted  string // a node whose heartbeats are dropped
+	split  string // a node whose move is unfinished
 	quiet  []string
 
 	announcement []byte               // of every node
@@ -164,7 +165,7 @@ func (m *mesh) run(d time.Duration) {
 				s.Connected = m.tables[core] != nil
 				s.Breaks = m.breaks[name]
 			}
-			s.IsQuiet = slices.Contains(m.quiet, name)
+			s.IsQuiet, s.IsSplit = slices.Contains(m.quiet, name), name == m.split
 			if m.hasNoRoutes {
 				s.Routes = nil
 			}

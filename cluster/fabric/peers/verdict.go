@@ -92,8 +92,11 @@ func (t *Table) expire(now time.Time) {
 // isFellowCore reports whether both this node and the peer are core nodes.
 func (t *Table) isFellowCore(p *peer) bool { return !t.around.IsClient && !p.last.IsClient }
 
+// noteSilence records that a peer's publications may be held up. While a move is stalled, its heartbeats do
+// not rule that out, because they may pass through another server.
 func (t *Table) noteSilence(p *peer, now time.Time) {
-	if !p.startedBy.IsZero() && now.Sub(p.heardAt) > t.cfg.Timeout {
+	isMoveStalled := t.around.IsSplit && now.Sub(t.splitAt) > t.cfg.Timeout
+	if !p.startedBy.IsZero() && (isMoveStalled || now.Sub(p.heardAt) > t.cfg.Timeout) {
 		p.silentAt = now
 	}
 }
