@@ -147,7 +147,7 @@ func (w *peerWatch) Observe() {
 		Connected: f.endpoint.Control.IsConnected(),
 		Breaks:    f.endpoint.Control.Breaks.Load(),
 		Core:      f.role.CoreInUse(),
-		IsSplit:   f.role.IsSplit(),
+		IsMoving:  f.role.IsMoving(),
 		IsClient:  f.role.IsClient(),
 		TurnsAway: f.role.TurnsAway(),
 		IsBehind:  f.live.IsBehind(),
@@ -427,12 +427,12 @@ func (f *Fabric) StandsAside() bool {
 	return s.Err != nil && len(s.Broken) > 0
 }
 
-// HasBetterLeaders reports whether other servers should lead the streams because this node has a broken link.
-// See [peers.Table.HasBetterLeaders] for the criteria.
-func (f *Fabric) HasBetterLeaders() bool {
+// ShouldTransferLeadership reports whether this node should transfer its JetStream leader roles because of a
+// broken link. See [peers.Table.ShouldTransferLeadership] for the criteria.
+func (f *Fabric) ShouldTransferLeadership() bool {
 	f.peers.mu.Lock()
 	defer f.peers.mu.Unlock()
-	return f.peers.table.HasBetterLeaders()
+	return f.peers.table.ShouldTransferLeadership()
 }
 
 // IsRecovering reports whether this node can be expected to recover if it is not ready. This is the case

@@ -97,8 +97,8 @@ func (m *Manager) CoreInUse() string {
 	return m.uplink.Core()
 }
 
-// IsSplit reports whether an unfinished move has left the node's connections on different servers.
-func (m *Manager) IsSplit() bool { return m.uplink != nil && len(m.uplink.Strays()) > 0 }
+// IsMoving reports whether only some of this node's NATS connections have moved to another core node.
+func (m *Manager) IsMoving() bool { return m.uplink != nil && len(m.uplink.Strays()) > 0 }
 
 func (m *Manager) dialCore(ctx context.Context, core string, purpose uplink.Purpose) (net.Conn, error) {
 	cluster := m.cluster.Load()

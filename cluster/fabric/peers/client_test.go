@@ -73,12 +73,12 @@ func TestStalledMoveDelaysAllPeers(t *testing.T) {
 		}
 	}
 	m.run(2 * interval)
-	m.split = "n4"
+	m.moving = "n4"
 	m.run(timeout)
 	wantDelayed("during a short move", 0)
 	m.run(3 * interval)
 	wantDelayed("during a stalled move", len(m.names)-1)
-	m.split = ""
+	m.moving = ""
 	m.run(2 * timeout)
 	wantDelayed("after the move", len(m.names)-1)
 	m.run(maxBacklogTime)

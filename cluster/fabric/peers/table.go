@@ -47,8 +47,8 @@ type Surroundings struct {
 	// Core is the other node whose server this node uses, or "". While a node changes its role, it can
 	// use a core node without being a client.
 	Core string
-	// IsSplit is true while the node's connections are on different servers, because a move is unfinished.
-	IsSplit bool
+	// IsMoving is true if only some of this node's NATS connections have moved to another core node.
+	IsMoving bool
 	// IsClient, TurnsAway, IsBehind and IsQuiet are repeated in the node's heartbeats.
 	IsClient, TurnsAway, IsBehind, IsQuiet bool
 	// Origin and Inherited are repeated there too.
@@ -92,9 +92,9 @@ type State struct {
 	AwaitsCatchUp bool
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
 	Cores map[string]Core
-	// Delayed holds the origins that have recently been silent, or may have been, and whose publications may therefore
-	// arrive late. Each value is the origin's latest possible start time on the local clock.
-	// The map must not be modified.
+	// Delayed holds the origins whose publications may arrive late, because they have recently missed heartbeats or
+	// because this node's move to another core node has stalled. Each value is the origin's latest possible start
+	// time on the local clock. The map must not be modified.
 	Delayed map[string]time.Time
 }
 
@@ -148,7 +148,7 @@ type Table struct {
 	returned    time.Duration // Uptime of this node's latest heartbeat that has come back, or 0
 	since       time.Time     // when the node last connected to NATS
 	stalledAt   time.Time     // when a route last led to a silent peer
-	splitAt     time.Time     // when Surroundings.IsSplit last became true
+	movingSince time.Time     // when Surroundings.IsMoving last became true
 	lostAt      time.Time     // when State.Losses last increased
 	changed     bool
 
@@ -206,13 +206,14 @@ func (t *Table) Detour(node string, now time.Time) string {
 	return ""
 }
 
-// HasBetterLeaders reports whether this node has a broken link, while all the core nodes that it is linked with are
-// accepting and have none. None of them then has a reason to hand a leader role back.
-func (t *Table) HasBetterLeaders() bool {
-	hasFurtherBreak := slices.ContainsFunc(t.peers, func(p *peer) bool {
+// ShouldTransferLeadership reports whether this node should transfer its JetStream leader roles. It should if it has a
+// broken link and every core node that it can reach is accepting and fully connected. The second condition prevents
+// two nodes from transferring a role back and forth.
+func (t *Table) ShouldTransferLeadership() bool {
+	hasImpairedCore := slices.ContainsFunc(t.peers, func(p *peer) bool {
 		return p.linked && !p.last.IsClient && (!p.last.Accepting || len(p.last.Unlinked) > 0)
 	})
-	return len(t.state.Broken) > 0 && len(t.state.Cores) > 0 && !hasFurtherBreak
+	return len(t.state.Broken) > 0 && len(t.state.Cores) > 0 && !hasImpairedCore
 }
 
 // Linked returns the peers that must know of a subscription before it is confirmed. A client is not among
@@ -415,8 +416,8 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 	}
 	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway ||
 		s.IsBehind != t.around.IsBehind
-	if s.IsSplit && !t.around.IsSplit {
-		t.splitAt = now
+	if s.IsMoving && !t.around.IsMoving {
+		t.movingSince = now
 	}
 	t.around = s
 	for _, p := range t.peers {

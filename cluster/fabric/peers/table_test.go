@@ -32,7 +32,7 @@ type mesh struct {
 	coreOf map[string]string // the server that each client uses
 	breaks map[string]uint64
 	muted  string // a node whose heartbeats are dropped
-	split  string // a node whose move is unfinished
+	moving string // a node whose move is unfinished
 	quiet  []string
 
 	announcement []byte               // of every node
@@ -165,7 +165,7 @@ func (m *mesh) run(d time.Duration) {
 				s.Connected = m.tables[core] != nil
 				s.Breaks = m.breaks[name]
 			}
-			s.IsQuiet, s.IsSplit = slices.Contains(m.quiet, name), name == m.split
+			s.IsQuiet, s.IsMoving = slices.Contains(m.quiet, name), name == m.moving
 			if m.hasNoRoutes {
 				s.Routes = nil
 			}
@@ -406,8 +406,8 @@ func TestNodeWithMoreBrokenLinksStandsAside(t *testing.T) {
 	m.wantAccepting("n2", "n3", "n4", "n5")
 }
 
-// TestBetterLeaders verifies that two nodes never pass a leader role back and forth.
-func TestBetterLeaders(t *testing.T) {
+// TestShouldTransferLeadership verifies that two nodes never pass a leader role back and forth.
+func TestShouldTransferLeadership(t *testing.T) {
 	for name, c := range map[string]struct {
 		size int
 		cuts [][2]string
@@ -424,8 +424,8 @@ func TestBetterLeaders(t *testing.T) {
 			m := newMesh(t, c.size)
 			want := func(when string, want ...string) {
 				t.Helper()
-				m.want("with better leaders "+when, slices.DeleteFunc(slices.Clone(m.names), func(node string) bool {
-					return !m.tables[node].HasBetterLeaders()
+				m.want("transferring leadership "+when, slices.DeleteFunc(slices.Clone(m.names), func(node string) bool {
+					return !m.tables[node].ShouldTransferLeadership()
 				}), want...)
 			}
 			for _, link := range c.cuts {

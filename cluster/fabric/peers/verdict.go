@@ -92,10 +92,10 @@ func (t *Table) expire(now time.Time) {
 // isFellowCore reports whether both this node and the peer are core nodes.
 func (t *Table) isFellowCore(p *peer) bool { return !t.around.IsClient && !p.last.IsClient }
 
-// noteSilence records that a peer's publications may be held up. While a move is stalled, its heartbeats do
-// not rule that out, because they may pass through another server.
+// noteSilence records that a peer's publications may be delayed. If this node's move to another core node has stalled,
+// they may be delayed even though the peer's heartbeats arrive, because the two can pass through different servers.
 func (t *Table) noteSilence(p *peer, now time.Time) {
-	isMoveStalled := t.around.IsSplit && now.Sub(t.splitAt) > t.cfg.Timeout
+	isMoveStalled := t.around.IsMoving && now.Sub(t.movingSince) > t.cfg.Timeout
 	if !p.startedBy.IsZero() && (isMoveStalled || now.Sub(p.heardAt) > t.cfg.Timeout) {
 		p.silentAt = now
 	}

@@ -144,7 +144,7 @@ func (br *Broker) PresenceSink() presence.Sink { return br.inbox }
 
 // Run implements component.Runner.
 func (br *Broker) Run(ctx context.Context) {
-	component.RunAll(ctx, br.history.Run, br.lossLoop, br.standAsideLoop, br.yieldStreamsLoop, br.admitBackends)
+	component.RunAll(ctx, br.history.Run, br.lossLoop, br.standAsideLoop, br.transferLeadershipLoop, br.admitBackends)
 }
 
 // admitBackends opens the NATS port after an in-place upgrade, when the node has started.

@@ -134,12 +134,12 @@ func (br *Broker) standAsideLoop(ctx context.Context) {
 	}
 }
 
-// yieldStreamsLoop hands over the JetStream leader roles of the end of a broken link that keeps serving. NATS has
-// no pre-vote, so the other end would depose this leader every few seconds for as long as it wins the elections.
-func (br *Broker) yieldStreamsLoop(ctx context.Context) {
+// transferLeadershipLoop transfers this node's JetStream leader roles if it has a broken link but keeps serving. NATS has
+// no pre-vote, so the unreachable server would otherwise force a new election every few seconds.
+func (br *Broker) transferLeadershipLoop(ctx context.Context) {
 	var wait time.Duration
 	for range ticks.Each(ctx, CheckInterval) {
-		if !br.fabric.HasBetterLeaders() || br.fabric.StandsAside() {
+		if !br.fabric.ShouldTransferLeadership() || br.fabric.StandsAside() {
 			wait = 0
 			continue
 		}
@@ -153,7 +153,7 @@ func (br *Broker) yieldStreamsLoop(ctx context.Context) {
 			return slices.Contains(broken, node)
 		})
 		if err := br.fabric.HandOverLeaders(ctx, reachable, StepDownWait); err != nil && br.fabric.Role().IsLeading() {
-			br.env.Log.Info("this node has a broken link and cannot give up a JetStream leader role; retrying",
+			br.env.Log.Info("failed to transfer JetStream leadership after a link between core nodes broke; retrying",
 				"node", br.env.Node, "err", err)
 		}
 		wait = handOverBackoff.Next(wait)

@@ -244,7 +244,8 @@ func (sc *SlowCores) handOverRaft(ctx context.Context) error {
 	return sc.deps.Member.ResignLeadership(ctx)
 }
 
-// runningOthers includes the evicted nodes, because they may only have been behind the slow core node.
+// runningOthers returns the IDs of the other nodes that have not left the cluster. It includes evicted nodes, because
+// a slow core node may have caused their eviction.
 func runningOthers(member *membership.Member, self string) (ids []string) {
 	for _, n := range member.View().State.GetNodes() {
 		if n.GetId() != self && n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT {

@@ -16,8 +16,8 @@ import (
 // settledWithin is how long after the break of a link its ends may still lead a stream.
 const settledWithin = 30 * time.Second
 
-// checkLeaders checks that the third core node comes to lead all streams if the link between the two others is broken.
-// An end of the link would be deposed again and again by the other end. The step's length must have passed.
+// checkLeaders checks that the third core node leads all streams if the link between the other two is broken.
+// A leader at either end would cause repeated elections. Call it when the fault has lasted for the step's length.
 func (r *run) checkLeaders(ctx context.Context, s step) (err error) {
 	if s.action != cutLink || !s.isCore(s.node) || !s.isCore(s.other) {
 		return nil
@@ -25,7 +25,7 @@ func (r *run) checkLeaders(ctx context.Context, s step) (err error) {
 	third := r.nodes[s.cores[slices.IndexFunc(s.cores, func(n int) bool { return n != s.node && n != s.other })]]
 	waiting, cancel := context.WithTimeout(ctx, settledWithin-s.length)
 	defer cancel()
-	// The last attempt's error describes a timeout.
+	// After a timeout, the last attempt's error is returned, because it names the cause.
 	_ = ticks.Await(waiting, pollInterval, func() bool {
 		err = r.checkLeadsAll(ctx, third)
 		return err == nil
