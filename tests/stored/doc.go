@@ -8,6 +8,8 @@
 // # Formats that are tested next to their code
 //
 //	blocks, withdrawn grants, kicks  edge/sessions/access  TestReleasedFiles
+//	removals for absent nodes        edge/sessions/access  TestReleasedRemovals
+//	backends on external NATS        cluster/fabric/live/sources  TestReleasedFile
 //	undelivered webhook events       edge/backend/webhook  TestReleasedMark
 //	encryption of ticket keys        cluster/tickets       TestReleasedKey
 //	ACME certificates                cluster/acme          TestReleasedFile

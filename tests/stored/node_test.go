@@ -25,6 +25,7 @@ const (
 	sinceTenants     = 2 // also state channels, regions and backups
 	sinceSettings    = 3
 	sinceRevocations = 4
+	sincePowerLoss   = 5
 )
 
 // The contents of an archive.
@@ -32,7 +33,11 @@ const (
 	dataDir    = "data"
 	backupFile = "backup"
 	recordFile = "record.json"
+	markerCopy = "marker" // a copy of markerFile, which a node removes when it stops
 )
+
+// markerFile is the path of the power-loss marker in the data directory.
+const markerFile = "nats-standalone/hawser.unsynced"
 
 // record holds the values that a release chose while it wrote a data directory.
 type record struct {

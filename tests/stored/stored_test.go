@@ -30,10 +30,7 @@ func TestDataDirectories(t *testing.T) {
 			if *rewrite {
 				writeArchive(t, i, archive)
 			}
-			n := newNode(t, i, "", unpack(t, archive))
-			var r record
-			must(t, json.Unmarshal([]byte(harness.MustRead(t, filepath.Join(n.dir, recordFile))), &r))
-			advanceMessages(t, filepath.Join(n.dir, dataDir), time.Since(r.Written))
+			n, r := restoreNode(t, i, archive)
 			n.start()
 
 			n.checkRaftState(r)
@@ -55,7 +52,40 @@ func TestDataDirectories(t *testing.T) {
 				n.wantOutput("region ls", "west")
 				n.wantOutput("backup verify "+filepath.Join(n.dir, backupFile), "journal", "history", "state")
 			}
+			if i >= sincePowerLoss {
+				t.Run("power loss", func(t *testing.T) { checkPowerLoss(t, i, archive) })
+			}
 		})
+	}
+}
+
+// restoreNode unpacks an archive for a node of the current version, but does not start the node.
+func restoreNode(t *testing.T, release int, archive string) (n *node, r record) {
+	n = newNode(t, release, "", unpack(t, archive))
+	must(t, json.Unmarshal([]byte(harness.MustRead(t, filepath.Join(n.dir, recordFile))), &r))
+	advanceMessages(t, filepath.Join(n.dir, dataDir), time.Since(r.Written))
+	return n, r
+}
+
+// checkPowerLoss starts a node with the marker that the release leaves behind when its machine loses power.
+// The history must still be readable, but an earlier position must result in a gap.
+func checkPowerLoss(t *testing.T, release int, archive string) {
+	n, r := restoreNode(t, release, archive)
+	copyFile(t, filepath.Join(n.dir, markerCopy), filepath.Join(n.dir, dataDir, markerFile))
+	n.start()
+	for tenant, since := range r.Positions {
+		c, ctx := n.dial(tenant, r), testkit.Context(t)
+		must(t, c.Publish(ctx, "room", []byte("4")))
+		page, err := c.History(ctx, "room", client.HistoryQuery{Since: &since})
+		must(t, err)
+		if !page.Gap {
+			t.Errorf("%s: got no gap between %+v and %+v", tenant, since, page.Position)
+		}
+		page, err = c.History(ctx, "room", client.HistoryQuery{})
+		must(t, err)
+		if len(page.Publications) != 4 {
+			t.Errorf("%s: got %d publications, want 4", tenant, len(page.Publications))
+		}
 	}
 }
 

@@ -25,6 +25,9 @@ func writeArchive(t *testing.T, release int, archive string) {
 	if release >= sinceWebhooks {
 		n.writeTicketKeys(&r)
 	}
+	if release >= sincePowerLoss {
+		n.writePowerLoss()
+	}
 	n.start()
 	n.run("ring", "pin", "demo", "in-snapshot", "n1")
 	_, err := n.admin().MakeSnapshot(t.Context())
@@ -51,6 +54,9 @@ func writeArchive(t *testing.T, release int, archive string) {
 	if release >= sinceTenants {
 		n.run("backup", filepath.Join(n.dir, backupFile))
 	}
+	if release >= sincePowerLoss {
+		copyFile(t, filepath.Join(n.dir, dataDir, markerFile), filepath.Join(n.dir, markerCopy))
+	}
 	n.Stop()
 
 	r.Written = time.Now()
@@ -72,6 +78,28 @@ func (n *node) writeTicketKeys(r *record) {
 		return strings.Contains(n.Log.String(), `"webhook":"app"`)
 	})
 	n.Stop()
+}
+
+// writePowerLoss makes the node record a power loss in the metadata of its streams. A copy of a killed node's
+// data directory counts as one.
+func (n *node) writePowerLoss() {
+	n.start()
+	must(n.t, n.dial("demo", record{}).Publish(testkit.Context(n.t), "other", []byte("0")))
+	n.Kill()
+	data, killed := filepath.Join(n.dir, dataDir), filepath.Join(n.t.TempDir(), dataDir)
+	must(n.t, os.Rename(data, killed))
+	must(n.t, os.CopyFS(data, os.DirFS(killed)))
+	n.start()
+	must(n.t, n.dial("demo", record{}).Publish(testkit.Context(n.t), "other", []byte("0")))
+	testkit.Eventually(n.t, "the node reports the power loss", func() bool {
+		return strings.Contains(n.Log.String(), "a power loss may have taken")
+	})
+	n.Stop()
+}
+
+func copyFile(t *testing.T, from, to string) {
+	t.Helper()
+	must(t, os.WriteFile(to, []byte(harness.MustRead(t, from)), 0o600))
 }
 
 // ticketKeys returns the ID and the encrypted value of each ticket key in the cluster state.

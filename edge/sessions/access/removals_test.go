@@ -4,9 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"hawser/actors/ports"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -37,6 +42,41 @@ func tokenOf(user, session string, issued time.Time) ports.ResumeState {
 func isAccepted(a *Lists, s ports.ResumeState) bool {
 	_, err := a.Grants.Guard(fixedResumer(s)).Open("")
 	return err == nil
+}
+
+// TestReleasedRemovals verifies that the file that release 0.6.0 has written loads completely, and is written
+// back with the same lines.
+func TestReleasedRemovals(t *testing.T) {
+	const writtenMs = 1799084372786
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS("testdata/release")))
+	l := newRemovalLists(dir, true).Grants.removals
+	must(t, l.load(time.UnixMilli(writtenMs)))
+	want := []*clusterv1.Removal{
+		{CloseCode: 4501, RawCloseCode: 4403, CloseReason: "Forbidden"},
+		{Action: clusterv1.Removal_ACTION_END, Except: []string{"uLkGJvU1qTzqY5kVt0mFDg"}},
+		{Action: clusterv1.Removal_ACTION_KICK_MEMBERS},
+		{Action: clusterv1.Removal_ACTION_RECONNECT},
+		{Action: clusterv1.Removal_ACTION_UNSUBSCRIBE, Channel: "room.1", ChecksUser: true},
+	}
+	blocks, _ := l.page("")
+	for _, r := range want {
+		r.LocalMs = writtenMs
+		if !slices.ContainsFunc(blocks, func(b *clusterv1.Block) bool { return proto.Equal(b.GetRemoval(), r) }) {
+			t.Errorf("got the entries %v, want one with the removal %v", blocks, r)
+		}
+	}
+
+	readLines := func(dir string) []string {
+		text, err := os.ReadFile(filepath.Join(dir, removalsFile))
+		must(t, err)
+		return slices.Sorted(strings.Lines(string(text)))
+	}
+	l.file.broken = true // forces a rewrite
+	must(t, l.save())
+	if got, want := readLines(dir), readLines("testdata/release"); !slices.Equal(got, want) {
+		t.Errorf("got the lines %q, want %q", got, want)
+	}
 }
 
 func TestRemovalRejectsOnlyEarlierTokens(t *testing.T) {
