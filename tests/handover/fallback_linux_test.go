@@ -4,6 +4,7 @@ package handover
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	"hawser/edge/client"
@@ -11,29 +12,26 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestBinaryFallback verifies that an upgrade carries an event stream with the binary subprotocol. Release 0.5.0
-// cannot serve such a stream, so a rollback must close it, and the client must continue with JSON.
+// TestBinaryFallback verifies that an event stream with the binary subprotocol stays open through an upgrade, a rollback
+// to the previous release and another upgrade.
 func TestBinaryFallback(t *testing.T) {
 	t.Parallel()
-	_, old := harness.Releases[4].Build(t)
-	n := startNode(t, false, harness.Setup{Config: baseConfig,
-		Errors: []string{"cannot restore some connections after the upgrade; closing them"}})
+	_, old := harness.Previous.Build(t)
+	n := startNode(t, false, harness.Setup{Config: baseConfig})
 	c, got := harness.DialSDK(t, n.Process, client.Config{Dial: new(harness.Firewall).Dial}), new(harness.Sink)
 	if _, err := c.Subscribe(testkit.Context(t), "room.a",
 		func(_ context.Context, p client.Publication) { got.Add(p.Data) }); err != nil {
 		t.Fatal(err)
 	}
-	n.upgrade(1, 0)
-	text, number := []byte("plain text"), []byte("1")
-	if err := c.Publish(testkit.Context(t), "room.a", text); err != nil {
-		t.Fatal(err)
+	var sent [][]byte
+	for _, binary := range []string{harness.HawserBinary(t), old, harness.HawserBinary(t)} {
+		n.install(binary)
+		n.upgrade(1, 0)
+		text := fmt.Appendf(nil, "plain text %d", len(sent))
+		if err := c.Publish(testkit.Context(t), "room.a", text); err != nil {
+			t.Fatal(err)
+		}
+		sent = append(sent, text)
+		got.Want(t, sent...)
 	}
-	got.Want(t, text)
-
-	n.install(old)
-	n.upgrade(0, 1)
-	if err := harness.DialSDK(t, n.Process, client.Config{}).Publish(testkit.Context(t), "room.a", number); err != nil {
-		t.Fatal(err)
-	}
-	got.Want(t, text, number)
 }

@@ -30,7 +30,8 @@ var Releases = []*Release{
 	newRelease(&Release{Commit: "1f2dc874e7180ba222626580d1283be868282834", HasBackend: true}),
 	newRelease(&Release{Commit: "7398eeef724472874a85a05cbefba9fe65becf15", HasBackend: true}),
 	newRelease(&Release{Commit: "6ca89ad2227e09fcc4549674aa4a0164adae1e7a", HasBackend: true}),
-	newRelease(&Release{Commit: "0e755d15d7ea0350dcc9cca95cb1f984bbb38a3d", HasBackend: true, isPrevious: true}),
+	newRelease(&Release{Commit: "0e755d15d7ea0350dcc9cca95cb1f984bbb38a3d", HasBackend: true}),
+	newRelease(&Release{Commit: "fdf2213bbc90a09d3515e8dfd2498e5fe2b68a74", HasBackend: true, isPrevious: true}),
 }
 
 // Previous is the only release whose nodes can run in one cluster with the current version.

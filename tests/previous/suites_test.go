@@ -23,7 +23,7 @@ type suite struct {
 }
 
 // suitesRelease is the release whose directories the suites name.
-const suitesRelease = "0e755d1"
+const suitesRelease = "fdf2213"
 
 // suites starts with the slowest packages. It leaves out tests that start no hawser binary, need an
 // earlier release or another product's server, or measure the node.
@@ -34,12 +34,15 @@ var suites = []suite{
 		without: []string{
 			".*OnCentrifugo", "CentrifugoSuiteConfigurations", "RawDowngrade", "RawLoginBesidePreviousRelease",
 			"RawIdleMemory",
-			"BrokenLink", "RollingRestartWithDefaultGrace", // these test the cluster, and mostly wait
+			// These test the cluster, and mostly wait.
+			"BrokenLink", "RollingRestartWithDefaultGrace", "IsolatedNodeReleasesClients", "MoveIsAGapOnlyFromIsolatedNode",
 		},
 	},
 	{
-		dir:   "tests/manual",
-		tests: []string{"App.*", "Operate.*", "Reference.*"},
+		dir: "tests/manual",
+		tests: []string{
+			"App.*", "Operate.*", "Reference.*", "PHPTutorial", "Recipes", "TestingPage", "Tutorial", "WebhookReceiver",
+		},
 		without: []string{
 			"AppExamplesWithTools", "OperateSimulator", "OperateSoak", "ReferenceScenarios", "ReferenceTenantAdvice",
 		},
@@ -48,21 +51,19 @@ var suites = []suite{
 		// The console and the demo page are part of the binary, so their old tests do not apply.
 		dir:             "tests/browser",
 		tests:           []string{"SDK.*", ".*Recipe.*", "EventSource", "LocalPages", "PusherClients", "QuickStart"},
-		without:         []string{"DatabaseRecipe(AddsNoConflict|AllowsMigrations)"},
-		subtestsWithout: "^TestSDKState$/^documents_(and_0|of_earlier)",
+		without:         []string{"DatabaseRecipe(AddsNoConflict|AllowsMigrations)", "NextJSRecipe"},
+		subtestsWithout: "^TestSDKState$/^documents_of_earlier",
 		isAlone:         true, // Chromium leaves too little CPU time for other packages' nodes
 	},
 	{
-		dir: "tests",
-		moved: map[string][]string{
-			"tests/messaging": {
-				"GoSDK.*", "BlockedWebSockets", "ClientPublish", "Direct", "Member.*", "Payloads", "Presence",
-				"Publications", "RPC", "Resume", "StateOverTheWire", "StateWebhook", "Tickets", "Token.*",
-			},
-			"tests/manual":    {"PHPTutorial", "Recipes", "TestingPage", "Tutorial", "WebhookReceiver"},
-			"tests/lifecycle": {"Starter"},
+		dir: "tests/messaging",
+		tests: []string{
+			"GoSDK.*", "BlockedWebSockets", "ClientPublish", "CutWebSockets", "Direct", "FallbackBehindProxy",
+			"FallbackKeepsPayloads", "Member.*", "Payloads", "Presence", "Publications", "RPC", "Resume",
+			"SharedTLSConfig", "StateOverTheWire", "StateWebhook", "Tickets", "Token.*",
 		},
 	},
+	{dir: "tests/lifecycle", tests: []string{"Starter"}},
 	{dir: "edge/client/python", tests: []string{"Node", "Cluster"}},
 }
 

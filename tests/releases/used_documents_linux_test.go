@@ -53,9 +53,11 @@ type editorsReport struct {
 
 func startEditors(s *shop, releaseTree string) *editors {
 	t, c, dir := s.t, s.cluster, s.t.TempDir()
-	// Both SDKs are copied, so that they use the same Yjs.
-	must(t, os.CopyFS(filepath.Join(dir, "release"), os.DirFS(filepath.Join(releaseTree, sdkDir, "dist"))))
-	must(t, os.CopyFS(filepath.Join(dir, "present"), os.DirFS(harness.FromRoot(sdkDir+"/dist"))))
+	// The SDKs are copied, so that they use the same Yjs.
+	trees := map[string]string{"0.5.0": harness.Releases[4].Tree(t), "release": releaseTree, "present": harness.FromRoot(".")}
+	for name, tree := range trees {
+		must(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(tree, sdkDir, "dist"))))
+	}
 	modules, err := filepath.Abs(harness.FromRoot(sdkDir + "/node_modules"))
 	must(t, err)
 	must(t, os.Symlink(modules, filepath.Join(dir, "node_modules")))

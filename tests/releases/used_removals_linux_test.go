@@ -38,18 +38,14 @@ func TestAbsentNodeInMixedCluster(t *testing.T) {
 	upgraded, other, previous := c.nodes[0], c.nodes[1], c.nodes[2]
 	c.upgrade(present, upgraded, other)
 
-	// A disconnect reaches an absent node only if that node and the caller's node have been upgraded.
-	s.checkAbsent(other, true, map[*formedNode][]removal{
-		upgraded: {disconnect, block, unsubscribe},
-		previous: {block, unsubscribe},
-	})
-	s.checkAbsent(previous, false, map[*formedNode][]removal{upgraded: {block, unsubscribe}})
+	s.checkAbsent(other, upgraded, previous)
+	s.checkAbsent(previous, upgraded)
 }
 
-// checkAbsent verifies that a node applies the removals that it has missed. If isHeld is true, it must do so
-// before it delivers a later publication.
-func (s *shop) checkAbsent(absent *formedNode, isHeld bool, byCaller map[*formedNode][]removal) {
+// checkAbsent verifies that a node applies the removals that it has missed before it delivers a later publication.
+func (s *shop) checkAbsent(absent *formedNode, callers ...*formedNode) {
 	s.t.Helper()
+	removals := []removal{disconnect, block, unsubscribe}
 	awaitState := func(state string) {
 		line := regexp.MustCompile(`(?m)^\W*` + absent.id + `\W+` + state)
 		testkit.Within(s.t, harness.DrainTime, absent.id+" is "+state, func() bool {
@@ -68,7 +64,7 @@ func (s *shop) checkAbsent(absent *formedNode, isHeld bool, byCaller map[*formed
 	}
 	userOf := func(caller *formedNode, r removal) string { return r.method + "-" + caller.id + "-" + absent.id }
 	spared, sessions := subscribe("spared"), map[string]subscribedSession{}
-	for caller, removals := range byCaller {
+	for _, caller := range callers {
 		for _, r := range removals {
 			sessions[userOf(caller, r)] = subscribe(userOf(caller, r))
 		}
@@ -76,7 +72,7 @@ func (s *shop) checkAbsent(absent *formedNode, isHeld bool, byCaller map[*formed
 
 	must(s.t, absent.command.Process.Signal(syscall.SIGSTOP))
 	awaitState("down")
-	for caller, removals := range byCaller {
+	for _, caller := range callers {
 		for _, r := range removals {
 			s.remove(caller, r, userOf(caller, r))
 		}
@@ -84,11 +80,9 @@ func (s *shop) checkAbsent(absent *formedNode, isHeld bool, byCaller map[*formed
 	s.publishSecret(s.node(0))
 	must(s.t, absent.command.Process.Signal(syscall.SIGCONT))
 
-	for caller, removals := range byCaller {
+	for _, caller := range callers {
 		for _, r := range removals {
-			if _, err := sessions[userOf(caller, r)].socket.Expect(r.want, func(message string) bool {
-				return isNotice(message) || !isHeld && strings.HasPrefix(message, `{"publication"`)
-			}); err != nil {
+			if _, err := sessions[userOf(caller, r)].socket.Expect(r.want, isNotice); err != nil {
 				s.t.Errorf("%s: %v", userOf(caller, r), err)
 			}
 		}

@@ -39,14 +39,17 @@ async function open(sdk, caFile, address, fail) {
   };
 }
 
+// After these moves, the SDK of 0.5.0 stores the board in version 2 of the update format. Later SDKs do that
+// only when the channel is full.
+const author = await open("0.5.0", firstCA, addresses[0], (problem) => problems.push(`author: ${problem}`));
+author.shape.doc.transact(() => {
+  for (let i = 0; i < 2000; i++) for (const key of ["x", "y"]) author.shape.set(key, i);
+});
+await author.save();
+author.close();
+
 const editors = await Promise.all(["release", "present"].map((sdk, i) =>
   open(sdk, firstCA, addresses[i], (problem) => typing && problems.push(`${new Date().toISOString()} ${sdk}: ${problem}`))));
-
-// After these moves, the SDK of 0.5.0 stores the board in version 2 of the update format.
-editors[0].shape.doc.transact(() => {
-  for (let i = 0; i < 2000; i++) for (const key of ["x", "y"]) editors[0].shape.set(key, i);
-});
-await editors[0].save();
 
 editors.forEach(async (editor, i) => {
   for (let n = 1; typing; n++) {
