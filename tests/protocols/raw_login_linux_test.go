@@ -230,7 +230,7 @@ func TestRawLoginBesidePreviousRelease(t *testing.T) {
 	old.call("block", `{"tenant":"demo","user":"ann","for_ms":600000}`)
 	onCurrent.want("1", "close 1008 forbidden")
 	onOld.say("open").want("open")
-	current.sendWhenKnown("bob", "2") // the previous release responds to a sealed stamp, because NATS is external
+	current.sendWhenKnown("bob", "2") // the stamp has a seal, because NATS is external
 	onOld.want("2")
 	current.call("disconnect", `{"tenant":"demo","user":"bob","code":4403,"reason":"Forbidden"}`)
 	onOld.want("close 4403 Forbidden")

@@ -27,7 +27,7 @@ type Status struct {
 	// IsClient is true if the process runs no NATS server, and uses that of a core node.
 	IsClient bool `json:"client,omitempty"`
 	// IsQuiet is true if the process has accepted no publication for several seconds. A core node confirms none
-	// until the others know that this has ended. Release 0.5.0 never sets it.
+	// until the others know that this has ended.
 	IsQuiet bool `json:"quiet,omitempty"`
 	// Links is the number of peers that the process is linked with, apart from clients.
 	Links int `json:"links,omitempty"`
@@ -74,9 +74,6 @@ type Heartbeat struct {
 	// Inherited is how long earlier processes had used that ID when this process started.
 	Origin    string        `json:"origin,omitempty"`
 	Inherited time.Duration `json:"inherited,omitempty"`
-	// Numbers is always true. Release 0.5.0 assumes that a peer without it cannot fetch missed messages, and
-	// then treats each broken connection as a loss on all channels.
-	Numbers bool `json:"numbers,omitempty"`
 	// Announcement is opaque to this package.
 	Announcement []byte `json:"announcement,omitempty"`
 }

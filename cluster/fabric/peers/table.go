@@ -257,7 +257,6 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 		RouteLosses: t.routeLosses,
 		TurnsAway:   t.around.TurnsAway,
 		IsBehind:    t.around.IsBehind,
-		Numbers:     true,
 	}
 	h.Origin, h.Inherited = t.around.Origin, t.around.Inherited
 	if h.IsClient {

@@ -201,7 +201,6 @@ func (r *Requests) ReplyLoop() {
 
 func (r *Requests) handleResponse(m *nats.Msg) {
 	token, delivery := strings.CutPrefix(strings.TrimPrefix(m.Subject, r.Inbox), deliveryMark)
-	token, _, _ = strings.Cut(token, "~") // release 0.5.0 responds with the seal of a stamp; see package catchup
 	id, err := strconv.ParseUint(token, 36, 64)
 	if err != nil {
 		r.Late.Add(1)

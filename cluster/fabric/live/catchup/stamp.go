@@ -86,7 +86,7 @@ func (s *Subjects) format(st stamp) string {
 }
 
 // A seal binds a stamp to the subject of its message. It is sealMark and a hash in hexadecimal digits, at the end of
-// the stamp. Release 0.5.0 takes it for the end of the inbox, so a node's inbox must ignore it (see bus.Requests).
+// the stamp.
 const (
 	sealMark  = "~s"
 	sealBytes = len(sealMark) + 8

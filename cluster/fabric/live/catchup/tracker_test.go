@@ -330,7 +330,7 @@ func TestStamps(t *testing.T) {
 		}
 		sealed := s.formatSealed(want, "hw.user.demo.ann")
 		if got, ok := s.parse(sealed); !ok || got != want || !strings.HasPrefix(sealed, reply) {
-			t.Errorf("%s: got %+v, want %+v and the format of release 0.5.0 before the seal", sealed, got, want)
+			t.Errorf("%s: got %+v, want %+v and the plain stamp before the seal", sealed, got, want)
 		}
 		for subject, isOther := range map[string]bool{
 			"hw.user.demo.ann":           false,
