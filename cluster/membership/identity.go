@@ -25,9 +25,9 @@ type Identity struct {
 	// Token is a digest of the cluster.join_token that the node used for its last
 	// registration. If the node is removed, it cannot rejoin with that token.
 	Token string `json:"token,omitempty"`
-	// CheckedSet is ring.OldestCommandSet of the release that has last run the node. Release 0.4.0
-	// and earlier remove the field when they start. See checkRunningReleases.
-	CheckedSet uint32 `json:"checked_set,omitempty"`
+	// CheckedVersion is ring.OldestMinorVersion of the release that has last run the node. Releases 0.5.0 and
+	// 0.6.0 write 4 and 5 when they start, and earlier ones remove the field. See checkRunningReleases.
+	CheckedVersion uint32 `json:"checked_set,omitempty"`
 }
 
 // Names of files and directories in data_dir.
@@ -137,10 +137,10 @@ func CheckIdentity(dir, node string) error {
 
 // markChecked records that the node has passed the release checks.
 func (id Identity) markChecked(dir string) (Identity, error) {
-	if id.CheckedSet == ring.OldestCommandSet {
+	if id.CheckedVersion == ring.OldestMinorVersion {
 		return id, nil
 	}
-	id.CheckedSet = ring.OldestCommandSet
+	id.CheckedVersion = ring.OldestMinorVersion
 	return id, id.Write(dir)
 }
 

@@ -30,7 +30,7 @@ func checkRunningReleases(ctx context.Context, cfg Config, web *http.Client, las
 		return nil // CheckStoredReleases has run before the pause
 	}
 	self := cfg.Record.GetId()
-	if id, err := loadIdentity(cfg.DataDir); err == nil && id.CheckedSet >= ring.OldestCommandSet {
+	if id, err := loadIdentity(cfg.DataDir); err == nil && id.CheckedVersion >= ring.OldestMinorVersion {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, releaseCheckTimeout)

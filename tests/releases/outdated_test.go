@@ -11,12 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/cluster/membership"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
 // steps is the advice in every refusal of an outdated release.
-const steps = "upgrade every node to 0.5.0 first, or stop all nodes"
+const steps = "upgrade every node to 0.6.0 first, or stop all nodes"
 
 // TestUpgradeTogether covers the releases that cannot share a cluster with the current version.
 // Upgrading a single node must be refused without harm, and stopping all nodes must work instead.
@@ -138,7 +139,7 @@ func TestOutdatedNodeCannotJoin(t *testing.T) {
 }
 
 // TestUnfinishedUpgrade tries to bring the current version into a cluster in which only the first
-// node runs the previous release.
+// node runs the previous release. It must be accepted as soon as the other node has been upgraded in place.
 func TestUnfinishedUpgrade(t *testing.T) {
 	t.Parallel()
 	_, previous := harness.Previous.Build(t)
@@ -162,10 +163,24 @@ func TestUnfinishedUpgrade(t *testing.T) {
 	for _, n := range c.Nodes {
 		install(n.ID, present)
 		_, stderr, code := harness.Run(t, nil, "node", "upgrade", n.ID, "--admin=http://"+n.Process.Admin)
-		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.4.0 or earlier") ||
+		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.5.0 or earlier") ||
 			!strings.Contains(stderr, steps) || !n.Ready() {
 			t.Errorf("upgrading %s in place: got exit code %d and %q, want a refusal that leaves it ready",
 				n.ID, code, stderr)
 		}
+	}
+	upgrade := func(n *harness.Node, binary string) {
+		install(n.ID, binary)
+		_, stderr, code := harness.Run(t, nil, "node", "upgrade", n.ID, "--admin=http://"+n.Process.Admin)
+		if code != 0 {
+			t.Fatalf("upgrading %s in place to %s: exit code %d: %s", n.ID, binary, code, stderr)
+		}
+	}
+	upgrade(c.Nodes[1], previous)
+	for _, n := range c.Nodes {
+		testkit.Eventually(t, n.ID+" has stored the new version of n2", func() bool {
+			return membership.CheckStoredReleases(n.Dir) == nil
+		})
+		upgrade(n, present)
 	}
 }

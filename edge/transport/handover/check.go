@@ -37,14 +37,16 @@ type reply struct {
 	Release     string `json:"release"`
 	Refusal     string `json:"refusal,omitempty"`
 	Unsupported bool   `json:"unsupported,omitempty"`
-	// Raw, Fetches and TLS12 are always true. Release 0.5.0 refuses a binary without Raw, and closes
-	// connections or loses messages unless the other two are set.
-	Raw     bool `json:"raw,omitempty"`
-	Fetches bool `json:"fetches,omitempty"`
-	TLS12   bool `json:"tls12,omitempty"`
+	// Raw is always true. Without it, a node of 0.5.0 would report that this binary is too old, instead of
+	// showing the refusal, which names the steps to take.
+	Raw bool `json:"raw,omitempty"`
 	// CommandSet is the highest Raft command set that the binary supports. Releases before 0.5.0 omit it.
 	CommandSet uint32 `json:"command_set,omitempty"`
 }
+
+// isOutdated reports whether the binary is older than the previous release. Releases 0.5.0 and 0.6.0 differ
+// only in their versions.
+func (r reply) isOutdated() bool { return r.CommandSet == 0 || strings.HasPrefix(r.Release, "v0.5.") }
 
 const (
 	// checkTimeout limits the run time of the new binary during a check.
@@ -87,7 +89,7 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 			p.Path, err, cmp.Or(said, "no output"))
 	case json.Unmarshal(stdout.kept, &answer) != nil || answer.Release == "":
 		return Checked{}, fmt.Errorf("%s did not respond like a hawser binary", p.Path)
-	case answer.CommandSet == 0:
+	case answer.isOutdated():
 		return Checked{}, outdatedError(p.Path)
 	case answer.CommandSet < r.CommandSet:
 		// The error is not ErrUnsupported, because the node could not be restarted with this binary either.
@@ -105,8 +107,8 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 
 // outdatedError is not ErrUnsupported, because the cluster would also refuse the node after a restart.
 func outdatedError(path string) error {
-	return fmt.Errorf("%s is hawser 0.4.0 or earlier, but this release can roll back only to 0.5.0; "+
-		"roll every node back to 0.5.0 first", path)
+	return fmt.Errorf("%s is hawser 0.5.0 or earlier, but this release can roll back only to 0.6.0; "+
+		"roll every node back to 0.6.0 first", path)
 }
 
 // Answer is the new binary's side of Check. It reads the request from in, and writes the result of
@@ -116,13 +118,7 @@ func Answer(in io.Reader, out io.Writer, release string, commandSet uint32, chec
 	if err := json.NewDecoder(in).Decode(&r); err != nil {
 		return fmt.Errorf("--%s is used only by a running node: %w", CheckFlag, err)
 	}
-	answer := reply{
-		Release:    release,
-		CommandSet: commandSet,
-		Raw:        true,
-		Fetches:    true,
-		TLS12:      true,
-	}
+	answer := reply{Release: release, CommandSet: commandSet, Raw: true}
 	if err := check(r); err != nil {
 		answer.Unsupported = errors.Is(err, ErrUnsupported)
 		answer.Refusal = strings.TrimPrefix(err.Error(), ErrUnsupported.Error()+": ")
