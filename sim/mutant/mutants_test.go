@@ -650,6 +650,15 @@ var mutants = []mutant{
 		tries:  on(testsTier, "cluster/fabric/live/integration"),
 	},
 	{
+		name:   "live-waiting",
+		breaks: "a move hides the messages that a lane is still waiting for",
+		file:   "cluster/fabric/live/losses.go",
+		old:    "isRecent(l.lackedAt)",
+		new:    "false",
+		wants:  "TestMayLackWhileALaneIsWaiting",
+		tries:  on(testsTier, "cluster/fabric/live"),
+	},
+	{
 		name:   "live-reconnect",
 		breaks: "a node that has changed its core node asks for nothing",
 		file:   "cluster/fabric/live/catchup/tracker.go",
@@ -872,6 +881,15 @@ var mutants = []mutant{
 		old:    "a.retry = readBackoff.Next(a.retry)",
 		new:    "a.retry = readBackoff.First",
 		wants:  "TestFailedAuditsAndRepairsBackOff",
+		tries:  on(testsTier, "cluster/fabric/ordered"),
+	},
+	{
+		name:   "audit-leave",
+		breaks: "a node panics after a client has left its channels",
+		file:   "cluster/fabric/ordered/audit.go",
+		old:    "a.channels[c.place], moved.place = moved, c.place",
+		new:    "a.channels[c.place] = moved",
+		wants:  "TestLeavingChannelsKeepsTheOthersAudited",
 		tries:  on(testsTier, "cluster/fabric/ordered"),
 	},
 	{
@@ -1289,6 +1307,15 @@ var mutants = []mutant{
 		tries:  on(testsTier, "cluster/fabric/embedded"),
 	},
 	{
+		name:   "power-boot",
+		breaks: "a reboot that keeps the store in place counts as a killed process",
+		file:   "cluster/fabric/embedded/marker_linux.go",
+		old:    "bytes.TrimSpace(boot)",
+		new:    "boot[:0]",
+		wants:  "TestNewBootIDIsAPowerLoss",
+		tries:  on(testsTier, "cluster/fabric/embedded"),
+	},
+	{
 		name:   "power-clean",
 		breaks: "a clean reboot counts as a power loss",
 		file:   "cluster/fabric/embedded/durability.go",
@@ -1421,6 +1448,15 @@ var mutants = []mutant{
 		old:    "if e.clustered {",
 		new:    "if false {",
 		wants:  "TestWritesAreSynced",
+		tries:  on(testsTier, "cluster/fabric/embedded"),
+	},
+	{
+		name:   "power-full-channel",
+		breaks: "the frequent sync omits a stream whose channels are full",
+		file:   "cluster/fabric/embedded/durability.go",
+		old:    "{state.LastSeq, state.Msgs}",
+		new:    "{0, state.Msgs}",
+		wants:  "TestFullChannelIsSynced",
 		tries:  on(testsTier, "cluster/fabric/embedded"),
 	},
 	{
