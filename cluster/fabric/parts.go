@@ -264,7 +264,7 @@ func (f *Fabric) ownReplicas(live string) map[string]history.Replica {
 	return asHistoryReplicas(core.ServerOf(f.role).Replicas(live))
 }
 
-func asHistoryReplicas(replicas map[string]embedded.Replica) map[string]history.Replica {
+func asHistoryReplicas(replicas map[string]embedded.JudgedReplica) map[string]history.Replica {
 	all := map[string]history.Replica{}
 	for name, r := range replicas {
 		all[name] = r

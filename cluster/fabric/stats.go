@@ -3,6 +3,8 @@ package fabric
 import (
 	"time"
 
+	"hawser/cluster/fabric/core"
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 )
 
@@ -171,8 +173,9 @@ type Stats struct {
 	Purges                 uint64 // purges of a channel's history that this node has completed
 	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.HistoryChannels was reached
 
-	HistoryIndex  history.IndexStats `metric:"*"`
-	HistoryTables history.TableStats `metric:"*"`
+	HistoryIndex  history.IndexStats  `metric:"*"`
+	HistoryTables history.TableStats  `metric:"*"`
+	Replicas      embedded.TrustStats `metric:"*"`
 
 	// Size of the files of this node's streams and their Raft logs, including removed messages that have not been
 	// compacted, in bytes. It is 0 if NATS is external.
@@ -234,6 +237,7 @@ func (f *Fabric) Stats() Stats {
 		DiskRefusals:      disks.DiskRefusals,
 	}
 	s.ClientNodes, s.CoreMoves, s.CoreFailovers = f.role.Stats()
+	s.Replicas = core.ServerOf(f.role).TrustStats()
 	if f.failover != nil {
 		s.ServerFailovers = f.failover.Moves.Load()
 	}

@@ -24,6 +24,9 @@ func (f *Fabric) CheckClasses(ctx context.Context, next history.Classes) error {
 // DiskProblems describes for operators which streams use too much of this node's disk. See storage.Disks.Problems.
 func (f *Fabric) DiskProblems(isLow bool) []string { return f.disks.Problems(isLow, f.Streams()) }
 
+// ReplicaProblems describes for operators which of this node's stream replicas are not trusted.
+func (f *Fabric) ReplicaProblems() []error { return core.ServerOf(f.role).ReplicaProblems() }
+
 // checkDisk implements writes.Config.CheckDisk.
 func (f *Fabric) checkDisk(stream, tenant string) *status.Error {
 	if !f.disks.IsPaused(stream) {

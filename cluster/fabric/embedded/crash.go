@@ -15,7 +15,7 @@ import (
 
 const (
 	// headStart is how long the other servers wait before they also request an election, in case the chosen server
-	// cannot start one or runs release 0.5.0.
+	// cannot start one.
 	headStart = 100 * time.Millisecond
 	// crashPeriod is how long a crash is handled specially. Elections that take longer need the random waits.
 	crashPeriod = time.Second

@@ -12,6 +12,7 @@ import (
 	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // nats-server 2.15.2 handles a failed disk write in one of two ways. It may disable
@@ -83,6 +84,9 @@ type disk struct {
 	starting  atomic.Bool // true while restartJetStream runs
 	requested atomic.Bool // true from a call of Reclaim until JetStream runs
 
+	repairs   repairs
+	startedAt atomic.Int64 // when JetStream last started, in Unix nanoseconds
+
 	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
 
 	// config is the JetStream configuration at startup. It is set before the server counts as
@@ -110,7 +114,7 @@ type StreamReader interface {
 }
 
 // diskLoop stops JetStream while the disk is full, and restarts JetStream when space is
-// available again. It runs until ctx is canceled.
+// available again. It also restarts JetStream for the repair of a replica. It runs until ctx is canceled.
 func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
 	e.disk.stuck = e.log.New(conditions.Kind{
 		Began: "embedded NATS server cannot restart JetStream",
@@ -148,7 +152,8 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	full := space.Full(d.full.Load())
 	if e.server.JetStreamEnabled() {
 		mayKeepRunning := !full || d.isReclaiming(now, space)
-		if !d.sawENOSPC.Load() && mayKeepRunning {
+		isHealthy := !d.sawENOSPC.Load() && mayKeepRunning
+		if isHealthy && !d.repairs.begin(now) {
 			wasRequested := d.requested.Swap(false)
 			if wasRequested && full {
 				d.reclaimedAt = now // more data is being deleted
@@ -157,8 +162,10 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 			d.full.Store(full)
 			return false
 		}
-		d.full.Store(true)
-		d.halted.Store(true)
+		if !isHealthy {
+			d.full.Store(true)
+			d.halted.Store(true)
+		}
 		_ = e.server.ShutdownJetStream() // never fails
 	}
 	mustHalt := full
@@ -172,6 +179,7 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	isStopping := e.server.JetStreamConfig() != nil
 	if !isStopping {
 		e.discardSuspectIndexes()
+		e.removeForRepairs()
 	}
 	if closed := d.stoppedAt.IsZero(); closed || isStopping {
 		d.stoppedAt = time.Now() // ShutdownJetStream takes two seconds on the leader
@@ -235,6 +243,7 @@ func (e *Server) restartJetStream() bool {
 	d.removed.Store(false)
 	config := *d.config
 	config.StoreDir = e.store.dir
+	d.startedAt.Store(time.Now().UnixNano())
 	err := e.server.EnableJetStream(&config)
 	d.stuck.Report(err)
 	if err != nil {
@@ -243,6 +252,8 @@ func (e *Server) restartJetStream() bool {
 		return false
 	}
 	d.stoppedAt, d.backoff = time.Time{}, 0
+	d.repairs.isRunning.Store(false)
+	wakeup.Send(e.witness.kick)
 	return true
 }
 
@@ -254,10 +265,19 @@ var ErrDiskFull = status.Unavailable("the disk is full; channels with history ar
 func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
 
 // diskLog wraps a serverLog to detect why the server disables JetStream. The cause is
-// either a full disk or the server's removal from the cluster.
+// either a full disk or the server's removal from the cluster. It also reports the replicas that have been copied.
 type diskLog struct {
 	*serverLog
-	disk *disk
+	disk    *disk
+	witness *witness
+}
+
+// Noticef implements server.Logger.
+func (l diskLog) Noticef(format string, v ...any) {
+	if name := copiedStream(format, v); name != "" {
+		l.witness.recordCopy(name)
+	}
+	l.serverLog.Noticef(format, v...)
 }
 
 // Errorf implements server.Logger.

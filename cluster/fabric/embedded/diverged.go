@@ -4,72 +4,122 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/streams"
 )
 
-// Each replica loses a different number of messages with its power, and the longest log does not always win the
-// election. nats-server never takes back a committed message, so such a follower would keep its old messages under
-// the sequence numbers that the leader reuses, and would serve them to readers.
+// Replicas that have lost writes can elect a leader that lacks confirmed messages. nats-server never takes back a
+// committed message, so a follower that has them would keep them under the sequence numbers that the leader reuses.
 
-// discardIfDiverged makes the server copy a stream from its leader again if the local replica has a
-// message that the leader lacked when it was elected.
-func (r *reviewer) discardIfDiverged(ctx context.Context, info *jetstream.StreamInfo, elected time.Time) error {
-	name := info.Config.Name
-	stream, group := findStream(r.server.GlobalAccount(), name), raftGroups(r.server)[info.Cluster.RaftGroup]
-	if stream == nil || stream.Store() == nil || group == nil {
-		return errCatchingUp
+var errDiverged = errors.New("the replica has messages that its stream has lost")
+
+// A divergence is the result of looking for one of the replica's messages on the leader.
+type divergence int
+
+const (
+	notDiverged divergence = iota
+	// The leader has another message with the same number, or has not reached the number.
+	diverged
+	// The leader has removed its message with that number, and the replica has not. Either may have lost messages.
+	unexplained
+)
+
+// compareNewest returns nil if the leader has the replica's newest messages from before its election. Otherwise, it
+// condemns the replica, and ends the epoch unless that has happened for this loss. lastBefore is the replica's last
+// sequence number before info was requested.
+func (r *review) compareNewest(ctx context.Context, info *jetstream.StreamInfo, lastBefore uint64) error {
+	v, record := r.verdict, streams.LossRecordOf(info.Config)
+	term := streams.LeadershipOf(info).ElectedAt()
+	v.mu.Lock()
+	isDone, wantedAt := v.isCompared && v.comparedAt >= term || v.damage == errDiverged, v.wantedAt
+	v.mu.Unlock()
+	if isDone {
+		return nil
+	}
+	for _, electedAt := range slices.Compact([]int64{record.ElectedAt, term}) {
+		if electedAt == 0 || r.isLeader(info) {
+			continue
+		}
+		found, err := r.findDivergence(ctx, info, time.Unix(0, electedAt), lastBefore)
+		if err != nil {
+			return v.noteError(err)
+		}
+		if found == notDiverged {
+			continue
+		}
+		isLeaderTrusted := func(w streams.Witness) bool { return w.IsLeader && w.IsTrusted() }
+		if !slices.ContainsFunc(r.askPeers(ctx, info, nil), isLeaderTrusted) {
+			return errNoEvidence
+		}
+		if found == diverged && electedAt != record.ElectedAt {
+			ending, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
+			_, err := streams.EndEpoch(ending, r.witness.api, r.cfg.Prefix, info.Config, &streams.LossRecord{ElectedAt: term, IDs: record.IDs})
+			if cancel(); err != nil {
+				return err
+			}
+			r.log.Warn("a stream has elected a leader that lacks confirmed messages; clients are told of a gap", "stream", info.Config.Name)
+		}
+		v.condemn(errDiverged)
+		return errDiverged
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.isCompared, v.comparedAt = v.wantedAt == wantedAt, max(term, record.ElectedAt, wantedAt)
+	return nil
+}
+
+// findDivergence compares the replica's last message from before an election with the leader's.
+func (r *review) findDivergence(ctx context.Context, info *jetstream.StreamInfo, elected time.Time, lastBefore uint64) (divergence, error) {
+	replica := r.verdict.replica
+	group := replica.group()
+	if group == nil {
+		return notDiverged, errCatchingUp
 	}
 	_, committed, _ := group.Progress()
-	err := r.awaitReplica(ctx, func() bool { // the Raft log may have messages that the stream's files lack
+	err := awaitReplica(ctx, reviewRequestTimeout, func() bool { // the Raft log may have messages that the stream's files lack
 		_, _, applied := group.Progress()
 		return applied >= committed
 	})
 	if err != nil {
-		return err
+		return notDiverged, err
 	}
-	if hasDiverged, err := r.hasDiverged(ctx, info, stream.Store(), elected); err != nil || !hasDiverged {
-		return err
+	seq, storedAt, err := lastMessageBefore(replica.store, elected)
+	if err != nil {
+		return notDiverged, replica.explain(err)
 	}
-	r.log.Warn("this server's replica has messages that the stream lost in a power loss; copying the stream again",
-		"stream", name)
-	if !discardReplica(stream, group) {
-		return errors.New("NATS refuses to reset this server's replica; see the preceding log messages")
+	if seq == 0 || seq < info.State.FirstSeq {
+		return notDiverged, nil
 	}
-	return errCatchingUp
-}
-
-// hasDiverged compares the replica's last message from before the election with the leader's.
-func (r *reviewer) hasDiverged(
-	ctx context.Context,
-	info *jetstream.StreamInfo,
-	store server.StreamStore,
-	elected time.Time,
-) (bool, error) {
-	seq, storedAt, err := lastMessageBefore(store, elected)
-	if err != nil || seq == 0 || seq < info.State.FirstSeq {
-		return false, err
-	}
+	asking, cancel := context.WithTimeout(ctx, reviewRequestTimeout)
+	defer cancel()
 	var response server.JSApiMsgGetResponse // unlike a direct get, this request is served only by the leader
 	subject := fmt.Sprintf(server.JSApiMsgGetT, info.Config.Name)
-	err = callJetStream(ctx, r.witness.connection, subject, server.JSApiMsgGetRequest{Seq: seq}, &response)
-	if !server.IsNatsErr(err, server.JSNoMessageFoundErr) {
-		return err == nil && response.Message.Time.UnixNano() != storedAt, err
-	}
-	if seq > info.State.LastSeq {
-		return true, nil
+	err = callJetStream(asking, r.witness.connection, subject, server.JSApiMsgGetRequest{Seq: seq}, &response)
+	switch {
+	case err == nil && response.Message.Time.UnixNano() == storedAt:
+		return notDiverged, nil
+	case err == nil:
+		return diverged, nil
+	case !server.IsNatsErr(err, server.JSNoMessageFoundErr):
+		return notDiverged, err
+	case seq > lastBefore: // info is older than the message
+		return notDiverged, errCatchingUp
+	case seq > info.State.LastSeq:
+		return diverged, nil
 	}
 	// If a limit has removed the leader's message, an intact replica removes its own when it has caught up.
-	if r.lastSeq(info.Config.Name) < info.State.LastSeq {
-		return false, errCatchingUp
+	if awaitReplica(ctx, reviewRequestTimeout, func() bool { return !replica.has(seq) }) == nil {
+		return r.findDivergence(ctx, info, elected, lastBefore)
 	}
-	isRemoved := func() bool { _, err := store.LoadMsg(seq, nil); return err != nil }
-	if r.awaitReplica(ctx, isRemoved) == nil || ctx.Err() != nil {
-		return false, errCatchingUp
+	if ctx.Err() != nil || !replica.IsServing() || replica.state().LastSeq < info.State.LastSeq {
+		return notDiverged, errCatchingUp
 	}
-	return true, nil
+	return unexplained, nil
 }
 
 // lastMessageBefore returns the sequence number and the time of a message, or zeros if there is none.

@@ -12,8 +12,10 @@
 //     they are running.
 //   - The store is the directory that holds the JetStream data. It belongs to one process
 //     and one mode, either standalone or clustered.
-//   - The marker is a file in the store that reveals a power loss. The witness reports the loss to
-//     the nodes until a review has made each replica trustworthy again.
+//   - The marker is a file in the store that reveals a power loss. The counts file reveals a restored
+//     copy, and has the last count of each replica's messages.
+//   - A verdict states whether a replica is a complete past state of its stream. A review gathers the
+//     evidence for it, and the witness reports it. See "Trust" in ../history/DESIGN.md.
 //
 // # Cluster membership
 //
@@ -32,10 +34,11 @@
 //
 // Watch starts these goroutines and adds them to the caller's WaitGroup:
 //
-//   - diskLoop stops JetStream while the disk is full.
+//   - diskLoop stops JetStream while the disk is full, and restarts it to repair a replica.
 //   - syncLoop writes the changed files of the store to the disk.
 //   - cacheLoop limits the memory of the blocks that the server has loaded.
-//   - reviewLoop checks the streams after a power loss. It runs announceLoop and waits for it.
+//   - witnessLoop runs a replicaLoop for each replica, which reviews the replica and serves its reads.
+//     It also runs announceLoop and forgetLoop, which deal with a power loss, and waits for all of them.
 //   - companionLoop lets a sole server elect itself leader. It runs only in
 //     clustered mode.
 //

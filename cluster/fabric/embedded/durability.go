@@ -34,8 +34,8 @@ func (e *Server) openDurability() {
 	d := &e.durability
 	d.marker, d.syncer = readMarker(e.store), newSyncer(e.store.dir)
 	if d.marker.isNew {
-		e.log.Warn("the NATS store may lack its latest writes, because the machine lost power or the store was "+
-			"copied while in use; checking the streams", "dir", e.store.dir)
+		e.log.Warn("the NATS store may lack its latest writes, because the machine lost power or the store is "+
+			"a copy; checking the streams", "dir", e.store.dir)
 		// An index that was saved for an empty file also matches a file whose end is zeroed, and hides its records.
 		e.discardIndexes(blockDirs + "/" + indexName)
 	}

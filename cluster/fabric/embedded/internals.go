@@ -27,11 +27,11 @@ var privateFields = map[string]map[string]string{
 	"Account":       {"mu": "sync.RWMutex", "js": "*server.jsAccount", "sl": "*server.Sublist"},
 	"SublistResult": {"psubs": "[]*server.subscription", "qsubs": "[][]*server.subscription"},
 	"jsAccount":     {"mu": "sync.RWMutex", "streams": "map[string]*server.stream"},
-	"fileStore":     {"mu": "sync.RWMutex", "syncTmr": "*time.Timer", "syncMu": "sync.Mutex", "blks": "[]*server.msgBlock"},
+	"fileStore":     {"mu": "sync.RWMutex", "syncTmr": "*time.Timer", "syncMu": "sync.Mutex", "blks": "[]*server.msgBlock", "ld": "*server.LostStreamData"},
 	"msgBlock":      {"mu": "sync.RWMutex", "last": "server.msgId", "rbytes": "uint64", "llts": "int64", "lsts": "int64", "ctmr": "*time.Timer"},
 	"msgId":         {"seq": "uint64"},
-	"stream":        {"mu": "sync.RWMutex", "directSub": "*server.subscription", "cfgMu": "sync.RWMutex", "cfg": "server.StreamConfig"},
-	"StoreMsg":      {"subj": "string", "msg": "[]uint8", "seq": "uint64", "ts": "int64"},
+	"stream":        {"mu": "sync.RWMutex", "node": "server.RaftNode", "cfgMu": "sync.RWMutex", "cfg": "server.StreamConfig"},
+	"StoreMsg":      {"subj": "string", "hdr": "[]uint8", "msg": "[]uint8", "seq": "uint64", "ts": "int64"},
 }
 
 // checkedRelease is the release series of nats-server whose peers.idx format setFirstMember writes.

@@ -47,10 +47,8 @@ func (e *Server) cacheLoop(ctx context.Context) {
 // size of the loaded blocks before that.
 func trimBlocks(s *server.Server, limit uint64) (bytes uint64) {
 	var loaded []loadedBlock
-	for _, stream := range listStreams(s.GlobalAccount()) {
-		if r := (Replica{stream, stream.Store()}); r.store != nil && r.hasKnownTypes() {
-			loaded = r.appendLoaded(loaded)
-		}
+	for _, r := range listReplicas(s) {
+		loaded = r.appendLoaded(loaded)
 	}
 	slices.SortFunc(loaded, func(a, b loadedBlock) int { return cmp.Compare(b.readAt, a.readAt) })
 	for _, b := range loaded {

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// This file recognizes the events that nats-server reports only in its log. See INTERNALS.md.
+// This file recognizes the events that nats-server reports only in its log or in the text of an error. See INTERNALS.md.
 
 // removedLine is the message that nats-server 2.15.2 logs when it has been removed from the
 // cluster and is about to disable JetStream (see processRemovePeer).
@@ -39,4 +39,25 @@ func isClosedListener(values []any) bool {
 // route (see markConnAsClosed).
 func isClosedRoute(format string, values []any) bool {
 	return strings.Contains(format, "%s connection closed") && len(values) > 0 && values[0] == "Router"
+}
+
+// copiedStream returns the name of the stream that a notice reports as copied from its leader, or "". The server logs
+// the notice before it counts the Raft snapshot as applied (see processCatchupSnapshot).
+func copiedStream(format string, values []any) (name string) {
+	if strings.HasPrefix(format, "Catchup for stream '%s > %s' complete") && len(values) > 1 {
+		name, _ = values[1].(string)
+	}
+	return name
+}
+
+// isAbsent reports whether an error of a store means that a limit has removed the message, or that it is yet to come.
+func isAbsent(err error) bool {
+	return errors.Is(err, server.ErrStoreMsgNotFound) || errors.Is(err, server.ErrStoreEOF) ||
+		err != nil && err.Error() == "deleted message"
+}
+
+// isCorrupt reports whether an error of a store means that a record is invalid (see errBadMsg and cacheLookupEx).
+func isCorrupt(err error) bool {
+	text := err.Error()
+	return strings.Contains(text, "malformed or corrupt message") || strings.Contains(text, "sequence numbers for cache load")
 }

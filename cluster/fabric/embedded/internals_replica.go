@@ -1,37 +1,42 @@
 package embedded
 
 import (
-	"errors"
+	"maps"
+	"math"
 	"reflect"
 	"sort"
 	"sync"
 	"sync/atomic"
+	"time"
+	"unsafe"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/cluster/fabric/streams"
 )
 
 // This file reads the store of a stream inside the process. See INTERNALS.md.
 
 // A Replica is a server's copy of a stream. Two values are equal while the server uses the same store.
 type Replica struct {
-	stream storeOwner
-	store  server.StreamStore
+	account *server.Account
+	name    string
+	stream  storeOwner
+	store   server.StreamStore
 }
 
-// Replicas is like ReplicasOf for this server. It accepts a nil receiver.
-func (e *Server) Replicas(live string) map[string]Replica {
-	if e == nil || e.store == nil || !e.running.Load() {
-		return nil
-	}
-	return ReplicasOf(e.server, live)
-}
-
-// ReplicasOf returns a server's replicas of the history streams that republish on the given subject, by name. It omits
-// those whose types it does not know.
+// ReplicasOf returns a server's replicas of the history streams that republish on the given subject, by name.
 func ReplicasOf(s *server.Server, live string) map[string]Replica {
-	all := map[string]Replica{}
-	for name, stream := range listStreams(s.GlobalAccount()) {
-		if r := (Replica{stream, stream.Store()}); r.store != nil && r.hasKnownTypes() && r.isHistory(live) {
+	all := listReplicas(s)
+	maps.DeleteFunc(all, func(_ string, r Replica) bool { return !r.isHistory(live) })
+	return all
+}
+
+// listReplicas omits the replicas whose types it does not know.
+func listReplicas(s *server.Server) map[string]Replica {
+	all, account := map[string]Replica{}, s.GlobalAccount()
+	for name, stream := range listStreams(account) {
+		if r := (Replica{account, name, stream, stream.Store()}); r.store != nil && r.hasKnownTypes() {
 			all[name] = r
 		}
 	}
@@ -78,47 +83,99 @@ func (r Replica) hasKnownTypes() bool {
 	return isKnown
 }
 
+// config returns the stream's configuration, whose maps and pointers must not be modified.
+func (r Replica) config() server.StreamConfig {
+	defer readLock(r.stream, "cfgMu")()
+	return *fieldOf[server.StreamConfig](r.stream, "cfg")
+}
+
 // isHistory requires that nobody can delete messages, because a reader of the new messages would not notice.
 func (r Replica) isHistory(live string) bool {
-	defer readLock(r.stream, "cfgMu")()
-	cfg := fieldOf[server.StreamConfig](r.stream, "cfg")
+	cfg := r.config()
 	return cfg.RePublish != nil && cfg.RePublish.Destination == live && cfg.DenyDelete && cfg.DenyPurge
 }
 
-// IsServing reports whether the server lets the replica answer direct gets. It does not while the replica is
-// catching up after its start, or after it has stopped.
-func (r Replica) IsServing() bool {
+// group returns the replica's Raft group, or nil if the stream has one replica.
+func (r Replica) group() server.RaftNode {
 	defer readLock(r.stream, "mu")()
-	return !fieldValue(r.stream, "directSub").IsNil()
+	return *fieldOf[server.RaftNode](r.stream, "node")
+}
+
+// isOpen reports whether the server still uses the replica. It removes a stream from its account before it stops the store.
+func (r Replica) isOpen() bool { return findStream(r.account, r.name) == r.stream }
+
+// IsServing reports whether the replica is open, and its Raft log has every entry that it has yet to apply. If the log
+// starts later, the server is copying the leader's messages, and has already removed those that the leader lacks.
+func (r Replica) IsServing() bool {
+	if group := r.group(); group != nil {
+		index, _, applied := group.Progress()
+		if entries, _ := group.Size(); applied+entries < index {
+			return false
+		}
+	}
+	return r.isOpen()
+}
+
+func (r Replica) state() (state server.StreamState) {
+	r.store.FastState(&state)
+	return state
 }
 
 // Bounds implements ends.Store.
 func (r Replica) Bounds() (first, last uint64, lastNanos int64) {
-	var state server.StreamState
-	r.store.FastState(&state)
+	state := r.state()
 	return state.FirstSeq, state.LastSeq, state.LastTime.UnixNano()
 }
 
-// Scan implements ends.Store.
-func (r Replica) Scan(from uint64, visit func(subject string, seq uint64, nanos int64, bytes int) bool) error {
-	m := new(server.StoreMsg)
-	subject, data := fieldOf[string](m, "subj"), fieldOf[[]byte](m, "msg")
-	seq, nanos := fieldOf[uint64](m, "seq"), fieldOf[int64](m, "ts")
-	for {
-		// Only LoadNextMsg skips removed messages, but it makes writes wait while it loads a block.
-		_, err := r.store.LoadMsg(from, m)
-		if err != nil {
-			_, _, err = r.store.LoadNextMsg(">", true, from, m)
-		}
-		if errors.Is(err, server.ErrStoreEOF) {
-			return nil
-		}
-		if err != nil || !visit(*subject, *seq, *nanos, len(*data)) {
-			return err
-		}
-		from = *seq + 1
+// DroppedUntil implements ends.Store.
+func (r Replica) DroppedUntil() (nanos int64) {
+	switch cfg := r.config(); {
+	case !streams.HasRoom(r.state().Bytes, cfg.MaxBytes):
+		return math.MaxInt64
+	case cfg.MaxAge > 0:
+		return time.Now().Add(-cfg.MaxAge).UnixNano()
+	}
+	return 0
+}
+
+// reportedLosses returns the number of messages that the server has found missing from its files. isTruncated is true if
+// it has only cut off files without an index, and therefore cannot name the messages.
+func (r Replica) reportedLosses() (messages int, isTruncated bool) {
+	if r.store.Type() != server.FileStorage {
+		return 0, false
+	}
+	defer readLock(r.store, "mu")()
+	if lost := *fieldOf[*server.LostStreamData](r.store, "ld"); lost != nil {
+		return len(lost.Msgs), len(lost.Msgs) == 0
+	}
+	return 0, false
+}
+
+// fieldsOf returns the fields of a message that may be loaded repeatedly.
+func fieldsOf(m *server.StoreMsg) (subject *string, data *[]byte, seq *uint64, nanos *int64) {
+	return fieldOf[string](m, "subj"), fieldOf[[]byte](m, "msg"), fieldOf[uint64](m, "seq"), fieldOf[int64](m, "ts")
+}
+
+// storedMessageOf does not copy the message's bytes.
+func storedMessageOf(m *server.StoreMsg) streams.StoredMessage {
+	at, start := storeMsgOffsets(), unsafe.Pointer(m)
+	return streams.StoredMessage{
+		Seq:     *(*uint64)(unsafe.Add(start, at["seq"])),
+		Nanos:   *(*int64)(unsafe.Add(start, at["ts"])),
+		Subject: *(*string)(unsafe.Add(start, at["subj"])),
+		Header:  *(*[]byte)(unsafe.Add(start, at["hdr"])),
+		Data:    *(*[]byte)(unsafe.Add(start, at["msg"])),
 	}
 }
+
+// storeMsgOffsets spares each message of a read the search for its fields, whose types hasKnownTypes has checked.
+var storeMsgOffsets = sync.OnceValue(func() map[string]uintptr {
+	offsets := map[string]uintptr{}
+	for field := range reflect.TypeFor[server.StoreMsg]().Fields() {
+		offsets[field.Name] = field.Offset
+	}
+	return offsets
+})
 
 // Release lets the server drop its caches of the blocks that end at or after the first sequence number, and before the
 // second. It would otherwise keep a list of each block's subjects for two minutes, so that reading a whole

@@ -39,9 +39,9 @@ func TestReplicaIsScanned(t *testing.T) {
 		for _, subject := range []string{"S.a", "S.b", "S.b"} {
 			must(js.Publish(testkit.Context(t), subject, []byte("data")))
 		}
-		all := e.Replicas(testLive)
+		all := ReplicasOf(e.server, testLive)
 		r, found := all["S"]
-		if !found || len(all) != 1 || !r.IsServing() || r != e.Replicas(testLive)["S"] {
+		if !found || len(all) != 1 || !r.IsServing() || r != ReplicasOf(e.server, testLive)["S"] {
 			t.Fatalf("%v: got the replicas %v, want only S, serving", storage, all)
 		}
 		var got []string
@@ -79,7 +79,7 @@ func startCold(t *testing.T, messages int) (*Server, jetstream.JetStream) {
 func TestLoadedBlocksAreLimited(t *testing.T) {
 	const messages, limit = 56, 8 * mib
 	e, js := startCold(t, messages)
-	stream, r := must(js.Stream(testkit.Context(t), "S")), e.Replicas(testLive)["S"]
+	stream, r := must(js.Stream(testkit.Context(t), "S")), ReplicasOf(e.server, testLive)["S"]
 	forInnerBlocks := func(visit func(block any)) {
 		defer readLock(r.store, "mu")()
 		for blocks, i := fieldValue(r.store, "blks"), 1; i < blocks.Len()-1; i++ {
@@ -114,7 +114,7 @@ func TestLoadedBlocksAreLimited(t *testing.T) {
 func TestScannedBlocksAreReleased(t *testing.T) {
 	const messages = 40
 	e, js := startCold(t, messages)
-	r := e.Replicas(testLive)["S"]
+	r := ReplicasOf(e.server, testLive)["S"]
 	listed := func() (blocks int) {
 		defer readLock(r.store, "mu")()
 		for _, block := range fieldValue(r.store, "blks").Seq2() {

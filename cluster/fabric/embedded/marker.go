@@ -17,12 +17,13 @@ import (
 // streams have yet to account for, or is empty.
 const markerFile = "hawser.unsynced"
 
-// A marker maintains markerFile. It is safe for concurrent use.
+// A marker maintains markerFile and countsFile. It is safe for concurrent use.
 type marker struct {
 	// Immutable after readMarker.
-	path  string
-	cache string // see cacheID
-	isNew bool   // this process has detected the loss
+	path   string
+	cache  string // see cacheID
+	isNew  bool   // this process has detected the loss
+	counts *savedCounts
 
 	mu      sync.Mutex
 	loss    string // guarded by mu
@@ -30,17 +31,18 @@ type marker struct {
 }
 
 // readMarker finds out whether a locked store may have lost writes. A process that was killed has left its
-// writes in the kernel's cache, so they are lost only if that cache is gone. An unreadable marker counts as a loss.
+// writes in the kernel's cache, so they are lost only if that cache is gone. A copy lacks the writes that followed it.
+// An unreadable marker counts as a loss.
 func readMarker(s *store) *marker {
-	m := &marker{path: filepath.Join(s.dir, markerFile), cache: cacheID(s.lock)}
-	text, err := os.ReadFile(m.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return m
+	m := &marker{path: filepath.Join(s.dir, markerFile), cache: cacheID(s.lock), counts: readCounts(s)}
+	m.isNew = m.counts.isCopy
+	if text, err := os.ReadFile(m.path); !errors.Is(err, fs.ErrNotExist) {
+		cache, loss, _ := strings.Cut(string(text), "\n")
+		m.loss, m.written = strings.TrimSpace(loss), cache+"\n"+loss
+		m.isNew = m.isNew || m.cache == "" || cache != m.cache
 	}
-	cache, loss, _ := strings.Cut(string(text), "\n")
-	m.loss, m.written = strings.TrimSpace(loss), cache+"\n"+loss
-	if m.cache == "" || cache != m.cache {
-		m.loss, m.isNew = rand.Text(), true
+	if m.isNew {
+		m.loss = rand.Text()
 	}
 	return m
 }
@@ -59,8 +61,16 @@ func (m *marker) forgetLoss() {
 	m.loss = ""
 }
 
-// save brings the file up to date. isSynced states that all writes are on the disk, and will remain so.
-func (m *marker) save(isSynced bool) (err error) {
+// save brings both files up to date. isSynced states that all writes are on the disk, and will remain so.
+// It must not be called concurrently.
+func (m *marker) save(isSynced bool) error {
+	if err := m.saveLoss(isSynced); err != nil {
+		return err // new counts would hide that the store is a copy
+	}
+	return m.counts.save()
+}
+
+func (m *marker) saveLoss(isSynced bool) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	text := m.cache + "\n" + m.loss + "\n"

@@ -17,3 +17,10 @@ func cacheID(f *os.File) string {
 	}
 	return fmt.Sprintf("%s %d %d", boot, stat.Dev, stat.Ino)
 }
+
+// identify omits the birth time, which a copy can keep on this system. APFS never reuses an inode number.
+func identify(f *os.File) fileID {
+	var stat unix.Stat_t
+	_ = unix.Fstat(int(f.Fd()), &stat) // otherwise, the file counts as a copy
+	return fileID{Inode: stat.Ino}
+}

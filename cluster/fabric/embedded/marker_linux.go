@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,9 +20,20 @@ func cacheID(f *os.File) string {
 	if unix.Major(uint64(stat.Dev)) == 0 {
 		stat.Dev = 0 // a container's file system gets a new number with each mount
 	}
-	// A copy can reuse the inode number. The birth time stays zero if the system does not provide it.
+	born := birthTime(f) // a copy can reuse the inode number
+	return fmt.Sprintf("%s %d %d %d.%09d", bytes.TrimSpace(boot), stat.Dev, stat.Ino, born.Sec, born.Nsec)
+}
+
+func identify(f *os.File) fileID {
+	var stat unix.Stat_t
+	_ = unix.Fstat(int(f.Fd()), &stat) // otherwise, the file counts as a copy
+	born := birthTime(f)
+	return fileID{Inode: stat.Ino, Born: born.Sec*int64(time.Second) + int64(born.Nsec)}
+}
+
+// birthTime returns zero if the system does not provide the time.
+func birthTime(f *os.File) unix.StatxTimestamp {
 	var extended unix.Statx_t
 	_ = unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &extended)
-	born := extended.Btime
-	return fmt.Sprintf("%s %d %d %d.%09d", bytes.TrimSpace(boot), stat.Dev, stat.Ino, born.Sec, born.Nsec)
+	return extended.Btime
 }

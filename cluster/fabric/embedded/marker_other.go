@@ -6,3 +6,6 @@ import "os"
 
 // cacheID cannot identify the kernel's cache on this system, so every crash counts as a power loss.
 func cacheID(*os.File) string { return "" }
+
+// identify cannot tell a file from its copies on this system.
+func identify(*os.File) fileID { return fileID{} }

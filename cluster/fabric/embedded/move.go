@@ -107,8 +107,8 @@ func (e *Server) requestMove(ctx context.Context, subjectFormat, stream string, 
 	return response.Error, err
 }
 
-// ReplicasCurrent returns an error if a stream replica on this server is behind its leader or is
-// broken. It does not send a request, and returns nil unless the server is clustered.
+// ReplicasCurrent returns an error if a stream replica on this server is behind its leader, is broken or
+// is not trusted. It does not send a request, and returns nil unless the server is clustered.
 func (e *Server) ReplicasCurrent() error {
 	if e == nil || !e.clustered {
 		return nil
@@ -118,6 +118,9 @@ func (e *Server) ReplicasCurrent() error {
 	}
 	if health := e.server.Healthz(nil); health.Status != "ok" {
 		return fmt.Errorf("fabric: %s", health.Error)
+	}
+	if untrusted := e.UntrustedReplicas(0); len(untrusted) > 0 {
+		return fmt.Errorf("fabric: %w", untrusted[0])
 	}
 	return nil
 }

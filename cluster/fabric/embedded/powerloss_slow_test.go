@@ -16,7 +16,11 @@ import (
 )
 
 // startReplicated returns three servers with a replica each.
-func startReplicated(t *testing.T) (all []*poweredServer) {
+func startReplicated(t *testing.T) []*poweredServer {
+	return startReplicatedWith(t, jetstream.StreamConfig{Name: poweredStream, Replicas: 3})
+}
+
+func startReplicatedWith(t *testing.T, config jetstream.StreamConfig) (all []*poweredServer) {
 	var addresses, routes []string
 	for range 3 {
 		l, err := freeport.Hold("127.0.0.1")
@@ -35,7 +39,7 @@ func startReplicated(t *testing.T) (all []*poweredServer) {
 	testkit.Eventually(t, "the stream is created", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := all[0].js.CreateStream(ctx, jetstream.StreamConfig{Name: poweredStream, Replicas: 3})
+		_, err := all[0].js.CreateStream(ctx, config)
 		return err == nil
 	})
 	return all
@@ -45,7 +49,6 @@ func startReplicated(t *testing.T) (all []*poweredServer) {
 func startAndElect(all ...*poweredServer) {
 	for _, p := range all {
 		p.start()
-		p.run(p.reviewLoop)
 	}
 	requested := map[string]bool{}
 	testkit.Eventually(all[0].t, "the Raft groups have started", func() bool {
@@ -100,7 +103,6 @@ func TestReplicaAheadOfItsLeaderIsReplaced(t *testing.T) {
 	epoch := all[0].epoch()
 	last := all[0].publish("new", 8)
 	all[2].start()
-	all[2].run(all[2].reviewLoop)
 	awaitSameMessages(t, all, last)
 	all[2].awaitReview()
 	if got := all[2].epoch(); got != epoch || epoch == "" {

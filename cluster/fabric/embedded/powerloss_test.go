@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
@@ -54,7 +55,15 @@ func (p *poweredServer) check(err error) {
 func (p *poweredServer) start() {
 	p.Server, p.js = startWithClient(p.t, p.options)
 	p.stop = p.Close
+	p.run(p.witnessLoop)
+	p.run(func(ctx context.Context) { p.diskLoop(ctx, noReader{}) })
 }
+
+type noReader struct{}
+
+func (noReader) Invalidate()    {}
+func (noReader) Verified() bool { return true }
+func (noReader) Wake()          {}
 
 // run runs one of the server's loops until the server is stopped.
 func (p *poweredServer) run(loop func(context.Context)) {
@@ -74,14 +83,19 @@ func (p *poweredServer) kill() {
 	p.stop()
 }
 
-// saveStore copies the store of a stopped server. The copy is not in the cache that the marker names.
+// saveStore copies the store of a stopped server.
 func (p *poweredServer) saveStore() (restore func()) {
 	saved := filepath.Join(p.t.TempDir(), "store")
 	p.check(os.CopyFS(saved, os.DirFS(p.store.dir)))
 	return func() { p.check(errors.Join(os.RemoveAll(p.store.dir), os.Rename(saved, p.store.dir))) }
 }
 
-func (p *poweredServer) reboot() { p.saveStore()() }
+// reboot makes the marker, if there is one, name the cache of an earlier boot.
+func (p *poweredServer) reboot() {
+	if text, err := os.ReadFile(p.durability.marker.path); err == nil {
+		p.check(os.WriteFile(p.durability.marker.path, append([]byte("earlier"), text...), 0o600))
+	}
+}
 
 func (p *poweredServer) losePower() { p.kill(); p.reboot() }
 
@@ -119,7 +133,6 @@ func (p *poweredServer) blockFile() string {
 	return filepath.Join(p.store.streamBlocksDir(poweredStream), "1"+blockSuffix)
 }
 
-// No review runs in this test, so the first check itself must end the epoch.
 func TestOnlyPowerLossEndsEpoch(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -163,7 +176,6 @@ func TestUnusedStreamIsReviewed(t *testing.T) {
 	fillStream(t, p.js, "BACKEND", jetstream.FileStorage)
 	p.losePower()
 	p.start()
-	p.run(p.reviewLoop)
 	p.awaitReview()
 	if p.info(nil).Config.Metadata[streams.MetadataEpoch] == "" {
 		t.Error("the server has forgotten its loss, but the stream has its old epoch")
@@ -178,16 +190,15 @@ func TestUnusedStreamIsReviewed(t *testing.T) {
 func TestLossIsAnnounced(t *testing.T) {
 	p := startFilled(t)
 	p.losePower()
-	p.start()
-	for subject, cause := range map[string]func(){
-		streams.LossSubject("hw"):    func() { p.run(p.announceLoop) },
-		streams.RenewalSubject("hw"): func() { p.epoch() },
-	} {
-		announcements, err := p.js.Conn().SubscribeSync(subject)
-		p.check(err)
-		cause()
-		_, err = announcements.NextMsg(testkit.Patience)
-		p.check(err)
+	p.Server, p.js = startWithClient(t, p.options)
+	var announcements []*nats.Subscription
+	for _, subject := range []string{streams.LossSubject("hw"), streams.RenewalSubject("hw")} {
+		announcements = append(announcements, must(p.js.Conn().SubscribeSync(subject)))
+	}
+	p.check(p.js.Conn().Flush())
+	p.run(p.witnessLoop)
+	for _, subscription := range announcements {
+		must(subscription.NextMsg(testkit.Patience))
 	}
 }
 

@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// The other tests simulate a reboot with a copy of the store, which has new inodes. A real reboot leaves the files
-// as they are, and changes only the kernel's boot ID.
+// The other tests simulate a reboot by changing the whole marker. A real reboot changes only the kernel's boot ID.
 func TestNewBootIDIsAPowerLoss(t *testing.T) {
 	const earlierBoot = "00000000-0000-4000-8000-000000000000"
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")

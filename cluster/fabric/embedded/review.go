@@ -2,167 +2,256 @@ package embedded
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
-	"golang.org/x/sync/errgroup"
 
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/backoff"
-	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
 
 const (
-	// parallelReviews is the number of streams that are reviewed at once.
-	parallelReviews = 16
 	// reviewRequestTimeout is short because NATS ignores the requests that arrive during an election.
 	reviewRequestTimeout = time.Second
 	// reviewPoll is how often a review checks the progress of the local replica.
 	reviewPoll = 20 * time.Millisecond
+	// comparisonPatience is how long a comparison waits for the other replicas to start, to catch up and to apply removals.
+	comparisonPatience = 2 * time.Second
+	// parallelScrubs is the number of replicas that are read in full at once.
+	parallelScrubs = 2
 )
 
-var reviewBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
+var reviewBackoff = backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}
 
-var errCatchingUp = errors.New("this server's replica is catching up")
+// The reasons for which a review must be repeated.
+var (
+	errCatchingUp = errors.New("the replica is catching up with its leader")
+	errNoEvidence = errors.New("no other replica can confirm that this one is complete")
+	errNoSource   = errors.New("the replica can be replaced only while the other replicas are running and trusted")
+	errRepairing  = errors.New("the replica is being repaired")
+)
 
-// A reviewer makes this server's replicas trustworthy again after a power loss. It also covers the
-// streams that no node uses at present.
-type reviewer struct {
+var errLacking = errors.New("the replica lacks messages that a trusted replica has")
+
+// A review gathers the evidence for one verdict. It is owned by the verdict's replicaLoop.
+type review struct {
 	*Server
-	api       jetstream.JetStream
-	inquiries map[string]*streams.Inquiry // of the streams under review
+	verdict *verdict
+	inquiry streams.Inquiry
+	// beforeTrust is called before the replica is trusted, which an error prevents.
+	beforeTrust func() error
+
+	hasStarted   bool      // the replica's first state has been compared with its saved count
+	isScrubbed   bool      // every message has been read
+	wasTrusted   bool      // the saved count comes from this replica
+	isRepairing  bool      // a restart of JetStream has been requested
+	strandedFrom time.Time // since when the replica has been a damaged leader without a successor
 }
 
-// reviewLoop reviews the streams that the witness lists, until ctx is canceled.
-func (e *Server) reviewLoop(ctx context.Context) {
-	if ticks.Await(ctx, reviewPoll, e.running.Load) != nil || e.witness.connection == nil {
-		return
+// run returns nil if it has made the replica trusted.
+func (r *review) run(ctx context.Context) error {
+	v := r.verdict
+	if r.isRepairing {
+		return errRepairing
 	}
-	var announcing sync.WaitGroup
-	defer announcing.Wait()
-	announcing.Go(func() { e.announceLoop(ctx) })
-	stuck := e.log.New(conditions.Kind{
-		Began: "cannot finish checking the streams after a power loss",
-		Over:  "finished checking the streams after a power loss",
-		Grace: time.Minute,
-	})
-	r := reviewer{Server: e, inquiries: map[string]*streams.Inquiry{}}
-	r.api, _ = jetstream.New(e.witness.connection) // fails only for invalid options
-	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
-		err := r.reviewAll(ctx)
-		stuck.Report(err)
-		pause = reviewBackoff.Next(pause)
-		if left := e.witness.remaining(); err != nil || len(left) > 0 {
-			continue
-		}
-		clear(r.inquiries)
-		select {
-		case <-ctx.Done():
-			return
-		case <-e.witness.kick:
-			pause = 0
-		}
+	if !v.replica.IsServing() && v.current() != streams.Damaged {
+		v.withdraw(false)
+		return errCatchingUp
 	}
-}
-
-func (r *reviewer) reviewAll(ctx context.Context) error {
-	if r.witness.needsList() {
-		if err := r.listSuspects(ctx); err != nil {
-			return fmt.Errorf("cannot list the streams: %w", streams.ExplainError(err))
-		}
-	}
-	var group errgroup.Group
-	group.SetLimit(parallelReviews)
-	for _, name := range r.witness.remaining() {
-		if r.inquiries[name] == nil {
-			r.inquiries[name] = &streams.Inquiry{Prefix: r.cfg.Prefix, Log: r.log}
-		}
-		inquiry := r.inquiries[name]
-		group.Go(func() error {
-			if err := r.review(ctx, name, inquiry); err != nil && !errors.Is(err, jetstream.ErrStreamNotFound) {
-				return fmt.Errorf("stream %s: %w", name, err)
-			}
-			r.witness.finishReview(name)
-			return nil
-		})
-	}
-	return group.Wait()
-}
-
-// listSuspects asks the JetStream leader, because the power loss may have taken a stream's whole directory.
-func (r *reviewer) listSuspects(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, reviewRequestTimeout)
-	defer cancel()
-	var own []string
-	list := r.api.StreamNames(ctx)
-	for name := range list.Name() {
-		if strings.HasPrefix(name, streams.Prefix(r.cfg.Prefix)) {
-			own = append(own, name)
-		}
-	}
-	if list.Err() == nil {
-		r.witness.setSuspects(own)
-	}
-	return list.Err()
-}
-
-// review returns nil when the stream's epoch accounts for the loss, and the local replica has the leader's messages.
-func (r *reviewer) review(ctx context.Context, name string, inquiry *streams.Inquiry) error {
-	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
-	defer cancel()
-	asking, cancel := context.WithTimeout(ctx, reviewRequestTimeout)
-	defer cancel()
-	stream, err := r.api.Stream(asking, name)
+	generation := v.generation()
+	_, lastBefore, _ := v.replica.Bounds()
+	info, err := r.witness.fetchInfo(ctx, v.replica.name)
 	if err != nil {
 		return err
 	}
-	info := stream.CachedInfo()
-	if !streams.IsFromLeader(info.Cluster) || streams.MayBeReplaced(info.Cluster) {
-		return streams.ErrLeaderless
+	if !r.isMember(info) {
+		return errCatchingUp
 	}
-	if streams.IsRestoring(info.Config) { // it gets a new epoch in any case
-		return nil
+	r.recordStart(info)
+	err = r.compareNewest(ctx, info, lastBefore)
+	if v.current() == streams.Damaged {
+		return r.repair(ctx, info)
 	}
-	if info, err = inquiry.Run(ctx, r.api, info); err != nil {
+	if err == nil {
+		info, err = r.accountForLoss(ctx, info)
+	}
+	if err != nil {
 		return err
 	}
-	electedAt := streams.LossRecordOf(info.Config).ElectedAt
-	isLocal := func(p *jetstream.PeerInfo) bool { return p.Name == r.server.Name() }
-	isFollower := info.Cluster != nil && slices.ContainsFunc(info.Cluster.Replicas, isLocal)
-	if isFollower && electedAt != 0 {
-		if err := r.discardIfDiverged(ctx, info, time.Unix(0, electedAt)); err != nil {
+	// A copy omits the messages that later ones have displaced, so it is complete only when it has those too.
+	hasCaughtUp := func() bool { return v.replica.state().LastSeq >= info.State.LastSeq }
+	if err := awaitReplica(ctx, streams.CheckTimeout, hasCaughtUp); err != nil {
+		return err
+	}
+	own, err := r.examineOwn(ctx)
+	if err != nil || !v.advance(generation, own) {
+		return errors.Join(err, errCatchingUp)
+	}
+	return r.compareWithPeers(ctx, info, generation, own)
+}
+
+func (r *review) isLeader(info *jetstream.StreamInfo) bool {
+	return info.Cluster == nil || info.Cluster.Leader == r.server.Name()
+}
+
+func (e *Server) isMember(info *jetstream.StreamInfo) bool {
+	isLocal := func(p *jetstream.PeerInfo) bool { return p.Name == e.server.Name() }
+	return info.Cluster == nil || info.Cluster.Leader == e.server.Name() || slices.ContainsFunc(info.Cluster.Replicas, isLocal)
+}
+
+// recordStart makes a replica report a loss if it has started without the messages that it once acknowledged.
+func (r *review) recordStart(info *jetstream.StreamInfo) {
+	if r.hasStarted {
+		return
+	}
+	r.hasStarted = true
+	v := r.verdict
+	v.examining.Lock()
+	v.created = info.Created
+	v.examining.Unlock()
+	saved, isListed := v.counts.get(info.Config.Name)
+	isAlone := info.Cluster == nil || len(info.Cluster.Replicas) == 0
+	isOld := info.Created.UnixNano() < r.disk.startedAt.Load()
+	wasHere := isOld && (isListed || isAlone || !v.counts.isKnown)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.isCopy = v.isCopy || isOld && !wasHere
+	if saved.IsDiscarded || wasHere && info.Config.Storage == jetstream.MemoryStorage {
+		v.loss = rand.Text()
+	}
+}
+
+// accountForLoss returns when the stream's epoch is valid although the replica may have lost writes.
+func (r *review) accountForLoss(ctx context.Context, info *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
+	v := r.verdict
+	loss := r.witness.report(&streams.ReplicaQuery{Stream: info.Config.Name}).Loss
+	if loss == "" {
+		return info, nil
+	}
+	v.mu.Lock()
+	v.isCopy = true
+	v.mu.Unlock()
+	if streams.IsRestoring(info.Config) || slices.Contains(streams.LossRecordOf(info.Config).IDs, loss) {
+		return info, nil // the stream gets a new epoch in any case, or has got one
+	}
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
+	defer cancel()
+	valid, err := r.inquiry.Run(ctx, r.witness.api, info)
+	// NATS refuses every update while the streams reserve more memory than it has. A new stream has a new epoch too.
+	if streams.HasCode(err, streams.CodeOutOfMemory) && info.Config.Storage == jetstream.MemoryStorage && r.isLeader(info) {
+		r.log.Warn("deleting a stream that has lost its messages in memory, because the streams reserve more than "+
+			"nats.max_memory; clients are told of a gap", "stream", info.Config.Name)
+		err = errors.Join(errRepairing, r.witness.api.DeleteStream(ctx, info.Config.Name))
+	}
+	return valid, err
+}
+
+// examineOwn returns what the replica can show without the others.
+func (r *review) examineOwn(ctx context.Context) (streams.Verdict, error) {
+	v := r.verdict
+	// The leader serves the reads of state itself, whereas each read of history is verified.
+	if !r.isScrubbed && v.replica.config().Discard == server.DiscardNew {
+		select {
+		case r.witness.scrubs <- struct{}{}:
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+		err := v.replica.scrub(func() bool { return ctx.Err() != nil })
+		<-r.witness.scrubs
+		if err = errors.Join(v.noteError(err), ctx.Err()); err != nil {
+			return "", err
+		}
+		r.isScrubbed = true
+	}
+	between := acrossRestart
+	if r.wasTrusted {
+		between = whileRunning
+	}
+	v.examining.Lock()
+	defer v.examining.Unlock()
+	v.mu.Lock()
+	isCopy := v.isCopy
+	v.mu.Unlock()
+	if isCopy {
+		v.counts.forgetMessages(v.replica.name)
+	}
+	_, err := v.compareCount(between)
+	switch {
+	case !v.replica.IsServing():
+		return "", errCatchingUp
+	case err != nil:
+		v.condemn(err)
+		return "", err
+	case isCopy:
+		return streams.Copied, nil
+	}
+	return streams.Original, nil
+}
+
+// compareWithPeers sends the replica's inventory to the other replicas until their reports allow a ruling.
+func (r *review) compareWithPeers(ctx context.Context, info *jetstream.StreamInfo, generation int, own streams.Verdict) error {
+	v := r.verdict
+	inventory, err := v.replica.takeInventory()
+	if err != nil {
+		return err
+	}
+	e := evidence{isLeader: r.isLeader(info), isOriginal: own == streams.Original, isPatient: true}
+	ruling := rulingWait
+	for round, began := 0, time.Now(); ruling == rulingWait && e.isPatient; round++ {
+		if round > 0 && !ticks.Sleep(ctx, min(reviewBackoff.Delay(round), comparisonPatience/8)) {
+			return ctx.Err()
+		}
+		e.isPatient = time.Since(began) < comparisonPatience
+		e.peers = r.askPeers(ctx, info, inventory)
+		ruling = e.judge()
+	}
+	if ctx.Err() != nil || v.generation() != generation || !v.replica.IsServing() {
+		return errCatchingUp
+	}
+	switch ruling {
+	case rulingWait:
+		return errNoEvidence
+	case rulingCondemn:
+		v.condemn(errLacking)
+		return errLacking
+	case rulingEndEpoch:
+		if err := r.endEpoch(ctx, info); err != nil {
 			return err
 		}
 	}
-	r.witness.recordComparison(name, electedAt)
-	if !isFollower {
-		return nil
+	if err := r.beforeTrust(); err != nil {
+		return err
 	}
-	return r.awaitReplica(ctx, func() bool { return r.lastSeq(name) >= info.State.LastSeq })
+	if !v.advance(generation, streams.Trusted) {
+		return errCatchingUp
+	}
+	r.wasTrusted = true
+	return nil
 }
 
-// awaitReplica waits briefly for a condition, so that a slow replica does not delay the other reviews.
-func (r *reviewer) awaitReplica(ctx context.Context, isDone func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, reviewRequestTimeout)
+// askPeers returns the reports of the other replicas. If there is an inventory, it is sent to those that can compare it.
+func (r *review) askPeers(ctx context.Context, info *jetstream.StreamInfo, inventory *streams.Inventory) (peers []streams.Witness) {
+	query, done := streams.ReplicaQuery{Stream: info.Config.Name}, []string{r.server.Name()}
+	for w := range streams.AskReplicas(ctx, r.witness.connection, r.cfg.Prefix, info, query, done...) {
+		if isReference := w.Report.Verdict == streams.Trusted || w.Report.Verdict == streams.Original; inventory == nil || !isReference {
+			peers, done = append(peers, w), append(done, w.Server)
+		}
+	}
+	query.Inventory = inventory
+	return slices.AppendSeq(peers, streams.AskReplicas(ctx, r.witness.connection, r.cfg.Prefix, info, query, done...))
+}
+
+// awaitReplica waits for a condition of the local replica.
+func awaitReplica(ctx context.Context, timeout time.Duration, isDone func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if ticks.Await(ctx, reviewPoll, isDone) != nil {
 		return errCatchingUp
 	}
 	return nil
-}
-
-// lastSeq returns the last sequence number of a local replica, or 0 if there is no replica.
-func (r *reviewer) lastSeq(name string) uint64 {
-	var state server.StreamState
-	if stream := findStream(r.server.GlobalAccount(), name); stream != nil && stream.Store() != nil {
-		stream.Store().FastState(&state)
-	}
-	return state.LastSeq
 }

@@ -67,7 +67,7 @@ type Server struct {
 type Options struct {
 	Config
 	NodeID string
-	// Prefix is the first token of the node's subjects. If it is empty, a power loss ends no epoch.
+	// Prefix is the first token of the node's subjects. If it is empty, no replica is judged or read.
 	Prefix string
 	// User and Password, or Token, are the credentials that clients and cluster peers must
 	// present. If all are empty, no authentication is required.
@@ -83,7 +83,7 @@ type Options struct {
 // the server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
-	e.closedRoutes = make(chan struct{}, 1)
+	e.closedRoutes, e.witness.kick = make(chan struct{}, 1), make(chan struct{}, 1)
 	err := cmp.Or(checkInternals(server.VERSION, reflect.TypeFor[server.Server]()), errSublistFields)
 	if err != nil && e.clustered {
 		return nil, err
@@ -170,7 +170,8 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 		hasConfiguredRoutes: !e.cfg.Cluster.Discovered,
 		closedRoutes:        e.closedRoutes,
 	}
-	s.SetLoggerV2(diskLog{lines, &e.disk}, false, false, false)
+	s.SetLoggerV2(diskLog{lines, &e.disk, &e.witness}, false, false, false)
+	e.disk.startedAt.Store(time.Now().UnixNano())
 	s.Start() // returns when the client listener has started or failed
 	if err := startError(e.cfg.Config, lines.firstFatal()); err != nil {
 		return s, err
@@ -315,7 +316,7 @@ func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader Stream
 	loops.Go(func() { e.diskLoop(ctx, reader) })
 	loops.Go(func() { e.syncLoop(ctx) })
 	loops.Go(func() { e.cacheLoop(ctx) })
-	loops.Go(func() { e.reviewLoop(ctx) })
+	loops.Go(func() { e.witnessLoop(ctx) })
 	if e.clustered {
 		loops.Go(func() { e.companionLoop(ctx) })
 		loops.Go(func() { e.firstElectionLoop(ctx) })
@@ -339,11 +340,11 @@ func (e *Server) NATS() *server.Server {
 	return e.server
 }
 
-// The maximum number of goroutines that nats-server runs per stream or consumer. The actual
-// number is 3 or 4 in standalone mode, and 5 to 7 with a Raft group.
+// The maximum number of goroutines per stream or consumer. nats-server runs 3 or 4 in standalone mode, and 5 to 7
+// with a Raft group. Each stream also has a replicaLoop.
 const (
-	aloneGoroutines     = 4
-	clusteredGoroutines = 7
+	aloneGoroutines     = 5
+	clusteredGoroutines = 8
 )
 
 // Goroutines estimates the number of goroutines that the server uses for its clients,
@@ -377,6 +378,7 @@ func (e *Server) Close() {
 	if e.reservedPort != nil {
 		_ = e.reservedPort.Close()
 	}
+	e.witness.examineAll() // the next process compares its replicas with these counts
 	e.witness.close()
 	stopServer(e.server)
 	e.gates.close()
@@ -405,7 +407,7 @@ func (e *Server) checkHealth(now time.Time) error {
 		return status.ErrHeld
 	case !e.server.Running():
 		return errors.New("embedded NATS has stopped; restart the node")
-	case e.store == nil:
+	case e.store == nil, e.disk.repairs.isRunning.Load():
 		return nil
 	case !e.server.JetStreamEnabled() && e.disk.full.Load():
 		if e.clustered { // other servers may store replicas; see Fabric.Halted

@@ -3,37 +3,44 @@ package embedded
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
-	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
-	"hawser/proto/support/backoff"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
 )
 
-// announceBackoff is the pause between the announcements of a power loss. It starts again with each new route.
-var announceBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 5 * time.Second}
+// witnessTick is how often witnessLoop looks for new replicas and examines the trusted ones.
+const witnessTick = time.Second
 
-// A witness tells a streams.Inquiry whether this server's replicas can be trusted, and lists the
-// streams that reviewLoop must review.
+// A witness holds the verdicts on this server's replicas, and reports them to the nodes and the other servers.
 type witness struct {
 	// Immutable after the server has started.
 	connection *nats.Conn // nil if the server has no streams of channels
+	api        jetstream.JetStream
 	marker     *marker
-	kick       chan struct{} // wakes reviewLoop; capacity 1, never closed
+	kick       chan struct{} // wakes witnessLoop; capacity 1, never closed
+	scrubs     chan struct{} // holds a value for each replica that is being read in full; never closed
 
-	// Guarded by mu.
+	dropped atomic.Uint64 // see TrustStats
+
+	// Guarded by mu, which the server's log takes.
 	mu       sync.Mutex
-	isListed bool             // until then, a loss applies to every stream
-	pending  map[string]bool  // the streams to review; true if the loss applies to the stream
-	compared map[string]int64 // the LossRecord.ElectedAt for which each replica has been compared
+	verdicts map[string]*verdict // by stream name
+	copied   map[string]bool     // the streams that have been copied since verdicts was last replaced
+	// suspects are the streams to which the marker's loss still applies. Until it is set, the loss applies to all.
+	suspects map[string]bool
+	settled  map[string]bool // the streams that were trusted before suspects was set
 }
 
 // openWitness must be called as soon as the server runs, because an Inquiry trusts a server that does not subscribe.
@@ -42,13 +49,20 @@ func (e *Server) openWitness(s *server.Server) (err error) {
 		return nil
 	}
 	w := &e.witness
-	w.marker, w.kick = e.durability.marker, make(chan struct{}, 1)
-	w.pending, w.compared = map[string]bool{}, map[string]int64{}
+	w.marker, w.scrubs = e.durability.marker, make(chan struct{}, parallelScrubs)
 	w.connection, err = nats.Connect("", nats.Name("hawser "+e.cfg.NodeID+" replicas"), nats.InProcessServer(s),
 		nats.UserInfo(e.cfg.User, e.cfg.Password), nats.Token(e.cfg.Token), nats.Timeout(startTimeout),
-		nats.MaxReconnects(-1))
+		nats.MaxReconnects(-1), nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
+			if errors.Is(err, nats.ErrSlowConsumer) {
+				w.dropped.Add(1)
+			}
+		}))
 	if err == nil {
+		w.api, _ = jetstream.New(w.connection) // fails only for invalid options
 		_, err = w.connection.Subscribe(streams.ReplicaSubject(e.cfg.Prefix, s.Name()), w.handleQuery)
+	}
+	if err == nil {
+		_, err = w.connection.Subscribe(streams.InventorySubject(e.cfg.Prefix, s.Name()), w.handleQuery)
 	}
 	if err == nil {
 		err = w.connection.Flush()
@@ -65,87 +79,132 @@ func (w *witness) close() {
 	}
 }
 
-func (w *witness) handleQuery(m *nats.Msg) {
-	var q streams.ReplicaQuery
-	if json.Unmarshal(m.Data, &q) == nil {
-		response, _ := json.Marshal(w.report(q)) // cannot fail
-		_ = m.Respond(response)                  // the Inquiry asks again
+// find returns nil if the stream has no verdict.
+func (w *witness) find(stream string) *verdict {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.verdicts[stream]
+}
+
+// recordCopy is called when the server has copied a replica from its leader.
+func (w *witness) recordCopy(stream string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if v := w.verdicts[stream]; v != nil {
+		v.withdraw(true)
+	}
+	if w.copied == nil {
+		w.copied = map[string]bool{}
+	}
+	w.copied[stream] = true
+}
+
+func (w *witness) all() map[string]*verdict {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.verdicts)
+}
+
+func (w *witness) examineAll() {
+	for _, v := range w.all() {
+		v.IsServing()
 	}
 }
 
-// report also schedules a review if the query reveals that the other replicas have lost power.
-func (w *witness) report(q streams.ReplicaQuery) (r streams.ReplicaReport) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	isSuspect, isPending := w.pending[q.Stream]
-	if isSuspect || !w.isListed {
-		r.Loss = w.marker.pendingLoss()
+func (w *witness) handleQuery(m *nats.Msg) {
+	var q streams.ReplicaQuery
+	if json.Unmarshal(m.Data, &q) == nil {
+		response, _ := json.Marshal(w.report(&q)) // cannot fail
+		_ = m.Respond(response)                   // the sender asks again
 	}
-	r.IsComparing = w.compared[q.Stream] != q.ElectedAt
-	if r.IsComparing && !isPending {
-		w.pending[q.Stream] = false
+}
+
+func (w *witness) report(q *streams.ReplicaQuery) streams.ReplicaReport {
+	r := streams.ReplicaReport{IsComparing: true, Verdict: streams.Unproven}
+	if v := w.find(q.Stream); v == nil || !v.replica.isOpen() {
 		wakeup.Send(w.kick)
+	} else {
+		var missing *uint64
+		if q.Inventory != nil {
+			missing = v.replica.countMissing(q.Inventory)
+			v.IsServing() // the verdict must still hold after the comparison
+		}
+		r = v.report(q)
+		r.Missing = missing
+	}
+	w.mu.Lock()
+	isSuspect := w.suspects[q.Stream] || w.suspects == nil && !w.settled[q.Stream]
+	w.mu.Unlock()
+	if loss := w.marker.pendingLoss(); loss != "" && isSuspect {
+		r.Loss = loss
 	}
 	return r
 }
 
-// needsList reports whether there is a loss for which setSuspects has not been called.
-func (w *witness) needsList() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return !w.isListed && w.marker.pendingLoss() != ""
-}
-
-// setSuspects limits the loss to the given streams, so that later streams keep their epochs.
-func (w *witness) setSuspects(names []string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.isListed = true
-	for _, name := range names {
-		w.pending[name] = true
+// fetchInfo returns information from a leader that is in contact with a majority of the replicas.
+func (w *witness) fetchInfo(ctx context.Context, name string) (*jetstream.StreamInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, reviewRequestTimeout)
+	defer cancel()
+	stream, err := w.api.Stream(ctx, name)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// remaining returns the streams to review. It forgets the loss if that applies to none of them.
-func (w *witness) remaining() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.isListed && !slices.Contains(slices.Collect(maps.Values(w.pending)), true) {
-		w.marker.forgetLoss()
+	info := stream.CachedInfo()
+	if !streams.IsFromLeader(info.Cluster) || streams.MayBeReplaced(info.Cluster) {
+		return nil, streams.ErrLeaderless
 	}
-	return slices.Sorted(maps.Keys(w.pending))
+	return info, nil
 }
 
-func (w *witness) recordComparison(stream string, electedAt int64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.compared[stream] = electedAt
-}
-
-func (w *witness) finishReview(stream string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	delete(w.pending, stream)
-}
-
-// announceLoop tells the nodes that kept running of this server's power loss, until the streams have accounted
-// for it. The announcement must follow a new route closely, because the route may allow an election.
-func (e *Server) announceLoop(ctx context.Context) {
+// witnessLoop runs a replicaLoop for each replica of hawser's streams, until ctx is canceled. It also covers the
+// streams that no node uses at present.
+func (e *Server) witnessLoop(ctx context.Context) {
+	if ticks.Await(ctx, reviewPoll, e.running.Load) != nil || e.witness.connection == nil {
+		return
+	}
 	w := &e.witness
-	var routes int
-	var pause time.Duration
-	var nextAt time.Time
-	for loss := w.marker.pendingLoss(); loss != ""; loss = w.marker.pendingLoss() {
-		if now := e.server.NumRoutes(); now != routes {
-			routes, pause, nextAt = now, 0, time.Time{}
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { e.announceLoop(ctx) })
+	loops.Go(func() { e.forgetLoop(ctx) })
+	ticker := ticks.New(witnessTick)
+	defer ticker.Stop()
+	stops := map[*verdict]context.CancelFunc{}
+	for {
+		replicas, next := listReplicas(e.server), map[string]*verdict{}
+		for v, stop := range stops {
+			if name := v.replica.name; replicas[name] == v.replica {
+				next[name] = v
+			} else {
+				stop()
+				delete(stops, v)
+			}
 		}
-		if !time.Now().Before(nextAt) {
-			_ = w.connection.Publish(streams.LossSubject(e.cfg.Prefix), []byte(loss)) // repeated in any case
-			pause = announceBackoff.Next(pause)
-			nextAt = time.Now().Add(pause)
+		var added []*verdict
+		for name, r := range replicas {
+			if next[name] == nil && strings.HasPrefix(name, streams.Prefix(e.cfg.Prefix)) {
+				next[name] = newVerdict(r, w.marker.counts, &e.disk)
+				added = append(added, next[name])
+			}
 		}
-		if !ticks.Sleep(ctx, announceBackoff.First) {
+		w.mu.Lock()
+		for _, v := range added {
+			v.isCopy = w.copied[v.replica.name]
+		}
+		w.verdicts, w.copied = next, nil
+		w.mu.Unlock()
+		for _, v := range added {
+			running, stop := context.WithCancel(ctx)
+			stops[v] = stop
+			loops.Go(func() { e.replicaLoop(running, v) })
+		}
+		select {
+		case <-ctx.Done():
 			return
+		case <-w.kick:
+			ticks.Sleep(ctx, time.Millisecond) // combines the queries of several nodes
+		case <-ticker.C:
+			w.examineAll()
 		}
 	}
 }

@@ -166,6 +166,8 @@ func (s timedStore) Bounds() (first, last uint64, lastNanos int64) {
 	return 1, uint64(len(s)), atMillis(s[len(s)-1]).UnixNano()
 }
 
+func (timedStore) DroppedUntil() int64 { return 0 }
+
 func (s timedStore) Scan(from uint64, visit func(string, uint64, int64, int) bool) error {
 	for seq := from; seq <= uint64(len(s)); seq++ {
 		if ms := s[seq-1]; ms > 0 && !visit(strconv.Itoa(ms), seq, atMillis(ms).UnixNano(), 0) {

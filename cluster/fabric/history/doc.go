@@ -35,7 +35,7 @@
 //
 // History.Run starts these goroutines, and History.Stop waits for them:
 //
-//   - readLoop reads streams with direct get requests, and owns the state of all reads.
+//   - readLoop reads streams, and owns the state of all reads.
 //   - streamLoop (one per stream) runs the stream checks.
 //   - indexLoop maintains the index on the leader node. It starts one goroutine per update and
 //     review, and waits for them. nats.go runs the handlers of its three subscriptions.

@@ -60,7 +60,7 @@ type Config struct {
 	// IsVersioned is nil unless SetClasses may be called. It reports whether the cluster has ever
 	// stored its settings, which requires that all nodes can change their classes at run time.
 	IsVersioned func() bool
-	IsEmbedded  bool // the servers are embedded, so they report their power losses
+	IsEmbedded  bool // the servers are embedded, so they judge their replicas and report their losses
 	Removable   bool // lets tests delete messages to simulate expiry
 }
 
@@ -143,9 +143,7 @@ func (h *History) attach(s *Stream) {
 	k.API = func() jetstream.JetStream { return h.api }
 	k.Check = func() error { return streams.CheckVersion(h.Link.Connection) }
 	k.FreeSubjects = func(ctx context.Context) error { return h.retirer.retireStreams(ctx, h.api) }
-	if h.cfg.IsEmbedded {
-		k.Inquiry = &streams.Inquiry{Prefix: h.cfg.Prefix, Log: h.node.Log, IsReader: true}
-	}
+	k.Inquiry = h.newInquiry()
 	if want := k.Want; h.cfg.Removable {
 		k.Want = func(have jetstream.StreamConfig) jetstream.StreamConfig {
 			c := want(have)
@@ -154,6 +152,17 @@ func (h *History) attach(s *Stream) {
 		}
 	}
 }
+
+// newInquiry returns nil unless NATS is embedded.
+func (h *History) newInquiry() *streams.Inquiry {
+	if !h.cfg.IsEmbedded {
+		return nil
+	}
+	return &streams.Inquiry{Prefix: h.cfg.Prefix, Log: h.node.Log, IsReader: true}
+}
+
+// ReadSubject returns the subject on which the replicas of a stream receive a streams.Query.
+func (h *History) ReadSubject(s *Stream) string { return h.Reader.subjectOf(s, s.Name) }
 
 // allWithTenants returns the shared streams, followed by the result of TenantStreams.
 func (h *History) allWithTenants() []*Stream { return append(h.All(), h.TenantStreams()...) }

@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	// indexToken ends the name of the index stream. Neither a class nor a tenant can have "@" in its name.
-	indexToken = "HISTORY@INDEX"
 	// firstIndexReservation is the initial byte limit of the index stream. The limit grows ahead of
 	// the contents, which indexBudget bounds.
 	firstIndexReservation = 4 << 20
@@ -35,17 +33,15 @@ type indexNames struct {
 	// root starts all subjects of the stream. Backups omit the subjects below "mark", in every
 	// release. They do not need the index, because a restored stream has a new epoch.
 	root    string
-	read    string // the subject for direct get requests
 	request string // the subject on which the leader node is asked to update the index of a stream
 	digest  string // the subject on which the leader node is asked for a page of a digest
 }
 
 func newIndexNames(cfg Config) indexNames {
-	stream := streams.Prefix(cfg.Prefix) + indexToken
+	stream := streams.Prefix(cfg.Prefix) + streams.IndexToken
 	return indexNames{
 		stream:  stream,
 		root:    "_" + cfg.Prefix + ".mark.index.",
-		read:    streams.APIPrefix(cfg.JetStreamDomain) + "DIRECT.GET." + stream,
 		request: "_" + cfg.Prefix + ".index.update",
 		digest:  "_" + cfg.Prefix + ".index.digest",
 	}
@@ -108,6 +104,7 @@ func newIndexStream(h *History) *indexStream {
 		Replicas:    h.node.Replicas(h.Link),
 		Want:        x.desiredConfig,
 		Log:         h.node.Log,
+		Inquiry:     h.newInquiry(),
 	}
 	return x
 }
@@ -190,6 +187,7 @@ func (x *indexStream) invalidate() {
 	x.beginCheck()
 	defer x.endCheck()
 	x.room = 0
+	x.keeper.Inquiry.Reset()
 }
 
 // forget discards the result of the last check.
@@ -210,7 +208,8 @@ func (x *indexStream) report() (StreamState, time.Duration) {
 func (x *indexStream) load(ctx context.Context, subjects ...string) (map[string]streams.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.ReadTimeout)
 	defer cancel()
-	return bySubject(streams.Read(ctx, x.history.Link.Connection, x.read, lastOf(subjects...)))
+	subject := x.keeper.Inquiry.ReadSubject(x.history.Reader.prefix, x.stream)
+	return bySubject(streams.Read(ctx, x.history.Link.Connection, subject, lastOf(subjects...)))
 }
 
 // loadHead returns an epoch's head and its revision, which is 0 if there is no head.

@@ -109,7 +109,7 @@ func (u *indexUpdate) advance(ctx context.Context) error {
 
 // readThrough adds the stream's messages from the head up to the sequence number end.
 func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
-	subject := streams.APIPrefix(u.store.history.cfg.JetStreamDomain) + "DIRECT.GET." + u.stream.Name
+	subject := u.store.history.ReadSubject(u.stream)
 	var took time.Duration
 	for u.head.Through < end {
 		u.unfinished = u.read >= maxCatchUp

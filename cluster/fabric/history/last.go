@@ -36,7 +36,7 @@ type End struct {
 	// UpTo is the stream's last sequence number at the time of the lookup, or 0 if it is
 	// unknown. The server reads this number and the message atomically.
 	UpTo uint64
-	// First is the stream's first sequence number at that time, or 0 if it is unknown.
+	// First is the sequence number from which no channel had lost its last message at that time, or 0 if it is unknown.
 	First uint64
 }
 

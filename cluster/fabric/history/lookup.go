@@ -62,7 +62,7 @@ func (b *lookupBatcher) sendNext() {
 		delete(b.waiting, number)
 	}
 	b.order = b.order[n:]
-	r.queueOther(b.stream, r.index.read, lastOf(subjects...), func(a streams.Response) {
+	r.queueOther(b.stream, r.subjectOf(b.stream, r.index.stream), lastOf(subjects...), func(a streams.Response) {
 		b.complete(batch, subjects, a)
 		b.sendNext()
 	})

@@ -29,7 +29,7 @@ const (
 	replyBacklog = 2 * maxRounds * streams.PageMessages
 )
 
-// A Reader reads streams with JetStream direct get requests, without creating consumers.
+// A Reader reads streams with the requests of JetStream's direct gets, without creating consumers.
 // Its only goroutine is readLoop, which owns most of the Reader's state. History.Stop waits
 // for that goroutine.
 type Reader struct {
@@ -323,8 +323,13 @@ func (r *Reader) publishRequest(g *get) error {
 	if g.plain != nil {
 		payload = g.plain
 	}
-	return r.link.Connection.PublishRequest(cmp.Or(g.subject, r.prefix+"DIRECT.GET."+g.stream.Name),
+	return r.link.Connection.PublishRequest(cmp.Or(g.subject, r.subjectOf(g.stream, g.stream.Name)),
 		r.inbox+strconv.FormatUint(g.id, 36), payload)
+}
+
+// subjectOf returns the subject for reading the named stream, which is s or is read on behalf of s.
+func (r *Reader) subjectOf(s *Stream, name string) string {
+	return s.keeper.Inquiry.ReadSubject(r.prefix, name)
 }
 
 // handleReply adds a NATS message to the response that it belongs to.
@@ -381,6 +386,7 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 	}
 	suggestsStreamFault := a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout
 	if g.subject == "" && suggestsStreamFault {
+		g.stream.keeper.Inquiry.Reset() // no replica may be trusted any longer, or a rollback may have ended the verdicts
 		g.stream.ScheduleCheck()
 	}
 	g.done(a)

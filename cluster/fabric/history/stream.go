@@ -83,6 +83,7 @@ type Stream struct {
 	replicas    streams.ReplicaSet    // the stream's replicas as of the last successful check
 	leadership  streams.Leadership    // as of the last successful check
 	maxMessages int64                 // message limit per channel, as of the last successful check
+	hasRoom     bool                  // see streams.HasRoom; as of the last successful check
 	// The last sequence number when a check last found the stream at its byte limit, or 0.
 	fullAt       uint64
 	problem      error     // error from the last check, or nil
@@ -418,6 +419,7 @@ func (s *Stream) recordSuccess(v CheckResult) {
 	// The difference wraps around if the stream was recreated.
 	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq)
 	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
+	s.hasRoom = streams.HasRoom(v.State.Bytes, v.maxBytes)
 	s.verified, s.problem, s.checkedAt = true, nil, s.now()
 	s.replicas, s.leadership, s.writes.checked = v.replicas, v.leadership, v.endedWrites
 	if s.own != nil {

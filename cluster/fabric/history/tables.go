@@ -36,7 +36,7 @@ var errNotServing = errors.New("the replica does not serve reads")
 // A Replica is a copy of a stream on this node's own server. Equal values denote the same store.
 type Replica interface {
 	ends.Store
-	// IsServing reports whether the replica answers direct gets.
+	// IsServing reports whether the replica is trusted.
 	IsServing() bool
 	// Release frees the memory that reading a range of sequence numbers has taken.
 	Release(from, before uint64)
@@ -118,16 +118,20 @@ type servedTable struct {
 	counted int // the table's part of tables.channels
 }
 
-// serveLoop builds and serves the table, and starts again after any error.
+// serveLoop builds and serves the table. It pauses while the replica is not trusted, and starts again after any other error.
 func (t *servedTable) serveLoop(ctx context.Context) {
+	t.table = ends.NewTable(t.replica)
 	for pause := time.Duration(0); ; {
 		began := time.Now()
 		err := t.load(ctx)
 		if err == nil {
 			err = t.serve(ctx)
 		}
-		t.table = nil
 		t.count(0)
+		if err == errNotServing {
+			continue
+		}
+		t.table = ends.NewTable(t.replica)
 		if time.Since(began) > tableBackoff.Max {
 			pause = 0
 		}
@@ -146,7 +150,6 @@ func (t *servedTable) serveLoop(ctx context.Context) {
 func (t *servedTable) load(ctx context.Context) error {
 	t.tables.loading.Add(1)
 	defer t.tables.loading.Add(-1)
-	t.table = ends.NewTable(t.replica)
 	for {
 		isCurrent, err := t.loadStep(ctx)
 		if err != nil || isCurrent && t.replica.IsServing() {
@@ -210,11 +213,12 @@ func (t *servedTable) serve(ctx context.Context) error {
 }
 
 func (t *servedTable) catchUp(ctx context.Context) error {
-	if !t.replica.IsServing() {
-		return errNotServing
-	}
 	for ctx.Err() == nil {
-		if isCurrent, err := t.table.CatchUp(); isCurrent || err != nil {
+		isCurrent, err := t.table.CatchUp()
+		if err == nil && !t.replica.IsServing() {
+			err = errNotServing
+		}
+		if isCurrent || err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/cluster/fabric/history/ends"
 	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
 )
@@ -13,6 +14,7 @@ import (
 type coldReplica struct{ t *testing.T }
 
 func (coldReplica) Bounds() (first, last uint64, lastNanos int64) { return 1, 10, 0 }
+func (coldReplica) DroppedUntil() int64                           { return 0 }
 func (coldReplica) IsServing() bool                               { return true }
 func (coldReplica) Release(uint64, uint64)                        {}
 
@@ -30,7 +32,7 @@ func TestNewTablesLeaveRoom(t *testing.T) {
 		var loads sync.WaitGroup
 		for range 2 {
 			loads.Go(func() {
-				if err := (&servedTable{tables: all, replica: coldReplica{t}}).load(t.Context()); err != nil {
+				if err := (&servedTable{tables: all, replica: coldReplica{t}, table: ends.NewTable(coldReplica{t})}).load(t.Context()); err != nil {
 					t.Error(err)
 				}
 			})

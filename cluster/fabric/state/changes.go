@@ -99,7 +99,7 @@ func (sc *Scanner) scanStream(ctx context.Context, stream *history.Stream, c *sc
 		if c.read == 0 {
 			q.Seq, q.From = 0, new(since.Add(-scanOverlap))
 		}
-		page := streams.Read(ctx, sc.store.Link.Connection, sc.store.api+"DIRECT.GET."+stream.Name, q)
+		page := streams.Read(ctx, sc.store.Link.Connection, sc.store.cfg.History.ReadSubject(stream), q)
 		if page.Err != nil {
 			return changes, page.Err
 		}

@@ -176,7 +176,7 @@ func (s *Store) fetchPage(stream *history.Stream, q streams.Query) []streams.Mes
 	q.Batch, q.MaxBytes = streams.PageMessages, streams.PageBytes
 	ctx, cancel := context.WithTimeout(s.ctx, pageTimeout)
 	defer cancel()
-	return streams.Read(ctx, s.Link.Connection, s.api+"DIRECT.GET."+stream.Name, q).Messages
+	return streams.Read(ctx, s.Link.Connection, s.cfg.History.ReadSubject(stream), q).Messages
 }
 
 // fetchEpoch returns the epoch of a stream. It waits only if the epoch must be verified.

@@ -32,6 +32,7 @@ const (
 	CodeNoResources  = 10023 // insufficient resources
 	CodeNoPeers      = 10005 // no suitable peers for placement
 	CodeOutOfStorage = 10047 // insufficient storage
+	CodeOutOfMemory  = 10028 // insufficient memory
 	CodeMoving       = 10124 // stream move already in progress
 )
 
@@ -151,3 +152,9 @@ const (
 // JournalToken is the last part of the name of the journal stream. No channel class may use
 // this value as its name.
 const JournalToken = "JOURNAL"
+
+// IndexToken ends the name of the index stream. Neither a class nor a tenant can have "@" in its name.
+const IndexToken = "HISTORY@INDEX"
+
+// HasRoom reports whether a stream is so far below its byte limit that the limit has removed nothing recently.
+func HasRoom(bytes uint64, maxBytes int64) bool { return maxBytes <= 0 || bytes < uint64(maxBytes)/2 }

@@ -1,35 +1,6 @@
 package streams
 
-import (
-	"errors"
-	"slices"
-
-	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
-)
-
-// A witness is a replica that an Inquiry asks.
-type witness struct {
-	server      string
-	isLeader    bool
-	isInContact bool // with the leader
-
-	report ReplicaReport
-	err    error // why there is no report
-}
-
-// witnessesOf lists the replicas of a stream. A stream without a cluster is on the connected server.
-func witnessesOf(info *jetstream.StreamInfo, connected string) []witness {
-	if info.Cluster == nil {
-		return []witness{{server: connected, isLeader: true, isInContact: true}}
-	}
-	all := []witness{{server: info.Cluster.Leader, isLeader: true, isInContact: true}}
-	for _, r := range info.Cluster.Replicas {
-		wasHeard := r.Current || r.Active > 0
-		all = append(all, witness{server: r.Name, isInContact: wasHeard && !r.Offline && r.Active < minElectionTimeout})
-	}
-	return all
-}
+import "slices"
 
 // A census counts the reports of a stream's replicas.
 type census struct {
@@ -39,31 +10,38 @@ type census struct {
 	needsComparison bool // see ReplicaReport.IsComparing
 
 	intact, suspect, silent, comparing int
-	assumed                            int // the intact replicas that do not subscribe, as in an older release
+	assumed                            int // the intact replicas on servers that no node embeds
 	isLeaderIntact                     bool
+	leader                             *Witness // nil until the leader has been counted
 	ids                                []string // of all reported losses
 }
 
-func (c *census) add(w witness) {
-	isOlderRelease := errors.Is(w.err, nats.ErrNoResponders) && w.isInContact
+func (c *census) add(w Witness) {
+	r := w.Report
+	isAccountedFor := slices.Contains(c.record.IDs, r.Loss)
 	switch {
-	case w.err != nil && !isOlderRelease:
-		if w.isInContact {
+	case w.Err != nil && !w.isForeign():
+		if w.IsInContact {
 			c.silent++
 		}
-	case w.report.Loss == "" || slices.Contains(c.record.IDs, w.report.Loss):
-		c.intact++
-		c.isLeaderIntact = c.isLeaderIntact || w.isLeader
-	default:
+	case r.Loss != "" && !isAccountedFor:
 		c.suspect++
+	case r.IsComparing && !w.HasNoVerdict() && !isAccountedFor:
+		// The replica may have missed the election, and may have messages that the leader lacks.
+	default:
+		c.intact++
+		c.isLeaderIntact = c.isLeaderIntact || w.IsLeader
 	}
-	if isOlderRelease {
+	if w.isForeign() {
 		c.assumed++
 	}
-	if w.report.Loss != "" {
-		c.ids = append(c.ids, w.report.Loss)
+	if w.IsLeader {
+		c.leader = &w
 	}
-	if w.report.IsComparing {
+	if r.Loss != "" {
+		c.ids = append(c.ids, r.Loss)
+	}
+	if r.IsComparing {
 		c.comparing++
 	}
 }
@@ -81,20 +59,20 @@ func (c *census) isProven(isPatient bool) bool {
 func (c *census) isConclusive() bool {
 	worst := *c
 	worst.suspect++
-	return worst.isProven(true) && !c.needsComparison
+	return worst.isProven(true) && !c.needsComparison && c.leader != nil
 }
 
-// A verdict is the result of one round of an inquiry.
-type verdict int
+// An outcome is the result of one round of an inquiry.
+type outcome int
 
 const (
-	askAgain verdict = iota
+	askAgain outcome = iota
 	keepEpoch
 	renewEpoch
 )
 
-// verdict returns askAgain only if isPatient is true.
-func (c *census) verdict(isPatient bool) verdict {
+// outcome returns askAgain only if isPatient is true.
+func (c *census) outcome(isPatient bool) outcome {
 	isValid := c.isProven(isPatient) || c.suspect+c.silent == 0
 	switch {
 	case isValid && c.needsComparison && c.comparing > 0 && isPatient:

@@ -8,44 +8,46 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-func TestVerdicts(t *testing.T) {
+func TestOutcomes(t *testing.T) {
 	var (
-		intact    = witness{isInContact: true}
-		lost      = witness{isInContact: true, report: ReplicaReport{Loss: "new"}}
-		accounted = witness{isInContact: true, report: ReplicaReport{Loss: "old"}}
-		comparing = witness{isInContact: true, report: ReplicaReport{IsComparing: true}}
-		older     = witness{isInContact: true, err: nats.ErrNoResponders}
-		silent    = witness{isInContact: true, err: context.DeadlineExceeded}
-		down      = witness{err: nats.ErrNoResponders}
+		intact    = Witness{IsInContact: true}
+		lost      = Witness{IsInContact: true, Report: ReplicaReport{Loss: "new"}}
+		accounted = Witness{IsInContact: true, Report: ReplicaReport{Loss: "old"}}
+		comparing = Witness{IsInContact: true, Report: ReplicaReport{IsComparing: true}}
+		foreign   = Witness{IsInContact: true, Err: nats.ErrNoResponders}
+		late      = Witness{IsInContact: true, Report: ReplicaReport{IsComparing: true, Verdict: Unproven}}
+		silent    = Witness{IsInContact: true, Err: context.DeadlineExceeded}
+		down      = Witness{Err: nats.ErrNoResponders}
 	)
 	for _, c := range []struct {
 		name           string
-		replicas       []witness // starting with the leader
+		replicas       []Witness // starting with the leader
 		isMoving       bool
-		first, finally verdict
+		first, finally outcome
 	}{
-		{"the only replica", []witness{lost}, false, renewEpoch, renewEpoch},
-		{"one of two", []witness{lost, intact}, false, keepEpoch, keepEpoch},
-		{"one of three", []witness{lost, intact, intact}, false, keepEpoch, keepEpoch},
-		{"two of three", []witness{intact, lost, lost}, false, renewEpoch, renewEpoch},
-		{"two of five", []witness{intact, intact, intact, lost, lost}, false, keepEpoch, keepEpoch},
-		{"another replica is down", []witness{intact, lost, down}, false, askAgain, renewEpoch},
-		{"a failover", []witness{intact, intact, down}, false, keepEpoch, keepEpoch},
-		{"an older release", []witness{older, older, lost}, false, askAgain, keepEpoch},
-		{"an upgrade", []witness{older, older, intact}, false, keepEpoch, keepEpoch},
-		{"the epoch has changed", []witness{accounted, accounted, lost}, false, keepEpoch, keepEpoch},
-		{"no reports", []witness{silent, silent, intact}, false, askAgain, keepEpoch},
-		{"new replicas", []witness{lost, intact, intact}, true, askAgain, renewEpoch},
-		{"a replica may be ahead", []witness{intact, intact, comparing}, false, askAgain, keepEpoch},
+		{"the only replica", []Witness{lost}, false, renewEpoch, renewEpoch},
+		{"one of two", []Witness{lost, intact}, false, keepEpoch, keepEpoch},
+		{"one of three", []Witness{lost, intact, intact}, false, keepEpoch, keepEpoch},
+		{"two of three", []Witness{intact, lost, lost}, false, renewEpoch, renewEpoch},
+		{"two of five", []Witness{intact, intact, intact, lost, lost}, false, keepEpoch, keepEpoch},
+		{"another replica is down", []Witness{intact, lost, down}, false, askAgain, renewEpoch},
+		{"a replica has missed the election", []Witness{intact, lost, late}, false, askAgain, renewEpoch},
+		{"a failover", []Witness{intact, intact, down}, false, keepEpoch, keepEpoch},
+		{"foreign servers", []Witness{foreign, foreign, lost}, false, askAgain, keepEpoch},
+		{"foreign servers without a loss", []Witness{foreign, foreign, intact}, false, keepEpoch, keepEpoch},
+		{"the epoch has changed", []Witness{accounted, accounted, lost}, false, keepEpoch, keepEpoch},
+		{"no reports", []Witness{silent, silent, intact}, false, askAgain, keepEpoch},
+		{"new replicas", []Witness{lost, intact, intact}, true, askAgain, renewEpoch},
+		{"a replica may be ahead", []Witness{intact, intact, comparing}, false, askAgain, keepEpoch},
 	} {
 		count := census{replicas: len(c.replicas), isMoving: c.isMoving, needsComparison: true}
 		count.record.IDs = []string{"old"}
 		for i, w := range c.replicas {
-			w.isLeader = i == 0
+			w.IsLeader = i == 0
 			count.add(w)
 		}
-		if first, finally := count.verdict(true), count.verdict(false); first != c.first || finally != c.finally {
-			t.Errorf("%s: got the verdicts %d and %d, want %d and %d", c.name, first, finally, c.first, c.finally)
+		if first, finally := count.outcome(true), count.outcome(false); first != c.first || finally != c.finally {
+			t.Errorf("%s: got the outcomes %d and %d, want %d and %d", c.name, first, finally, c.first, c.finally)
 		}
 	}
 }

@@ -10,8 +10,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Limits for reading streams. Streams are read with direct get requests (ADR-31), which any
-// replica can handle, so consumers are not needed.
+// Limits for reading streams. Any trusted replica can respond to a read, so consumers are not needed.
 const (
 	ReadTimeout  = 2 * time.Second // timeout for receiving a complete response
 	PageMessages = 256             // messages per page; the fastest size in benchmarks
@@ -84,11 +83,17 @@ type ResponseBuilder struct {
 	messages []Message
 	last     uint64 // sequence number of the last message received so far
 	broken   bool   // true if part of the response was lost
+
+	page   []byte // the chunks of a Page that have been received so far
+	chunks uint64 // their number
 }
 
 // Add processes the next NATS message of the response. After the final message, Add returns
 // the complete response and true.
 func (r *ResponseBuilder) Add(m *nats.Msg) (a Response, whole bool) {
+	if len(m.Header) == 0 { // every message of a direct get has headers
+		return r.addChunk(m.Data)
+	}
 	p, ok := ReadMessage(m)
 	if !ok {
 		return r.finish(m), true

@@ -2,10 +2,8 @@ package streams
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,26 +15,24 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-const (
-	// reportTimeout limits the wait for one ReplicaReport.
-	reportTimeout = time.Second
-	// inquiryPatience is how long an inquiry waits for the replicas that could change its verdict.
-	inquiryPatience = 5 * time.Second
-)
+// InquiryPatience is how long an epoch waits for the replicas that could save it.
+const InquiryPatience = 5 * time.Second
 
 var inquiryBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}
 
-// An Inquiry starts a new epoch if a power loss may have taken confirmed messages from one stream. A
+// An Inquiry starts a new epoch if one stream may have lost its latest confirmed messages. A
 // leader never loses its own log, so the replicas are asked only once per leader. See "Epochs" in ../history/DESIGN.md.
-// Only Reset may be called concurrently with other methods.
+// Only Reset and ReadSubject may be called concurrently with other methods.
 type Inquiry struct {
 	// Immutable after the first call to Run.
 	Prefix string
 	Log    *conditions.Log
-	// IsReader makes Run also wait until no replica can respond with messages that the leader has lost.
+	// IsReader makes Run also wait until the leader's replica is trusted, and until no replica can respond with
+	// messages that the leader has lost.
 	IsReader bool
 
-	isReset  atomic.Bool
+	isReset, readsDirectly atomic.Bool
+
 	term     Leadership
 	began    time.Time // of the inquiry of term
 	isPassed bool
@@ -60,9 +56,12 @@ func (q *Inquiry) Run(
 		return info, nil
 	}
 	name := info.Config.Name
+	if q.readsDirectly.Load() { // an upgrade does not change the term of a stream with one replica
+		q.isPassed = false
+	}
 	for round := 0; q.isDue(info); round++ {
 		if round > 0 && !ticks.Sleep(ctx, inquiryBackoff.Delay(round-1)) {
-			return nil, fmt.Errorf("stream %s is waiting for its replicas to report whether they have lost power", name)
+			return nil, fmt.Errorf("stream %s is waiting for its replicas to show that they have lost no messages", name)
 		}
 		var err error
 		if info, err = q.runRound(ctx, api, info); err != nil {
@@ -84,13 +83,13 @@ func (q *Inquiry) isDue(info *jetstream.StreamInfo) bool {
 	return !q.isPassed
 }
 
-// runRound asks the replicas once, acts on the verdict, and returns new information about the stream.
+// runRound asks the replicas once, acts on the outcome, and returns new information about the stream.
 func (q *Inquiry) runRound(
 	ctx context.Context,
 	api jetstream.JetStream,
 	before *jetstream.StreamInfo,
 ) (*jetstream.StreamInfo, error) {
-	isPatient := time.Since(q.began) < inquiryPatience
+	isPatient := time.Since(q.began) < InquiryPatience
 	count := q.poll(ctx, api.Conn(), before)
 	// A replica stops reporting its loss once the epoch has changed, so the epoch is read after the reports.
 	stream, err := api.Stream(ctx, before.Config.Name)
@@ -102,51 +101,54 @@ func (q *Inquiry) runRound(
 	if !hasSameRecord || LeadershipOf(info) != q.term {
 		return info, nil
 	}
-	verdict := count.verdict(isPatient)
-	// A server forgets its loss after its inquiry, so it needs a proof.
-	q.isPassed = verdict == keepEpoch && (q.IsReader || count.isProven(isPatient))
-	if verdict != renewEpoch {
+	outcome := count.outcome(isPatient)
+	if q.IsReader {
+		mayLackRoute := count.leader.isForeign() && time.Since(q.began) < reportTimeout
+		q.isPassed = outcome == keepEpoch && count.leader.IsTrusted() && !mayLackRoute
+		q.readsDirectly.Store(count.leader.HasNoVerdict())
+	} else { // a server forgets its loss after its inquiry, so it needs a proof
+		q.isPassed = outcome == keepEpoch && count.isProven(isPatient)
+	}
+	if outcome != renewEpoch {
 		return info, nil
 	}
 	record := LossRecord{ElectedAt: q.term.since, IDs: slices.Sorted(slices.Values(count.ids))}
-	if stream, err = api.UpdateStream(ctx, record.applyTo(info.Config)); err != nil {
+	if info, err = EndEpoch(ctx, api, q.Prefix, info.Config, &record); err != nil {
 		return nil, err
 	}
-	q.Log.Warn("a power loss may have taken the latest messages of a stream; clients are told of a gap",
+	q.Log.Warn("a stream may have lost its latest messages through a power loss, a restored copy or a restart "+
+		"with memory storage; clients are told of a gap",
 		"stream", info.Config.Name, "replicas", count.replicas, "intact", count.intact)
 	q.Reset()
-	return stream.CachedInfo(), api.Conn().Publish(RenewalSubject(q.Prefix), []byte(info.Config.Name))
+	return info, nil
 }
 
 // poll asks all replicas at once, and returns as soon as the epoch is known to be valid.
 func (q *Inquiry) poll(ctx context.Context, connection *nats.Conn, info *jetstream.StreamInfo) census {
-	var requests sync.WaitGroup
-	defer requests.Wait()
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	all := witnessesOf(info, connection.ConnectedServerName())
 	count := census{
 		record:   LossRecordOf(info.Config),
-		replicas: len(all),
+		replicas: len(witnessesOf(info, "")),
 		isMoving: info.Cluster != nil && info.Cluster.Desired != nil,
 	}
 	count.needsComparison = q.IsReader && q.term.since != 0 && q.term.since == count.record.ElectedAt
-	query, _ := json.Marshal(ReplicaQuery{Stream: info.Config.Name, ElectedAt: count.record.ElectedAt}) // cannot fail
-	results := make(chan witness, len(all))
-	for _, w := range all {
-		requests.Go(func() {
-			var response *nats.Msg
-			if response, w.err = connection.RequestWithContext(ctx, ReplicaSubject(q.Prefix, w.server), query); w.err == nil {
-				w.err = json.Unmarshal(response.Data, &w.report)
-			}
-			results <- w
-		})
+	query := ReplicaQuery{Stream: info.Config.Name, ElectedAt: count.record.ElectedAt}
+	if !q.IsReader {
+		query.Term = q.term.since
 	}
-	for range all {
-		count.add(<-results)
+	for w := range AskReplicas(ctx, connection, q.Prefix, info, query) {
+		count.add(w)
 		if count.isConclusive() {
 			break
 		}
 	}
 	return count
+}
+
+// ReadSubject returns the subject on which the named stream receives a Query. Only trusted replicas respond, unless
+// q is nil or the stream's leader has no verdicts. The subject of NATS's direct gets, below api, is returned then.
+func (q *Inquiry) ReadSubject(api, stream string) string {
+	if q == nil || q.readsDirectly.Load() {
+		return api + "DIRECT.GET." + stream
+	}
+	return TrustedReadSubject(q.Prefix, stream)
 }

@@ -65,7 +65,11 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 		}
 		want := k.desiredConfig(jetstream.StreamConfig{})
 		want.Description = k.Description
-		return k.createOrUpdateStream(ctx, now, want, 1, k.API().CreateStream, "stream created")
+		created, err := k.createOrUpdateStream(ctx, now, want, 1, k.API().CreateStream, "stream created")
+		if err != nil {
+			return nil, err
+		}
+		return k.Inquiry.Run(ctx, k.API(), created)
 	}
 	if err != nil {
 		k.Inquiry.Reset() // a stream with one replica returns without an election
@@ -213,7 +217,7 @@ func (k *Keeper) explainRejection(want jetstream.StreamConfig, err error) error 
 	switch api.ErrorCode {
 	case CodeOverlap:
 		return fmt.Errorf("stream %s: subjects %q overlap with a stream that hawser did not create; delete the other stream or change its subjects: %w", k.Name, strings.Join(want.Subjects, " "), err)
-	case CodeNoResources, CodeOutOfStorage:
+	case CodeNoResources, CodeOutOfStorage, CodeOutOfMemory:
 		return fmt.Errorf("stream %s: NATS cannot reserve %d bytes of storage; increase the NATS storage limit, or free up storage by lowering stream size limits or deleting unused streams: %w", k.Name, want.MaxBytes, err)
 	case CodeNoPeers:
 		return fmt.Errorf("stream %s: not enough NATS servers are available: %w", k.Name, err)

@@ -1,7 +1,8 @@
 package streams
 
 import (
-	"encoding/hex"
+	"context"
+	"crypto/rand"
 	"maps"
 	"strconv"
 	"strings"
@@ -9,12 +10,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// This file defines what nodes and embedded servers tell each other about a power loss.
+// This file records in a stream's metadata that the stream has lost messages.
 
 // metadataLost is the metadata key of a stream's LossRecord. Its value is the time, followed by the IDs.
 const metadataLost = "hawser.lost"
 
-// A LossRecord describes the latest power loss that has ended an epoch of a stream.
+// A LossRecord describes the latest occasion on which a stream lost its newest messages.
 type LossRecord struct {
 	// ElectedAt is when the stream elected a leader after the loss, in Unix nanoseconds. It is 0 if
 	// the stream had only one replica.
@@ -46,28 +47,31 @@ func (r LossRecord) applyTo(c jetstream.StreamConfig) jetstream.StreamConfig {
 	return c
 }
 
-// A ReplicaQuery asks an embedded server for a ReplicaReport. Both are sent as JSON.
-type ReplicaQuery struct {
-	Stream    string `json:"stream"`
-	ElectedAt int64  `json:"elected_at,omitempty"` // from the stream's LossRecord
-}
-
-// A ReplicaReport states whether one replica of a stream can be trusted.
-type ReplicaReport struct {
-	// Loss is empty if the replica has every message that it has acknowledged. Otherwise, it
-	// identifies the server's power loss.
-	Loss string `json:"loss,omitempty"`
-	// IsComparing is true while the replica may have messages that the stream's leader has lost.
-	IsComparing bool `json:"comparing,omitempty"`
-}
-
-// ReplicaSubject returns the subject on which the named server receives a ReplicaQuery.
-func ReplicaSubject(prefix, server string) string {
-	return "_" + prefix + ".power.replica." + hex.EncodeToString([]byte(server))
+// EndEpoch starts a new epoch of a stream whose replicas lack confirmed messages, and tells the nodes. If the stream
+// has lost its latest messages, record describes that loss. Otherwise, it is nil.
+func EndEpoch(
+	ctx context.Context,
+	api jetstream.JetStream,
+	prefix string,
+	c jetstream.StreamConfig,
+	record *LossRecord,
+) (*jetstream.StreamInfo, error) {
+	metadata := map[string]string{}
+	maps.Copy(metadata, c.Metadata)
+	if record != nil {
+		c = record.applyTo(c)
+	} else {
+		metadata[MetadataEpoch], c.Metadata = rand.Text(), metadata
+	}
+	stream, err := api.UpdateStream(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return stream.CachedInfo(), api.Conn().Publish(RenewalSubject(prefix), []byte(c.Name))
 }
 
 // LossSubject returns the subject on which a server repeats the ID of its power loss when it returns.
 func LossSubject(prefix string) string { return "_" + prefix + ".power.lost" }
 
-// RenewalSubject returns the subject that carries the name of each stream whose epoch an Inquiry has ended.
+// RenewalSubject returns the subject that carries the name of each stream whose epoch EndEpoch has ended.
 func RenewalSubject(prefix string) string { return "_" + prefix + ".power.renewed" }

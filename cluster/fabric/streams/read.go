@@ -9,11 +9,11 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-// Read sends a direct get request on the given subject and blocks until the response is complete or
+// Read sends a Query on the given subject and blocks until the response is complete or
 // ctx is done. The query must have a batch size. The messages lack their publishers' headers.
 func Read(ctx context.Context, connection *nats.Conn, subject string, q Query) Response {
-	body, _ := json.Marshal(q) // a Query can always be encoded
-	replies := make(chan *nats.Msg, q.Batch+1)
+	body, _ := json.Marshal(q)                   // a Query can always be encoded
+	replies := make(chan *nats.Msg, 2*q.Batch+1) // a message takes at most two chunks of a Page
 	sub, err := connection.ChanSubscribe(connection.NewInbox(), replies)
 	if err != nil {
 		return Response{Err: status.ErrDown}

@@ -32,6 +32,9 @@ func LeadershipOf(info *jetstream.StreamInfo) (l Leadership) {
 	return l
 }
 
+// ElectedAt returns when the term began, in Unix nanoseconds, or 0 if the stream has no Raft group.
+func (l Leadership) ElectedAt() int64 { return l.since }
+
 // BeganAfter reports whether the leader is known to have been elected after the given time.
 func (l Leadership) BeganAfter(t time.Time) bool { return l.since > t.UnixNano() }
 

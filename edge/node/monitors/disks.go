@@ -10,7 +10,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-const diskRunbook = "disk-full"
+const diskRunbook, replicaRunbook = "disk-full", "damaged-replica"
 
 // Disks watches the free space of the node's disks. It does nothing on a simulated machine.
 type Disks struct {
@@ -39,11 +39,14 @@ func (d *Disks) Ready() error { return d.disks.Ready() }
 // Run implements component.Runner.
 func (d *Disks) Run(ctx context.Context) { d.disks.Run(ctx) }
 
-// Troubles reports the disks that are low on space, and the streams that are responsible.
+// Troubles reports the disks that are low on space, the streams that are responsible, and the replicas that are not trusted.
 func (d *Disks) Troubles(time.Time) []*clusterv1.Trouble {
 	all := d.disks.Troubles()
 	for _, what := range d.fabric.DiskProblems(d.disks.IsDataLow()) {
 		all = append(all, &clusterv1.Trouble{What: what, Runbook: diskRunbook})
+	}
+	for _, problem := range d.fabric.ReplicaProblems() {
+		all = append(all, &clusterv1.Trouble{What: problem.Error(), Runbook: replicaRunbook})
 	}
 	return all
 }

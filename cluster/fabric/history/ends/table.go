@@ -33,6 +33,8 @@ type End struct {
 type Store interface {
 	// Bounds returns the first and the last sequence number, and the timestamp of the last one.
 	Bounds() (first, last uint64, lastNanos int64)
+	// DroppedUntil returns the timestamp of the newest message that the limit on bytes or on age may have removed recently.
+	DroppedUntil() (nanos int64)
 	// Scan visits the messages from a sequence number on, until visit returns false. The subject is valid
 	// only during the call.
 	Scan(from uint64, visit func(subject string, seq uint64, nanos int64, bytes int) bool) error
@@ -59,6 +61,7 @@ type Table struct {
 	places  map[Key]uint32 // the index of each channel's entry
 
 	first   uint64 // the store's first sequence number when its last one was goal
+	floor   uint64 // no message after this number has been removed, unless a later one of its channel has displaced it
 	through uint64 // every message up to this number has been read or removed
 	goal    uint64 // the table is not current before it has read this far
 	newest  End    // the last message that has been read
@@ -90,14 +93,16 @@ func (t *Table) CatchUp() (isCurrent bool, err error) {
 			return false, err
 		}
 	}
-	t.trim()
-	return t.through >= t.goal, nil
+	isCurrent = t.through >= t.goal
+	t.trim(isCurrent)
+	return isCurrent, nil
 }
 
 // read begins with the newest known message, whose timestamp reveals a reused sequence number.
 func (t *Table) read() error {
 	var messages, size int
 	var hasHole, isRewound, isStopped bool
+	unread, since := t.through+1, t.newest.Nanos
 	err := t.store.Scan(max(t.newest.Seq, 1), func(subject string, seq uint64, nanos int64, bytes int) bool {
 		if seq <= t.through {
 			isRewound = End{seq, nanos} != t.newest
@@ -118,6 +123,9 @@ func (t *Table) read() error {
 	if hasHole {
 		// A missing message may have been displaced, so its channel's entry is wrong until the successor is read.
 		t.first, t.goal, _ = t.store.Bounds()
+		if t.first > unread && since <= t.store.DroppedUntil() {
+			t.floor = t.first - 1
+		}
 	}
 	return err
 }
@@ -131,10 +139,22 @@ func (t *Table) add(key Key, end End) {
 	t.through, t.newest = end.Seq, end
 }
 
-// trim forgets the channels whose last message has been removed, and releases the obsolete entries.
-func (t *Table) trim() {
-	for ; t.head < len(t.entries) && t.entries[t.head].Seq < t.first; t.head++ {
-		delete(t.places, t.entries[t.head].key)
+// trim forgets the channels whose last message has been removed, and releases the obsolete entries. Until the table is
+// current, such a message may also have been displaced by one that has yet to be read.
+func (t *Table) trim(isCurrent bool) {
+	_, kept := t.splitAfter(max(t.first, 1) - 1)
+	if removed := t.entries[t.head : len(t.entries)-len(kept)]; len(removed) > 0 {
+		droppedUntil := t.store.DroppedUntil()
+		for _, e := range removed {
+			// Even a message with a successor may have been removed before that successor came.
+			if e.Nanos <= droppedUntil || isCurrent && e.key != (Key{}) {
+				t.floor = max(t.floor, e.Seq)
+			}
+			if isCurrent {
+				delete(t.places, e.key)
+				t.head++
+			}
+		}
 	}
 	if len(t.entries) <= 2*len(t.places)+minGarbage {
 		return

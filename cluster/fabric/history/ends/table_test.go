@@ -18,6 +18,8 @@ type fakeStore struct {
 	limit, perSubject int
 	messages          []message
 	last              End
+	dropped           End    // the newest message that limit has removed
+	emptied           uint64 // the newest such message that was the last of its subject
 	meanwhile         func() // if set, it runs before each access
 }
 
@@ -31,8 +33,15 @@ func (s *fakeStore) add(subject string) {
 			}
 		}
 	}
-	s.messages = s.messages[max(0, len(s.messages)-s.limit):]
+	for ; len(s.messages) > s.limit; s.messages = s.messages[1:] {
+		m := s.messages[0]
+		if s.dropped = m.End; !slices.ContainsFunc(s.messages[1:], func(o message) bool { return o.subject == m.subject }) {
+			s.emptied = m.Seq
+		}
+	}
 }
+
+func (s *fakeStore) DroppedUntil() int64 { return s.dropped.Nanos }
 
 func (s *fakeStore) interleave() {
 	if s.meanwhile != nil {
@@ -90,9 +99,10 @@ func TestTableEqualsItsStore(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		s := &fakeStore{limit: 3 + rng.IntN(12), perSubject: 1 + rng.IntN(2)}
 		past := [][]End{s.endsOf(subjects)} // by sequence number
+		dropped := []uint64{0}
 		write := func() {
 			s.add(subjects[rng.IntN(len(subjects))])
-			past = append(past, s.endsOf(subjects))
+			past, dropped = append(past, s.endsOf(subjects)), append(dropped, s.emptied)
 		}
 		s.meanwhile = func() {
 			if rng.IntN(4) == 0 {
@@ -110,7 +120,16 @@ func TestTableEqualsItsStore(t *testing.T) {
 			if found.UpTo < before || !slices.Equal(found.Ends, past[found.UpTo]) {
 				t.Fatalf("seed %d: got %+v, want %v and at least %d", seed, found, past[found.UpTo], before)
 			}
+			if found.First <= dropped[found.UpTo] {
+				t.Fatalf("seed %d: got %+v, although message %d has been dropped", seed, found, dropped[found.UpTo])
+			}
 			since := found.UpTo - min(found.UpTo, rng.Uint64N(12))
+			if since+1 < found.First {
+				if response := table.Respond(ChangesRequest(since), 1024); response != nil {
+					t.Fatalf("seed %d: got changes after %d, although they are known only from %d", seed, since, found.First)
+				}
+				since = found.First - 1
+			}
 			var want []Change
 			for seq := since + 1; seq <= found.UpTo; seq++ {
 				if i := slices.IndexFunc(found.Ends, func(e End) bool { return e.Seq == seq }); i >= 0 {
@@ -135,6 +154,21 @@ func readChanges(t *testing.T, table *Table, since uint64) (all []Change) {
 		if all, since = append(all, page.List...), page.Reached.Seq; since == page.UpTo {
 			return all
 		}
+	}
+}
+
+// A busy channel moves the start of the stream, which must not cast doubt on the quiet channels.
+func TestDisplacedMessagesAreNotDropped(t *testing.T) {
+	s := &fakeStore{limit: 100, perSubject: 2}
+	table := NewTable(s)
+	for burst := range 8 {
+		for range burst {
+			s.add("busy")
+		}
+		catchUp(t, table)
+	}
+	if found, _ := ParseFound(table.Respond(LookupRequest([]string{"quiet"}), 0), 1); found.First != 1 {
+		t.Errorf("got %+v, want no dropped message", found)
 	}
 }
 

@@ -28,8 +28,10 @@ var order = binary.BigEndian
 
 // Found is the response to a lookup.
 type Found struct {
-	First, UpTo uint64 // the replica's first and last sequence number
-	Ends        []End  // in the order of the request
+	// First is the sequence number from which no channel has lost its last message. It is at most the replica's first one.
+	First uint64
+	UpTo  uint64 // the replica's last sequence number
+	Ends  []End  // in the order of the request
 }
 
 // Changes is a page of the channels that have had a message after some sequence number.
@@ -78,14 +80,18 @@ func (t *Table) Respond(request []byte, maxBytes int) []byte {
 
 func (t *Table) lookUp(keys []byte) []byte {
 	response := make([]byte, 0, foundHeadBytes+len(keys))
-	response = order.AppendUint64(order.AppendUint64(response, t.first), t.through)
+	response = order.AppendUint64(order.AppendUint64(response, t.floor+1), t.through)
 	for key := range slices.Chunk(keys, keyBytes) {
 		response = appendEnd(response, t.find(Key{order.Uint32(key), [12]byte(key[4:])}))
 	}
 	return response
 }
 
+// listChanges returns nil if the list would omit a channel whose messages after seq have all been removed.
 func (t *Table) listChanges(seq uint64, maxBytes int) []byte {
+	if seq < t.floor {
+		return nil
+	}
 	before, after := t.splitAfter(seq)
 	reached := End{Seq: t.through}
 	if t.newest.Seq == t.through {

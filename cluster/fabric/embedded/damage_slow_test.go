@@ -1,0 +1,151 @@
+//go:build slow
+
+package embedded
+
+import (
+	"crypto/rand"
+	"slices"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/tests/testkit"
+)
+
+func awaitAllTrusted(all []*poweredServer) {
+	for _, p := range all {
+		p.awaitTrust()
+	}
+}
+
+// leaderFirst sorts the servers so that the stream's leader comes first.
+func leaderFirst(all []*poweredServer) {
+	leader := all[0].info(nil).Cluster.Leader
+	i := slices.IndexFunc(all, func(p *poweredServer) bool { return p.options.NodeID == leader })
+	all[0], all[i] = all[i], all[0]
+}
+
+func startReplicatedBlocks(t *testing.T) []*poweredServer {
+	all := startReplicatedWith(t, blockedConfig(false, 3))
+	all[0].fillBlocks()
+	awaitSameMessages(t, all, blockedMessages)
+	awaitAllTrusted(all)
+	leaderFirst(all)
+	return all
+}
+
+func TestDamagedReplicaIsReplaced(t *testing.T) {
+	for name, change := range damages {
+		for kind, restarted := range map[string]int{"one restarts": 1, "all restart": 3} {
+			t.Run(name+"/"+kind, func(t *testing.T) {
+				t.Parallel()
+				all := startReplicatedBlocks(t)
+				for _, p := range all[:restarted] {
+					p.stop()
+				}
+				all[0].damage(change)
+				for _, p := range all[:restarted] {
+					p.start()
+				}
+				testkit.Eventually(t, "the replica is repaired", func() bool {
+					if seqs := all[1].read(); len(seqs) != blockedMessages {
+						t.Fatalf("got the messages %v, want all", seqs)
+					}
+					return all[0].TrustStats().Repairs > 0
+				})
+				awaitSameMessages(t, all, blockedMessages)
+				awaitAllTrusted(all)
+				if epoch := all[1].epoch(); epoch != "" {
+					t.Errorf("got the new epoch %q, want none", epoch)
+				}
+			})
+		}
+	}
+}
+
+func TestDamageOfAllReplicasEndsEpoch(t *testing.T) {
+	all := startReplicatedBlocks(t)
+	for _, p := range all {
+		p.stop()
+	}
+	for _, p := range all {
+		p.damage(damages["removed file"])
+	}
+	startAndElect(all...)
+	if seqs := all[0].read(); all[0].epoch() == "" {
+		t.Errorf("got the messages %v in the old epoch", seqs)
+	}
+	awaitAllTrusted(all)
+}
+
+func TestMemoryStreamKeepsEpochOnlyWithItsMessages(t *testing.T) {
+	all := startReplicatedWith(t, jetstream.StreamConfig{Name: poweredStream, Replicas: 3, Storage: jetstream.MemoryStorage})
+	last := all[0].publish("old", 3)
+	for _, p := range all {
+		awaitAllTrusted(all)
+		p.stop()
+		p.start()
+	}
+	awaitAllTrusted(all)
+	awaitSameMessages(t, all, last)
+	if epoch := all[0].epoch(); epoch != "" {
+		t.Errorf("after a rolling restart: got the new epoch %q, want none", epoch)
+	}
+	for _, p := range all {
+		p.stop()
+	}
+	startAndElect(all...)
+	if all[0].epoch() == "" {
+		t.Error("after a restart of all servers: got the old epoch")
+	}
+}
+
+// The first server elects a leader with the second one, which is behind. The third has the confirmed messages.
+func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
+	all := startReplicated(t)
+	awaitSameMessages(t, all, all[0].publish("synced", 3))
+	awaitAllTrusted(all)
+	for _, p := range all {
+		p.stop()
+	}
+	restore := all[0].saveStore()
+	startAndElect(all[0], all[2])
+	all[0].publish("unsynced", 3)
+	testkit.Eventually(t, "the third server has them", func() bool { return listReplicas(all[2].server)[poweredStream].state().LastSeq == 6 })
+	all[0].stop()
+	all[2].stop()
+	restore()
+	startAndElect(all[:2]...)
+	all[2].start()
+	if all[1].epoch() == "" {
+		t.Error("the stream has its old epoch")
+	}
+	awaitSameMessages(t, all, all[1].publish("new", 8))
+}
+
+// A follower that is behind the leader's Raft snapshot copies the stream, and passes over the displaced messages.
+func TestCopiedReplicaHasNoEvidenceOfItsOwn(t *testing.T) {
+	all := startReplicatedWith(t, jetstream.StreamConfig{Name: poweredStream, Replicas: 3, MaxMsgsPerSubject: 64})
+	all[0].publish("old", 3)
+	awaitAllTrusted(all)
+	leaderFirst(all)
+	leader, follower := all[0], all[1]
+	follower.stop()
+	for range 40 {
+		data := make([]byte, 500<<10)
+		must(rand.Read(data)) // the Raft log is compressed
+		must(leader.js.Publish(t.Context(), poweredStream, data))
+	}
+	testkit.Eventually(t, "the leader has compacted its log", func() bool {
+		entries, _ := listReplicas(leader.server)[poweredStream].group().Size()
+		return entries < 40
+	})
+	follower.Server, follower.js = startWithClient(t, follower.options) // without the loops, which would consume the record
+	testkit.Eventually(t, "the copy is recorded", func() bool {
+		follower.witness.mu.Lock()
+		defer follower.witness.mu.Unlock()
+		return follower.witness.copied[poweredStream]
+	})
+	follower.run(follower.witnessLoop)
+	follower.awaitTrust()
+}

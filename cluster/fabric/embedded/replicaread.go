@@ -1,0 +1,217 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/cluster/fabric/streams"
+)
+
+// This file reads the messages of a replica. nats-server passes over a message that fails its checksum, so each
+// read compares the messages that it has found with the store's own count.
+
+const (
+	// maxReadMessages and maxReadBytes limit one response. They are those of nats-server's direct gets.
+	maxReadMessages, maxReadBytes = 1024, 64 << 20
+	// readTries is how often a read starts again because limits have removed all of its messages meanwhile.
+	readTries = 3
+	// settleTries is how many milliseconds a read waits for the store's totals to agree with its blocks.
+	settleTries = 20
+)
+
+var (
+	errUnreadable = errors.New("a stored message cannot be read")
+	errOvertaken  = errors.New("the messages were removed while they were read")
+)
+
+// read responds to a query as a direct get would, but does not make the stream's writes wait.
+func (r Replica) read(q *streams.Query) (page streams.Page, err error) {
+	defer r.awaitTotals()
+	q.Batch = min(max(q.Batch, 1), maxReadMessages)
+	if q.MaxBytes <= 0 || q.MaxBytes > maxReadBytes {
+		q.MaxBytes = maxReadBytes
+	}
+	if len(q.MultiLast) > 0 {
+		return r.readLast(q)
+	}
+	if q.From != nil {
+		q.Seq = r.store.GetSeqFromTime(*q.From)
+	}
+	for range readTries {
+		if page, err = r.readNext(q); err != errOvertaken {
+			break
+		}
+	}
+	return page, err
+}
+
+// readLast reads the last message of each subject, atomically.
+func (r Replica) readLast(q *streams.Query) (page streams.Page, err error) {
+	_, last, _ := r.Bounds()
+	size := 0
+	total, pending, err := r.store.MultiLastMsgs(q.MultiLast, q.Seq, 0, maxReadMessages, func(m *server.StoreMsg, _ uint64) bool {
+		stored := storedMessageOf(m)
+		page.Messages, size = append(page.Messages, stored), size+stored.Size()
+		page.UpTo = max(last, stored.Seq)
+		return size < q.MaxBytes && len(page.Messages) < q.Batch
+	})
+	if err != nil && total > 0 {
+		err = r.explain(err)
+	}
+	page.Pending = pending
+	return page, err
+}
+
+// readNext reads the messages from q.Seq on. Limits remove the oldest messages first, so the page has no gap if its
+// first message still exists afterward.
+func (r Replica) readNext(q *streams.Query) (page streams.Page, err error) {
+	filter := q.NextFor
+	if filter == "" {
+		filter = ">"
+	}
+	isWildcard, next, isAtEnd := !server.IsValidLiteralSubject(filter), max(q.Seq, 1), false
+	for size := 0; !isAtEnd && len(page.Messages) < q.Batch && size < q.MaxBytes; {
+		m, seq, err := r.store.LoadNextMsg(filter, isWildcard, next, nil)
+		if isAtEnd = errors.Is(err, server.ErrStoreEOF); err != nil && !isAtEnd {
+			return page, r.explain(err)
+		}
+		if next = max(next, seq+1); !isAtEnd {
+			stored := storedMessageOf(m)
+			page.Messages, size = append(page.Messages, stored), size+stored.Size()
+		}
+	}
+	if page.Pending, err = r.verifyFound(filter, q.Seq, next, len(page.Messages), !isAtEnd); err != nil || len(page.Messages) == 0 {
+		return page, err
+	}
+	for !r.has(page.Messages[0].Seq) {
+		if page.Messages = page.Messages[1:]; len(page.Messages) == 0 {
+			return page, errOvertaken
+		}
+		// The proofs count a channel's messages, so the count must include the message that has displaced this one.
+		if page.Pending, _, err = r.store.NumPending(next, filter, false); err != nil {
+			return page, err
+		}
+	}
+	return page, nil
+}
+
+func (r Replica) has(seq uint64) bool {
+	_, err := r.store.SubjectForSeq(seq)
+	return err == nil
+}
+
+// verifyFound returns an error if a search has passed over an unreadable message. The search has found the given
+// number of messages from one sequence number up to, but excluding, another. If needsLater is true, the result counts the
+// later messages. Otherwise, it is 0.
+func (r Replica) verifyFound(filter string, from, end uint64, found int, needsLater bool) (later uint64, err error) {
+	var beyond uint64
+	all, _, err := r.store.NumPending(from, filter, false)
+	if err == nil && (needsLater || all > uint64(found)) {
+		beyond, _, err = r.store.NumPending(end, filter, false)
+	}
+	if err != nil {
+		return 0, r.explain(err)
+	}
+	if needsLater {
+		later = beyond
+	}
+	if all <= uint64(found)+beyond {
+		return later, nil
+	}
+	first, _, _ := r.Bounds() // a concurrent rollup has the same effect on the counts, so the messages decide
+	m := new(server.StoreMsg)
+	for seq := max(from, first, 1); seq < end; seq++ {
+		if err := r.load(seq, m); err != nil && !isAbsent(err) {
+			return 0, r.explain(err)
+		}
+	}
+	return later, nil
+}
+
+// load repeats a failed load once, because the server can drop a block's cache in the middle of one.
+func (r Replica) load(seq uint64, m *server.StoreMsg) error {
+	_, err := r.store.LoadMsg(seq, m)
+	if err != nil && !isAbsent(err) {
+		_, err = r.store.LoadMsg(seq, m)
+	}
+	return err
+}
+
+// explain wraps errUnreadable if an error means damage. An I/O error may pass, so it counts only if another
+// replica can take this one's place.
+func (r Replica) explain(err error) error {
+	if isCorrupt(err) || errors.Is(err, syscall.EIO) && r.group() != nil {
+		return fmt.Errorf("%w: %w", errUnreadable, err)
+	}
+	return err
+}
+
+// awaitTotals must follow a read. If a block is damaged, the server cuts it off while it is loaded, and the read
+// continues. The store's totals, which the verdict examines, reveal that only a moment later.
+func (r Replica) awaitTotals() {
+	for range settleTries {
+		before := r.state().Bytes
+		_, inBlocks, _ := r.store.Utilization() // cannot fail
+		if inBlocks >= min(before, r.state().Bytes) {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// Scan implements ends.Store.
+func (r Replica) Scan(from uint64, visit func(subject string, seq uint64, nanos int64, bytes int) bool) error {
+	m := new(server.StoreMsg)
+	subject, data, seq, nanos := fieldsOf(m)
+	next, found, hasSkipped := from, 0, false
+	for more := true; more; {
+		// Only LoadNextMsg skips removed messages, but it makes writes wait while it loads a block.
+		err := r.load(next, m)
+		if isAbsent(err) && !errors.Is(err, server.ErrStoreEOF) {
+			var last uint64
+			_, last, err = r.store.LoadNextMsg(">", true, next, m)
+			next, hasSkipped = max(next, last+1), true
+		}
+		if errors.Is(err, server.ErrStoreEOF) {
+			break
+		}
+		if err != nil {
+			return r.explain(err)
+		}
+		next, found, more = *seq+1, found+1, visit(*subject, *seq, *nanos, len(*data))
+	}
+	if !hasSkipped {
+		return nil
+	}
+	defer r.awaitTotals()
+	_, err := r.verifyFound(">", from, next, found, false)
+	return err
+}
+
+// scrub reads every message, which verifies its checksum. It stops early if isCanceled returns true.
+func (r Replica) scrub(isCanceled func() bool) error {
+	const step = 4 << 20 // bytes; at most one block
+	_, last, _ := r.Bounds()
+	for from, isStopped := uint64(1), true; isStopped && from <= last && !isCanceled(); {
+		size, next := 0, from
+		isStopped = false
+		err := r.Scan(from, func(_ string, seq uint64, _ int64, bytes int) bool {
+			size, next = size+bytes+recordOverhead, seq+1
+			isStopped = size >= step
+			return !isStopped
+		})
+		if err != nil {
+			return err
+		}
+		r.Release(from, next)
+		from = next
+	}
+	return nil
+}
+
+// recordOverhead is the least that a message takes in a block besides its data, in bytes.
+const recordOverhead = 30
