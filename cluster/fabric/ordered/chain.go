@@ -20,6 +20,9 @@ type chain struct {
 	// start is the oldest position from which the node knows the channel's messages. The node cannot
 	// detect messages that were removed from the stream before tracking began.
 	start uint64
+	// emptyUpTo is a sequence number up to which the stream retains no message of the channel after c.through. It
+	// becomes c.through when a repair has proved that the stream has not removed any either.
+	emptyUpTo uint64
 }
 
 // An action specifies how to handle a live message.
@@ -30,14 +33,12 @@ const (
 	actionDeliver action = iota // the message is the next in sequence
 	actionDrop                  // the message is a duplicate
 	actionRepair                // earlier messages may be missing
+	actionProve                 // the message is the channel's first, unless the stream has removed earlier ones
 	actionVerify                // the stream may have been replaced or rewound
 )
 
-// classify returns the action to take for a live message. The "fresh" parameter is true if
-// the channel's position was verified so recently that later messages cannot have expired
-// from the stream yet.
-func (c *chain) classify(p *streams.Message, fresh bool) action {
-	isPrevReliable := p.Prev != 0 || fresh
+// classify returns the action to take for a live message.
+func (c *chain) classify(p *streams.Message) action {
 	switch {
 	case p.Seq <= c.last:
 		if isLater(p.Time, c.lastTime) {
@@ -46,8 +47,10 @@ func (c *chain) classify(p *streams.Message, fresh bool) action {
 		return actionDrop
 	case p.Seq <= c.through:
 		return actionVerify // this message was not in the stream when the channel was verified
-	case p.Prev == c.last && isPrevReliable:
+	case p.Prev == c.last && (p.Prev != 0 || p.Seq == c.through+1):
 		return actionDeliver
+	case p.Prev == c.last:
+		return actionProve
 	}
 	// Prev is 0 if all earlier messages of the channel have been removed, usually because
 	// they expired. This node may have missed one of the removed messages.

@@ -13,25 +13,24 @@ func TestChainJudges(t *testing.T) {
 	for name, c := range map[string]struct {
 		chain chain
 		p     streams.Message
-		fresh bool
 		want  action
 	}{
-		"the next one":                      {known, streams.Message{Seq: 21, Prev: 10}, false, actionDeliver},
-		"known, at the end":                 {known, streams.Message{Seq: 10, Prev: 8, Time: at}, true, actionDrop},
-		"known, before":                     {known, streams.Message{Seq: 5, Prev: 4, Time: early}, true, actionDrop},
-		"number given out twice":            {known, streams.Message{Seq: 5, Prev: 4, Time: late}, true, actionVerify},
-		"the last one given out twice":      {known, streams.Message{Seq: 10, Prev: 8, Time: late}, true, actionVerify},
-		"time that cannot be read":          {known, streams.Message{Seq: 5, Prev: 4, Time: "soon"}, true, actionDrop},
-		"where there was nothing":           {known, streams.Message{Seq: 15, Prev: 10}, true, actionVerify},
-		"one is missing":                    {known, streams.Message{Seq: 30, Prev: 25}, true, actionRepair},
-		"all before were removed":           {known, streams.Message{Seq: 30}, true, actionRepair},
-		"first of an empty channel":         {empty, streams.Message{Seq: 21}, true, actionDeliver},
-		"first, but long not compared":      {empty, streams.Message{Seq: 21}, false, actionRepair},
-		"second of an empty channel":        {empty, streams.Message{Seq: 22, Prev: 21}, true, actionRepair},
-		"older than an empty channel's end": {empty, streams.Message{Seq: 20}, true, actionVerify},
-		"first of a stream":                 {chain{}, streams.Message{Seq: 1}, true, actionDeliver},
+		"the next one":                      {known, streams.Message{Seq: 21, Prev: 10}, actionDeliver},
+		"known, at the end":                 {known, streams.Message{Seq: 10, Prev: 8, Time: at}, actionDrop},
+		"known, before":                     {known, streams.Message{Seq: 5, Prev: 4, Time: early}, actionDrop},
+		"number given out twice":            {known, streams.Message{Seq: 5, Prev: 4, Time: late}, actionVerify},
+		"the last one given out twice":      {known, streams.Message{Seq: 10, Prev: 8, Time: late}, actionVerify},
+		"time that cannot be read":          {known, streams.Message{Seq: 5, Prev: 4, Time: "soon"}, actionDrop},
+		"where there was nothing":           {known, streams.Message{Seq: 15, Prev: 10}, actionVerify},
+		"one is missing":                    {known, streams.Message{Seq: 30, Prev: 25}, actionRepair},
+		"all before were removed":           {known, streams.Message{Seq: 30}, actionRepair},
+		"first of an empty channel":         {empty, streams.Message{Seq: 21}, actionDeliver},
+		"first, after other messages":       {empty, streams.Message{Seq: 22}, actionProve},
+		"second of an empty channel":        {empty, streams.Message{Seq: 22, Prev: 21}, actionRepair},
+		"older than an empty channel's end": {empty, streams.Message{Seq: 20}, actionVerify},
+		"first of a stream":                 {chain{}, streams.Message{Seq: 1}, actionDeliver},
 	} {
-		if got := c.chain.classify(&c.p, c.fresh); got != c.want {
+		if got := c.chain.classify(&c.p); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}
 	}

@@ -69,10 +69,17 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
 		c.isInDoubt = true // the replica is lagging and may not have the missing messages yet
 		l.checkLater(c)
-	case a.Seq == known || isEmptied:
-		c.chain.through = max(c.chain.through, a.UpTo)
-		c.verifiedAt, c.breaksAtVerify = l.now, max(c.breaksAtVerify, breaks)
+	case isEmptied && a.UpTo > c.chain.through:
+		l.proveEmpty(c, a, breaks)
+	case a.Seq == known || isEmptied: // the last message still exists, so no later one has been removed
+		l.markVerified(c, a.UpTo, breaks)
 	}
+}
+
+// markVerified records that the channel has had no further message up to a sequence number.
+func (l *tracker) markVerified(c *channel, through, breaks uint64) {
+	c.chain.through = max(c.chain.through, through)
+	c.verifiedAt, c.breaksAtVerify = l.now, max(c.breaksAtVerify, breaks)
 }
 
 // checkLater schedules a check of the channel after firstCheckDelay.

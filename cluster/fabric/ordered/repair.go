@@ -74,6 +74,7 @@ func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	default:
 		c.shortReads = 0
 		l.deliverMissing(c, a)
+		c.chain.through = max(c.chain.through, c.chain.emptyUpTo)
 		l.resumeDelivery(c)
 	}
 }

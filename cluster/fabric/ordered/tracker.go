@@ -110,7 +110,7 @@ const (
 	stateStarting                      // waiting for the first position
 	stateLive                          //
 	stateRepairing                     // reading missing messages
-	stateComparing                     // comparing the last message with the stream
+	stateComparing                     // comparing the last message or the first one with the stream
 	stateVerifying                     // waiting for a stream check
 	stateSkipping                      // waiting for a new position after messages were lost
 )
@@ -216,7 +216,7 @@ func (l *tracker) handleMessage(c *channel, p *streams.Message) {
 
 // applyMessage classifies a message on a live channel and takes the resulting action.
 func (l *tracker) applyMessage(c *channel, p *streams.Message) {
-	switch c.chain.classify(p, c.isFresh(l.now)) {
+	switch c.chain.classify(p) {
 	case actionDeliver:
 		if c.breaksAtVerify != l.lane.Link.Breaks.Load() && c.chain.lastTime != "" {
 			l.bufferMessage(c, *p)
@@ -229,6 +229,9 @@ func (l *tracker) applyMessage(c *channel, p *streams.Message) {
 	case actionRepair:
 		l.bufferMessage(c, *p)
 		l.fetchMissing(c, cmp.Or(p.Prev, p.Seq))
+	case actionProve:
+		l.bufferMessage(c, *p)
+		l.proveFirst(c, p.Seq, 0)
 	case actionVerify:
 		l.bufferMessage(c, *p)
 		l.verifyStream(c)
