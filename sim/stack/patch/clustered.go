@@ -13,22 +13,35 @@ import (
 
 const natsModule = "github.com/nats-io/nats-server/v2"
 
-// natsEdits pass the listeners for clients and routes, and the dial of a route, to the functions
-// that natsHooks declares.
+// natsEdits pass the listeners for clients and routes, the dial of a route and the writes to block files to the
+// functions that natsHooks declares. They also make two sizes variable.
 var natsEdits = []Edit{
 	{"server/server.go", `natsListen("tcp", hp)`, `hawserListen(s.getOpts().ServerName, hp)`},
 	{"server/route.go", `natsListen("tcp", hp)`, `hawserListen(opts.ServerName, hp)`},
 	{"server/route.go", `natsDialTimeout("tcp", address, DEFAULT_ROUTE_DIAL)`,
 		`hawserDial(opts.ServerName, address, DEFAULT_ROUTE_DIAL)`},
+	{"server/filestore.go", "writeAt(buf []byte, woff int64) (int, error) {",
+		"$\nif err := hawserWriteError(mb.mfn); err != nil {\nreturn 0, err\n}"},
+	{"server/stream.go", "mset.autoTuneFileStorageBlockSize(fsCfg)",
+		"$\nif hawserBlockBytes > 0 {\nfsCfg.BlockSize = hawserBlockBytes\n}"},
+	{"server/jetstream_cluster.go", "nb > compactSizeMin || mset.getCLFS() > pclfs",
+		"$ || hawserLogBytes > 0 && nb > hawserLogBytes"},
 	{"server/util.go", "// natsListen() is the same", natsHooks + "$"},
 }
 
-// natsHooks adds the method RedirectSockets. Unlike a function, a method can be found with an interface
-// assertion, so its caller also compiles with the original module.
+// natsHooks adds methods that apply to all servers of the process. Unlike a function, a method can be found with an
+// interface assertion, so its caller also compiles with the original module.
 const natsHooks = `var (
 	hawserListen func(server, address string) (net.Listener, error)
 	hawserDial   func(server, address string, timeout time.Duration) (net.Conn, error)
+
+	hawserWriteError                 = func(path string) error { return nil }
+	hawserBlockBytes, hawserLogBytes uint64
 )
+
+func (*Server) FailWrites(errorOf func(path string) error) { hawserWriteError = errorOf }
+
+func (*Server) ShrinkStores(blockBytes, logBytes uint64) { hawserBlockBytes, hawserLogBytes = blockBytes, logBytes }
 
 func (*Server) RedirectSockets(listen func(string, string) (net.Listener, error), dial func(string, string, time.Duration) (net.Conn, error)) {
 	hawserListen, hawserDial = listen, dial
