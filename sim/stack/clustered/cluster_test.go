@@ -3,6 +3,7 @@
 package clustered
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/admin/checkup"
+	"hawser/edge/client/app"
 	"hawser/edge/node/config"
 	"hawser/sim/stack/machine"
 	"hawser/sim/stack/network"
@@ -38,7 +40,7 @@ const (
 
 // settings is the configuration file of all nodes. The simulated network maps 127.0.0.1 to each host's own address.
 const settings = `
-edge: {listen: "127.0.0.1:8080", engine: goroutine, shards: 2}
+edge: {listen: "127.0.0.1:8080", engine: goroutine, shards: 2, max_channels: 1000, rate_burst: 2000}
 admin: {listen: "127.0.0.1:8090", tokens: ["sim:admin:%[2]x"]}
 applications: {listen: "127.0.0.1:8060", keys: ["sim:*:publish+read+users:%[2]x"]}
 cluster: {placement: accept, listen: "127.0.0.1:8070"}
@@ -46,9 +48,13 @@ auth: {allow_anonymous: true, hmac_secret: %[1]s, resume_secret: %[1]s-for-resum
 nats: {user: sim, password: %[1]s}
 centrifugo: {tenant: sim}
 pusher: {apps: [{id: sim, key: sim, secret: %[1]s}]}
+%[3]s`
+
+// feedRules are the channel rules of the workload.
+const feedRules = `
 channels:
-  - {pattern: history, subscribe: allow, class: history, history_messages: %[3]d}
-  - {pattern: keyless, subscribe: allow, class: history, history_messages: %[3]d}
+  - {pattern: history, subscribe: allow, class: history, history_messages: %[1]d}
+  - {pattern: keyless, subscribe: allow, class: history, history_messages: %[1]d}
   - {pattern: state, subscribe: allow, class: state}
   - {pattern: fire, subscribe: allow, class: fire}
   - {pattern: backend, subscribe: allow, class: fire}
@@ -58,10 +64,11 @@ channels:
 // member is a node of the cluster.
 type member struct {
 	machine.Machine
-	id      string
-	config  config.Config
-	process atomic.Pointer[machine.Process] // nil while the node has crashed
-	frozen  atomic.Bool
+	id         string
+	config     config.Config
+	process    atomic.Pointer[machine.Process] // nil while the node has crashed
+	frozen     atomic.Bool
+	writeErrno atomic.Uintptr // the error of each write to a block file, or 0; see hookStores
 }
 
 // isServing reports whether a load balancer would use the node.
@@ -78,10 +85,19 @@ type cluster struct {
 	ops   *http.Transport // for the admin API and the application API
 }
 
-// newCluster configures the nodes of a schedule, but does not start them.
-func newCluster(s schedule, dir string, log *slog.Logger) (*cluster, error) {
-	c := &cluster{net: network.New(s.seed), log: log}
-	c.net.SetDefault(func(_, _ string) network.Link { return s.link() })
+// layout describes a cluster.
+type layout struct {
+	seed  uint64
+	nodes int
+	link  network.Link // between any two hosts
+	rules string       // the section "channels" of the configuration file
+	lanes int          // the setting nats.data_connections, or 0 for its default
+}
+
+// newCluster configures the nodes, but does not start them.
+func newCluster(s layout, dir string) (*cluster, error) {
+	c := &cluster{net: network.New(s.seed), log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	c.net.SetDefault(func(_, _ string) network.Link { return s.link })
 	// A node closes a connection that has sent no request for 5 seconds, and a spare one must not be used
 	// at that moment.
 	c.ops = &http.Transport{
@@ -92,13 +108,14 @@ func newCluster(s schedule, dir string, log *slog.Logger) (*cluster, error) {
 	}
 	file := filepath.Join(dir, "hawser.yml")
 	if err := os.WriteFile(file,
-		fmt.Appendf(nil, settings, secret, sha256.Sum256([]byte(secret)), retention), 0o600); err != nil {
+		fmt.Appendf(nil, settings, secret, sha256.Sum256([]byte(secret)), s.rules), 0o600); err != nil {
 		return nil, err
 	}
 	shared, err := config.Load(config.Sources{Base: config.Default(), File: file, WithoutStored: true})
 	if err != nil {
 		return nil, err
 	}
+	shared.NATS.DataConnections = cmp.Or(s.lanes, shared.NATS.DataConnections)
 	for i := range coreSize {
 		ip := c.net.Host(nodeID(i)).IP()
 		shared.Cluster.Join = append(shared.Cluster.Join, "http://"+ip+adminPort)
@@ -150,6 +167,20 @@ func (c *cluster) start(m *member) error {
 	p, err := m.Start(m.config, c.log.With("on", m.id))
 	m.process.Store(p)
 	return err
+}
+
+// api returns a client for a node's application API.
+func (c *cluster) api(m *member) *app.Client {
+	client, err := app.New(app.Config{
+		URLs:      []string{"http://" + m.Host.IP() + apiPort},
+		Key:       secret,
+		Tenant:    tenant,
+		Transport: c.ops,
+	})
+	if err != nil {
+		panic(fmt.Sprintf("invalid API address of %s: %v", m.id, err))
+	}
+	return client
 }
 
 // admin returns a client for the admin API of the given nodes.

@@ -63,8 +63,8 @@ func (r *run) diagnose(ctx context.Context, s step) (finish func()) {
 }
 
 // checkNoFinding returns an error if "hawser doctor" would report a problem.
-func (r *run) checkNoFinding(ctx context.Context) error {
-	report, err := r.admin(r.nodes...).Checkup(ctx)
+func (c *cluster) checkNoFinding(ctx context.Context) error {
+	report, err := c.admin(c.nodes...).Checkup(ctx)
 	if err == nil && !report.OK {
 		return fmt.Errorf("the diagnosis still has findings: %+v", report.Findings)
 	}

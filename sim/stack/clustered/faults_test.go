@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/proto/support/ticks"
+	"hawser/sim/stack/machine"
 	"hawser/sim/stack/network"
 )
 
@@ -70,15 +71,6 @@ func (r *run) inject(s step) (end func() error, err error) {
 	switch s.action {
 	case powerOff:
 		return r.cutPower(s)
-	case crash:
-		m.process.Store(nil)
-		return func() error { return r.start(m) }, m.Crash(false, "")
-	case freeze:
-		m.frozen.Store(true)
-		return func() error {
-			m.frozen.Store(false)
-			return m.Resume()
-		}, m.Pause()
 	case cutLink:
 		return r.cut(m, r.nodes[s.other]), nil
 	case slowLinks:
@@ -90,11 +82,27 @@ func (r *run) inject(s step) (end func() error, err error) {
 			return nil
 		}, nil
 	}
-	return r.cut(m, r.others(m)...), nil
+	return r.interrupt(m, s.action)
 }
 
-func (r *run) others(m *member) []*member {
-	return slices.DeleteFunc(slices.Clone(r.nodes), func(other *member) bool { return other == m })
+// interrupt crashes, freezes or isolates a node, and returns the function that ends the fault.
+func (c *cluster) interrupt(m *member, a action) (end func() error, err error) {
+	switch a {
+	case crash:
+		m.process.Store(nil)
+		return func() error { return c.start(m) }, m.Crash(false, machine.Untouched)
+	case freeze:
+		m.frozen.Store(true)
+		return func() error {
+			m.frozen.Store(false)
+			return m.Resume()
+		}, m.Pause()
+	}
+	return c.cut(m, c.others(m)...), nil
+}
+
+func (c *cluster) others(m *member) []*member {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(other *member) bool { return other == m })
 }
 
 // setLinks sets the conditions between one node and all others.
@@ -106,16 +114,16 @@ func (r *run) setLinks(m *member, l network.Link) {
 }
 
 // cut blocks the traffic between one node and some others until the returned function is called.
-func (r *run) cut(m *member, others ...*member) (mend func() error) {
+func (c *cluster) cut(m *member, others ...*member) (mend func() error) {
 	change := func(apply func(from, to string)) {
 		for _, other := range others {
 			apply(m.id, other.id)
 			apply(other.id, m.id)
 		}
 	}
-	change(r.net.Cut)
+	change(c.net.Cut)
 	return func() error {
-		change(r.net.Join)
+		change(c.net.Join)
 		return nil
 	}
 }

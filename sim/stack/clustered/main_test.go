@@ -6,13 +6,17 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/nats-io/nats-server/v2/server/ats"
 
 	"hawser/sim/stack/machine"
 	"hawser/sim/stack/patch"
@@ -26,23 +30,48 @@ var (
 	schedules = flag.Uint64("schedules", defaultSchedules, "the number of schedules, which have consecutive seeds")
 	_         = flag.Bool("strict", true, "has no effect, because every schedule is checked strictly")
 	keepLogs  = flag.Bool("logs", false, "keep the nodes' logs even if a schedule passes")
+	onlyPart  = flag.String("part", "", `play only one part of each schedule: "service" or "storage"`)
 )
 
-// These environment variables make TestSchedules play one schedule, with its disks in the given directory.
-const seedVariable, dirVariable = "CLUSTERED_TEST_SEED", "CLUSTERED_TEST_DIR"
+// These environment variables make TestSchedules play one part of one schedule, with its disks in the given directory.
+const seedVariable, partVariable, dirVariable = "CLUSTERED_TEST_SEED", "CLUSTERED_TEST_PART", "CLUSTERED_TEST_DIR"
+
+// A part is the half of a schedule that one cluster plays.
+type part interface {
+	fmt.Stringer
+	// play runs in the current bubble. It writes the results to the standard output, and the nodes' logs to the
+	// standard error.
+	play(t *testing.T, dir string)
+}
+
+var parts = map[string]func(seed uint64) part{
+	"service": func(seed uint64) part { return newSchedule(seed) },
+	"storage": func(seed uint64) part { return newStoragePlan(seed) },
+}
 
 // hangTimeout limits the real time for one schedule. It ends a run whose virtual clock has stopped, and prints
 // the goroutines.
 const hangTimeout = 5 * time.Minute
 
-// TestSchedules plays each schedule in a process of its own.
+// TestSchedules plays each part of each schedule in a process of its own.
 func TestSchedules(t *testing.T) {
 	if seed, err := strconv.ParseUint(os.Getenv(seedVariable), 10, 64); err == nil {
-		testkit.Bubble(t, func(t *testing.T) { play(t, newSchedule(seed), os.Getenv(dirVariable)) })
+		testkit.Bubble(t, func(t *testing.T) {
+			ats.Register() // nats-server's clock for access times must outlive all servers
+			defer ats.Unregister()
+			parts[os.Getenv(partVariable)](seed).play(t, os.Getenv(dirVariable))
+		})
 		return
 	}
 	if testing.Short() {
 		t.Skip("the patched build takes minutes, and has no race detector")
+	}
+	names := slices.Sorted(maps.Keys(parts))
+	if *onlyPart != "" {
+		if parts[*onlyPart] == nil {
+			t.Fatalf("-part is %q, want one of %q", *onlyPart, names)
+		}
+		names = []string{*onlyPart}
 	}
 	program := patchedProgram(t)
 	var played, cpu atomic.Int64
@@ -54,7 +83,9 @@ func TestSchedules(t *testing.T) {
 		seed := *firstSeed + i
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			cpu.Add(int64(playInChild(t, program, seed)))
+			for _, name := range names {
+				cpu.Add(int64(playInChild(t, program, name, seed)))
+			}
 			played.Add(1)
 		})
 	}
@@ -72,8 +103,8 @@ func patchedProgram(t *testing.T) string {
 	return program
 }
 
-// playInChild plays one schedule and returns the CPU time that it has used.
-func playInChild(t *testing.T, program string, seed uint64) time.Duration {
+// playInChild plays one part of a schedule and returns the CPU time that it has used.
+func playInChild(t *testing.T, program, name string, seed uint64) time.Duration {
 	dir, err := machine.TempDir()
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +112,7 @@ func playInChild(t *testing.T, program string, seed uint64) time.Duration {
 	defer os.RemoveAll(dir)
 	child := exec.CommandContext(t.Context(), program, "-test.run=^TestSchedules$",
 		"-test.timeout="+hangTimeout.String())
-	child.Env = append(os.Environ(), fmt.Sprint(seedVariable, "=", seed), dirVariable+"="+dir,
+	child.Env = append(os.Environ(), fmt.Sprint(seedVariable, "=", seed), partVariable+"="+name, dirVariable+"="+dir,
 		"GOMAXPROCS=1", "GOGC=400")
 	var report, log bytes.Buffer
 	child.Stdout, child.Stderr = &report, &log
@@ -91,9 +122,9 @@ func playInChild(t *testing.T, program string, seed uint64) time.Duration {
 	}
 	if err != nil {
 		t.Errorf("%v\n%s%v\nrerun: go test -tags slow ./sim/stack/clustered -run TestSchedules -first-seed %d "+
-			"-schedules 1", newSchedule(seed), &report, err, seed)
+			"-schedules 1 -part %s", parts[name](seed), &report, err, seed, name)
 	} else {
-		t.Logf("%v\n%s", newSchedule(seed), &report)
+		t.Logf("%v\n%s", parts[name](seed), &report)
 	}
 	if err != nil || *keepLogs {
 		saveLog(t, seed, log.Bytes())

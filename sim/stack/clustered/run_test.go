@@ -6,15 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/nats-io/nats-server/v2/server/ats"
 
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed/ledger"
@@ -46,12 +42,9 @@ type run struct {
 	traffic sync.WaitGroup
 }
 
-// play runs a schedule in the current bubble. It writes the results to the standard output, and the nodes' logs to the
-// standard error.
-func play(t *testing.T, s schedule, dir string) {
-	ats.Register() // nats-server's clock for access times must outlive all servers
-	defer ats.Unregister()
-	c, err := newCluster(s, dir, slog.New(slog.NewTextHandler(os.Stderr, nil)))
+// play implements part.
+func (s schedule) play(t *testing.T, dir string) {
+	c, err := newCluster(s.layout(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,12 +203,17 @@ func (r *run) printResults(elapsed time.Duration) {
 		sum.Add(c.Account.Deliveries())
 	}
 	fmt.Printf("%d clients in %v: %+v\n", len(r.clients), elapsed.Round(time.Second), sum)
-	first, total := r.ledger.Violations()
+	printViolations(r.t, &r.ledger)
+}
+
+// printViolations fails the test if the ledger has a violation.
+func printViolations(t *testing.T, l *ledger.Ledger) {
+	first, total := l.Violations()
 	for _, v := range first {
 		fmt.Println(v)
 	}
 	if total > 0 {
-		r.t.Errorf("found %d violations", total)
+		t.Errorf("found %d violations", total)
 	}
 }
 

@@ -132,6 +132,10 @@ func (s *schedule) addSlowLinks(rng *rand.Rand) {
 // link returns the conditions of a healthy link.
 func (s schedule) link() network.Link { return network.Link{Latency: s.latency, Jitter: s.latency / 2} }
 
+func (s schedule) layout() layout {
+	return layout{seed: s.seed, nodes: s.nodes, link: s.link(), rules: fmt.Sprintf(feedRules, retention)}
+}
+
 // addBlackout inserts a blackout after a random step. It affects all nodes if the seed is odd.
 func (s *schedule) addBlackout(rng *rand.Rand) {
 	after := rng.IntN(len(s.steps))

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/edge/auth"
-	"hawser/edge/client/app"
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/ticks"
@@ -223,15 +222,7 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatie
 	if f.Name == backendChannel {
 		return r.publishOnNATS(ctx, m, f, n)
 	}
-	api, err := app.New(app.Config{
-		URLs:      []string{"http://" + m.Host.IP() + apiPort},
-		Key:       secret,
-		Tenant:    tenant,
-		Transport: r.ops,
-	})
-	if err != nil {
-		return err
-	}
+	api := r.api(m)
 	method, request := f.request(n)
 	if f.Class != ledger.History || !isPatient {
 		return api.Call(ctx, method, request, nil)
@@ -242,7 +233,7 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatie
 		readErr = api.Call(ctx, "history",
 			&appv1.HistoryRequest{Tenant: tenant, Channel: f.Name, Newest: true, Limit: 2}, nil)
 	})
-	err = api.Call(ctx, method, request, nil)
+	err := api.Call(ctx, method, request, nil)
 	reading.Wait()
 	if err == nil && readErr != nil {
 		return fmt.Errorf("reading the history: %w", readErr)

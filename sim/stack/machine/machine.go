@@ -44,7 +44,7 @@ func (m *Machine) dir() string { return filepath.Join(m.Disk, fmt.Sprint(m.lives
 // Start starts a node from the current disk contents. It does not wait for readiness.
 func (m *Machine) Start(cfg config.Config, log *slog.Logger) (*Process, error) {
 	if p := m.process; p != nil && errors.Is(context.Cause(p.ctx), errCrashed) {
-		if err := p.wait(); err != nil {
+		if err := m.AwaitExit(); err != nil {
 			return nil, err
 		}
 		m.Host.Restart()
@@ -92,6 +92,14 @@ func (m *Machine) Crash(power bool, disk string) error {
 	return nil
 }
 
+// AwaitExit waits for a process that has crashed or is stopping. The caller may then change the disk.
+func (m *Machine) AwaitExit() error {
+	if err := m.process.wait(); err != nil {
+		return err
+	}
+	return m.undoLateWrites()
+}
+
 // Pause suspends the node's use of the network until Resume. See network.Host.Pause.
 func (m *Machine) Pause() error {
 	m.Host.Pause()
@@ -111,13 +119,15 @@ func (m *Machine) CopyDisk(to *Machine) error {
 }
 
 // prepareDisk sets up the data directory for the node's next process. The "disk" parameter
-// selects one of five states: unchanged, empty, missing the cached placement ring (which is
+// selects one of six states: copied, Untouched, empty, missing the cached placement ring (which is
 // not synced), StreamsLost, or restored from a backup. The backup is taken when the previous process
 // starts.
 func (m *Machine) prepareDisk(before, disk string) error {
 	switch disk {
 	case "empty":
 		return os.MkdirAll(m.dir(), 0o700)
+	case Untouched:
+		return m.keepFiles(before)
 	case "old":
 		before += backup
 	}
@@ -130,7 +140,7 @@ func (m *Machine) prepareDisk(before, disk string) error {
 	case StreamsLost:
 		return m.loseStreams(before)
 	}
-	return m.keepStreams(before)
+	return nil
 }
 
 // backup is the suffix that is added to a data directory's name to form the name of its

@@ -26,22 +26,12 @@ func (m *Machine) SyncStreams() error {
 // loseStreams replaces the stores with those that SyncStreams has saved. A node treats a copy of a store
 // that was in use like a store that has lost power.
 func (m *Machine) loseStreams(before string) error {
-	return m.replaceInStores(before+synced, ".", os.Rename)
-}
-
-// keepStreams makes the copied stores count as the originals, which a node recognizes by their lock files.
-func (m *Machine) keepStreams(before string) error {
-	return m.replaceInStores(before, "hawser.lock", os.Link)
-}
-
-// replaceInStores replaces a path in each store with the same path of another data directory, if that exists.
-func (m *Machine) replaceInStores(source, path string, place func(from, to string) error) error {
 	for _, store := range embedded.StoreDirs() {
-		from, to := filepath.Join(source, store, path), filepath.Join(m.dir(), store, path)
+		from, to := filepath.Join(before+synced, store), filepath.Join(m.dir(), store)
 		if _, err := os.Stat(from); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		if err := errors.Join(os.RemoveAll(to), place(from, to)); err != nil {
+		if err := errors.Join(os.RemoveAll(to), os.Rename(from, to)); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,128 @@
+//go:build slow
+
+package clustered
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	clientv1 "hawser/proto/client/v1"
+	"hawser/sim/testbed/ledger"
+)
+
+// This file checks P1 on quiet channels. The callers of its functions hold record.mu.
+
+// A cursor is what one client knows of one channel. A copy of it is a saved position.
+type cursor struct {
+	channel *channel
+	at      position  // empty before the first subscription
+	moved   time.Time // when the client last received a position
+
+	// The client was last told of a gap, or first subscribed, at the position start. The channel then had floor writes.
+	start    position
+	floor    int
+	next     int          // the index of the first write that can still arrive in order
+	received map[int]bool // the indexes of the writes that have arrived since start
+
+	keys map[string]bool // of a state channel
+
+	// These fields describe the current connection.
+	node         string
+	isSubscribed bool
+	due          int // the number of writes that the channel had when the subscription began
+}
+
+func (c *cursor) String() string {
+	return fmt.Sprintf("a client of %s on %s at %v", c.node, c.channel.name, c.at)
+}
+
+// isOwed reports whether the client must receive a write.
+func (c *cursor) isOwed(w *write) bool {
+	return w.isConfirmed && (w.index >= c.floor || c.start.precedes(w.at))
+}
+
+// firstMissing returns the first write below the given index that the client lacks although it is owed, or nil.
+func (c *cursor) firstMissing(below int) *write {
+	for _, w := range c.channel.writes[min(c.next, below):below] {
+		if c.isOwed(w) {
+			return w
+		}
+	}
+	return nil
+}
+
+func (w *write) String() string {
+	return fmt.Sprintf("write %d (%v, begun at %s)", w.index, w.at, w.began.Format(time.TimeOnly+".000"))
+}
+
+// handleSubscribed checks a response to a subscription, or the notice of a gap.
+func (r *record) handleSubscribed(c *cursor, s *clientv1.Subscribed) {
+	at := position{s.Position.GetIncarnation(), s.Position.GetSeq()}
+	if !c.isSubscribed {
+		c.isSubscribed, c.due = true, len(c.channel.writes)
+	}
+	r.observeEpoch(historyKind, at.epoch)
+	if s.Recovered {
+		r.counts.Recovered++
+		c.at = at
+		return
+	}
+	if c.at.epoch != "" {
+		r.counts.Gaps++
+		if !r.mayHaveGap(c) {
+			r.ledger.Report(ledger.Recovery, "%v is told of a gap up to %v, although it has missed at most %d publications",
+				c, at, c.countMissed())
+		}
+	}
+	c.at, c.moved = at, time.Now()
+	c.start, c.floor, c.next, c.received = at, len(c.channel.writes), 0, map[int]bool{}
+}
+
+// mayHaveGap reports whether the limits or an incident explain a gap. The manual allows one if a client has missed
+// exactly as many publications as a channel retains, or if history_bytes has removed the message at its position.
+func (r *record) mayHaveGap(c *cursor) bool {
+	written := 0
+	for _, w := range c.channel.writes {
+		if w.at == c.at {
+			written = w.written
+		}
+	}
+	const concurrentBytes = 64 << 10 // calls that began earlier may be stored later
+	isRemoved := r.written-written+concurrentBytes > r.plan.historyBytes
+	return isRemoved || c.countMissed() >= r.plan.limit || r.mayHaveLostSince(c.moved)
+}
+
+// countMissed returns how many messages the channel may have after the cursor's position.
+func (c *cursor) countMissed() (count int) {
+	const storedWithin = 30 * time.Second // after the end of a call that has failed
+	for _, w := range c.channel.writes {
+		mayFollow := w.index >= c.next && w.index >= c.floor || w.ended.IsZero() || c.moved.Sub(w.ended) < storedWithin
+		if !c.received[w.index] && (c.isOwed(w) || !w.isConfirmed && mayFollow) {
+			count++
+		}
+	}
+	return count
+}
+
+func (r *record) handlePublication(c *cursor, p *clientv1.Publication) {
+	r.counts.Delivered++
+	text, _, _ := strings.Cut(strings.TrimPrefix(string(p.Data), `"`), " ")
+	id, _ := strconv.Atoi(text) // no call has the ID 0
+	index := slices.IndexFunc(c.channel.writes, func(w *write) bool { return w.id == id })
+	if index < 0 {
+		r.ledger.Report("P1", "%v receives %.40q, which was never published there", c, p.Data)
+		return
+	}
+	w := c.channel.writes[index]
+	switch missing := c.firstMissing(index); {
+	case c.received[index] || p.Seq <= c.at.seq || w.isConfirmed && index < c.next:
+		r.ledger.Report("P1", "%v receives %v as number %d, which is twice or out of order", c, w, p.Seq)
+	case missing != nil:
+		r.ledger.Report("P1", "%v receives %v without %v, and without the notice of a gap", c, w, missing)
+	}
+	c.received[index], c.next = true, max(c.next, index+1)
+	c.at.seq, c.moved = p.Seq, time.Now()
+}

@@ -1,0 +1,211 @@
+//go:build slow
+
+package clustered
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	clientv1 "hawser/proto/client/v1"
+	"hawser/sim/testbed/ledger"
+)
+
+// streamKind names one of the two streams of the storage part.
+type streamKind string
+
+const historyKind, stateKind streamKind = "history", "state"
+
+// position is a comparable clientv1.Position.
+type position struct {
+	epoch string
+	seq   uint64
+}
+
+func (p position) String() string { return fmt.Sprintf("%s/%d", p.epoch, p.seq) }
+
+func (p position) precedes(q position) bool { return p.epoch == q.epoch && p.seq < q.seq }
+
+// A write is one publication or update. If it is not confirmed, it may take effect at any later time, or never.
+type write struct {
+	channel *channel
+	index   int // in channel.writes
+	id      int // of the call, and the beginning of the data
+	written int // the value of record.written before the write
+	began   time.Time
+
+	ended       time.Time // zero while the call is in progress
+	isConfirmed bool
+	at          position
+}
+
+// channel is a quiet channel. It has at most one call in progress, so its confirmed writes have an order.
+type channel struct {
+	name string
+	kind streamKind
+
+	// Guarded by record.mu.
+	writes []*write
+	saved  []*cursor           // the positions of clients that have left
+	states map[position]string // the keys that a client had at each position
+}
+
+// tally shows how much a run has checked.
+type tally struct{ Confirmed, Failed, Delivered, Recovered, Gaps, States, Epochs int }
+
+// record holds what the backend has written and what the clients have received. The ledger of the testbed cannot
+// do that, because its clients never return to an earlier position.
+type record struct {
+	// Immutable after newRecord.
+	plan                        storagePlan
+	log                         *slog.Logger
+	quiet, boards, bulk, probes []*channel
+
+	ledger ledger.Ledger // holds only the violations
+
+	mu        sync.Mutex // guards the remaining fields, and all channels and cursors
+	calls     int
+	written   int                     // an upper bound of the bytes that the history stream has stored
+	epochs    map[streamKind][]string // in the order of their appearance
+	mayLose   bool                    // the current incident may end the epochs
+	lossEnded time.Time               // when the last such incident was over
+	counts    tally
+}
+
+func newRecord(p storagePlan, log *slog.Logger) *record {
+	channels := func(prefix string, kind streamKind, count int) (all []*channel) {
+		for i := range count {
+			all = append(all, &channel{name: fmt.Sprint(prefix, i), kind: kind, states: map[position]string{}})
+		}
+		return all
+	}
+	return &record{
+		plan:   p,
+		log:    log,
+		quiet:  channels("quiet:", historyKind, quietChannels),
+		boards: channels("board:", stateKind, boardChannels),
+		bulk:   channels("quiet:bulk", historyKind, bulkChannels),
+		probes: append(channels("quiet:probe", historyKind, 1), channels("board:probe", stateKind, 1)...),
+		epochs: map[streamKind][]string{},
+	}
+}
+
+func (r *record) lock() (unlock func()) {
+	r.mu.Lock()
+	return r.mu.Unlock
+}
+
+func (r *record) subscribable() []*channel { return slices.Concat(r.quiet, r.boards) }
+
+// begin records a call for those of the channels that have none in progress.
+func (r *record) begin(channels []*channel, padding int) (writes []*write) {
+	const overheadBytes = 250 // more than the subject, the headers and the record of a stored message
+	defer r.lock()()
+	r.calls++
+	before := r.written
+	for _, c := range channels {
+		if len(c.writes) > 0 && c.writes[len(c.writes)-1].ended.IsZero() {
+			continue
+		}
+		w := &write{channel: c, index: len(c.writes), id: r.calls, written: before, began: time.Now()}
+		c.writes, writes = append(c.writes, w), append(writes, w)
+		if c.kind == historyKind {
+			r.written += padding + overheadBytes
+		}
+	}
+	return writes
+}
+
+func (r *record) abandon(w *write) {
+	defer r.lock()()
+	w.ended = time.Now()
+	r.counts.Failed++
+}
+
+func (r *record) confirm(w *write, node string, at *clientv1.Position) {
+	defer r.lock()()
+	w.ended, w.isConfirmed, w.at = time.Now(), true, position{at.GetIncarnation(), at.GetSeq()}
+	r.counts.Confirmed++
+	if w.at.epoch == "" || w.at.seq == 0 {
+		r.ledger.Report("position", "%s has confirmed a write to %s without a position", node, w.channel.name)
+		return
+	}
+	r.observeEpoch(w.channel.kind, w.at.epoch)
+}
+
+// observeEpoch reports a new epoch that no incident explains. The caller holds r.mu.
+func (r *record) observeEpoch(kind streamKind, epoch string) {
+	known := r.epochs[kind]
+	if slices.Contains(known, epoch) {
+		return
+	}
+	r.epochs[kind] = append(known, epoch)
+	if len(known) == 0 {
+		return
+	}
+	r.counts.Epochs++
+	r.log.Info("a new epoch appears", "stream", kind, "epoch", epoch)
+	if !r.mayLose {
+		r.ledger.Report(ledger.Recovery, "the %s stream has changed its epoch from %s to %s without need",
+			kind, known[len(known)-1], epoch)
+	}
+}
+
+func (r *record) currentEpochs() map[streamKind]string {
+	defer r.lock()()
+	current := map[streamKind]string{}
+	for kind, all := range r.epochs {
+		current[kind] = all[len(all)-1]
+	}
+	return current
+}
+
+// permitLoss begins or ends a period in which the streams may lose confirmed writes, if they end their epochs.
+func (r *record) permitLoss(permits bool) {
+	defer r.lock()()
+	if r.mayLose {
+		r.lossEnded = time.Now()
+	}
+	r.mayLose = permits
+}
+
+// mayHaveLostSince reports whether such a period has followed the given time. The caller holds r.mu.
+func (r *record) mayHaveLostSince(t time.Time) bool { return r.mayLose || !t.After(r.lossEnded) }
+
+// loadCursors returns a copy of a saved position for each channel, or a new cursor if the channel has none.
+func (r *record) loadCursors(rng *rand.Rand, channels []*channel) (cursors []*cursor) {
+	defer r.lock()()
+	for _, c := range channels {
+		if len(c.saved) == 0 {
+			cursors = append(cursors, &cursor{channel: c})
+		} else {
+			cursors = append(cursors, pick(rng, c.saved).clone())
+		}
+	}
+	return cursors
+}
+
+// saveCursors keeps the positions of a client that has left. Each replaces a random one, so some grow old.
+func (r *record) saveCursors(cursors []*cursor) {
+	const kept = 2
+	defer r.lock()()
+	for _, c := range cursors {
+		switch saved := c.channel.saved; {
+		case c.at.epoch == "":
+		case len(saved) < kept:
+			c.channel.saved = append(saved, c.clone())
+		default:
+			saved[rand.N(kept)] = c.clone()
+		}
+	}
+}
+
+func (c *cursor) clone() *cursor {
+	copied := *c
+	copied.received, copied.keys = maps.Clone(c.received), maps.Clone(c.keys)
+	return &copied
+}
