@@ -26,6 +26,9 @@ var natsEdits = []Edit{
 		"$\nif hawserBlockBytes > 0 {\nfsCfg.BlockSize = hawserBlockBytes\n}"},
 	{"server/jetstream_cluster.go", "nb > compactSizeMin || mset.getCLFS() > pclfs",
 		"$ || hawserLogBytes > 0 && nb > hawserLogBytes"},
+	// If a failed write keeps a Raft group from starting, the original leaks the goroutine of the group's log.
+	{"server/raft.go", "n, err := s.initRaftNode(accName, cfg, labels)",
+		"$\nif fs, ok := cfg.Log.(*fileStore); ok && err != nil {\nfs.stop(false, false)\n}"},
 	{"server/util.go", "// natsListen() is the same", natsHooks + "$"},
 }
 
