@@ -22,8 +22,9 @@ import (
 // quietRules takes the storage, history_messages and history_bytes.
 const quietRules = `
 channels:
-  - {pattern: "quiet:*", subscribe: allow, class: history, storage: %[1]s, history_messages: %[2]d, history_bytes: %[3]d}
-  - {pattern: "board:*", subscribe: allow, class: state, storage: %[1]s}
+  - {pattern: "quiet:*", subscribe: allow, class: history, storage: %[1]s,
+     history_messages: %[2]d, history_bytes: %[3]d}
+  - {pattern: "board:*", subscribe: allow, class: state, storage: %[1]s, state_bytes: 64MiB}
 `
 
 // These are the streams of quietRules.
@@ -56,10 +57,11 @@ func (r *storageRun) sources() []source {
 		}
 	}
 	return []source{
-		{250 * time.Millisecond, writes(r.record.quiet, 6, 100, 3)},
+		{250 * time.Millisecond, writes(r.record.quiet, 8, 100, 3)},
 		{400 * time.Millisecond, writes(r.record.bulk, 4, bulkBytes, 1)},
 		{700 * time.Millisecond, writes(r.record.boards, 1, 300, 2)},
-		{400 * time.Millisecond, r.drawVisit},
+		{500 * time.Millisecond, func(rng *rand.Rand) func(context.Context) { return r.drawVisit(rng, false) }},
+		{100 * time.Millisecond, func(rng *rand.Rand) func(context.Context) { return r.drawVisit(rng, true) }},
 	}
 }
 

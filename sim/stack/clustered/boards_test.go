@@ -22,7 +22,9 @@ func describeKeys(keys map[string]bool) string { return fmt.Sprint(slices.Sorted
 // handleState applies a message, which is too small to have parts. The caller holds r.mu.
 func (r *record) handleState(c *cursor, s *clientv1.State) {
 	r.counts.States++
-	c.isSubscribed = true
+	if !c.isSubscribed {
+		c.isSubscribed, c.since = true, time.Now()
+	}
 	if !s.Snapshot && s.Seq <= c.at.seq {
 		return
 	}

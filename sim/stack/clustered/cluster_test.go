@@ -96,7 +96,11 @@ type layout struct {
 
 // newCluster configures the nodes, but does not start them.
 func newCluster(s layout, dir string) (*cluster, error) {
-	c := &cluster{net: network.New(s.seed), log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
+	options := &slog.HandlerOptions{Level: slog.LevelInfo}
+	if *logsDebug {
+		options.Level = slog.LevelDebug
+	}
+	c := &cluster{net: network.New(s.seed), log: slog.New(slog.NewTextHandler(os.Stderr, options))}
 	c.net.SetDefault(func(_, _ string) network.Link { return s.link })
 	// A node closes a connection that has sent no request for 5 seconds, and a spare one must not be used
 	// at that moment.

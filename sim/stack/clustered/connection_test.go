@@ -23,8 +23,10 @@ type connection struct {
 	cursors []*cursor
 	byName  map[string]*cursor
 
-	pending map[*cursor]bool // the subscriptions that are requested or active; guarded by record.mu
-	refusal error            // the last error response; guarded by record.mu
+	// Guarded by record.mu.
+	isConnected bool
+	pending     map[*cursor]bool // the subscriptions that are requested or active
+	refusal     error            // the last error response
 }
 
 // firstSubscribeID is the ID of the command that subscribes the first cursor.
@@ -50,9 +52,6 @@ func (r *storageRun) follow(ctx context.Context, m *member, cursors []*cursor, i
 		c.markOffline("")
 	}()
 	for {
-		if err := c.subscribe(); err != nil {
-			return err
-		}
 		if !ticks.Sleep(ctx, pollInterval) {
 			return ctx.Err()
 		}
@@ -66,6 +65,12 @@ func (r *storageRun) follow(ctx context.Context, m *member, cursors []*cursor, i
 		}
 		if isDone(c) {
 			return nil
+		}
+		unlock := c.record.lock()
+		err := c.subscribe()
+		unlock()
+		if err != nil {
+			return err
 		}
 	}
 }
@@ -118,11 +123,10 @@ func (c *connection) send(m *clientv1.ClientMessage) error {
 	return c.raw.WriteFrame(frame.Binary, codec.AppendClient(nil, codec.Proto, m))
 }
 
-// subscribe requests the subscriptions that are not pending.
+// subscribe requests the subscriptions that are not pending. The caller holds record.mu.
 func (c *connection) subscribe() error {
-	defer c.record.lock()()
 	for i, cursor := range c.cursors {
-		if c.pending[cursor] {
+		if !c.isConnected || c.pending[cursor] {
 			continue
 		}
 		c.pending[cursor] = true
@@ -164,6 +168,9 @@ func (c *connection) handleFrame(payload []byte) error {
 	messages, err := codec.DecodeServer(codec.Proto, payload)
 	for _, m := range messages {
 		switch body := m.Body.(type) {
+		case *clientv1.ServerMessage_Connected:
+			c.isConnected = true
+			err = errors.Join(err, c.subscribe())
 		case *clientv1.ServerMessage_Subscribed:
 			if !body.Subscribed.State {
 				c.record.handleSubscribed(c.byName[body.Subscribed.Channel], body.Subscribed)

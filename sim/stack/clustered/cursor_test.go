@@ -15,6 +15,8 @@ import (
 
 // This file checks P1 on quiet channels. The callers of its functions hold record.mu.
 
+const timeFormat = time.TimeOnly + ".000"
+
 // A cursor is what one client knows of one channel. A copy of it is a saved position.
 type cursor struct {
 	channel *channel
@@ -32,11 +34,13 @@ type cursor struct {
 	// These fields describe the current connection.
 	node         string
 	isSubscribed bool
-	due          int // the number of writes that the channel had when the subscription began
+	since        time.Time // when the subscription began
+	due          int       // the number of writes that the channel had when the subscription began
 }
 
 func (c *cursor) String() string {
-	return fmt.Sprintf("a client of %s on %s at %v", c.node, c.channel.name, c.at)
+	return fmt.Sprintf("a client of %s on %s at %v (subscribed at %s)",
+		c.node, c.channel.name, c.at, c.since.Format(timeFormat))
 }
 
 // isOwed reports whether the client must receive a write.
@@ -55,14 +59,17 @@ func (c *cursor) firstMissing(below int) *write {
 }
 
 func (w *write) String() string {
-	return fmt.Sprintf("write %d (%v, begun at %s)", w.index, w.at, w.began.Format(time.TimeOnly+".000"))
+	if !w.isConfirmed {
+		return fmt.Sprintf("write %d (unconfirmed, begun at %s)", w.index, w.began.Format(timeFormat))
+	}
+	return fmt.Sprintf("write %d (%v, begun at %s)", w.index, w.at, w.began.Format(timeFormat))
 }
 
 // handleSubscribed checks a response to a subscription, or the notice of a gap.
 func (r *record) handleSubscribed(c *cursor, s *clientv1.Subscribed) {
 	at := position{s.Position.GetIncarnation(), s.Position.GetSeq()}
 	if !c.isSubscribed {
-		c.isSubscribed, c.due = true, len(c.channel.writes)
+		c.isSubscribed, c.since, c.due = true, time.Now(), len(c.channel.writes)
 	}
 	r.observeEpoch(historyKind, at.epoch)
 	if s.Recovered {

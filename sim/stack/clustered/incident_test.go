@@ -12,6 +12,7 @@ import (
 
 // performIncident returns when all outages have ended.
 func (r *storageRun) performIncident(ctx context.Context, in incident) error {
+	r.record.parkCursors()
 	if in.isRolling {
 		for _, o := range in.outages {
 			if err := r.restart(ctx, o); err != nil {

@@ -30,6 +30,7 @@ var (
 	schedules = flag.Uint64("schedules", defaultSchedules, "the number of schedules, which have consecutive seeds")
 	_         = flag.Bool("strict", true, "has no effect, because every schedule is checked strictly")
 	keepLogs  = flag.Bool("logs", false, "keep the nodes' logs even if a schedule passes")
+	logsDebug = flag.Bool("debug", false, "log at the debug level, which includes the notices of nats-server")
 	onlyPart  = flag.String("part", "", `play only one part of each schedule: "service" or "storage"`)
 )
 
@@ -111,7 +112,7 @@ func playInChild(t *testing.T, program, name string, seed uint64) time.Duration 
 	}
 	defer os.RemoveAll(dir)
 	child := exec.CommandContext(t.Context(), program, "-test.run=^TestSchedules$",
-		"-test.timeout="+hangTimeout.String())
+		"-test.timeout="+hangTimeout.String(), fmt.Sprint("-debug=", *logsDebug))
 	child.Env = append(os.Environ(), fmt.Sprint(seedVariable, "=", seed), partVariable+"="+name, dirVariable+"="+dir,
 		"GOMAXPROCS=1", "GOGC=400")
 	var report, log bytes.Buffer

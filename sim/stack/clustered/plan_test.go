@@ -69,24 +69,24 @@ type storagePlan struct {
 	damaged int // the only node whose blocks are damaged, because damage can stay unnoticed
 }
 
-// defaultHistoryBytes is the default of history_bytes, which no schedule reaches.
-const defaultHistoryBytes = 256 << 20
+// These are the values of history_bytes. A stream never reaches the first, and soon turns over with the second.
+const ampleBytes, scarceBytes = 64 << 20, 192 << 10
 
 func newStoragePlan(seed uint64) storagePlan {
-	const incidents, generator = 4, 1 << 32 // the service part uses the low generators
+	const incidents, generator = 6, 1 << 32 // the service part uses the low generators
 	rng := rand.New(rand.NewPCG(seed, generator))
 	p := storagePlan{
 		seed:         seed,
 		nodes:        coreSize + rng.IntN(2),
 		inMemory:     rng.IntN(5) == 0,
 		limit:        2 + rng.IntN(3),
-		historyBytes: pick(rng, []int{defaultHistoryBytes, defaultHistoryBytes, 192 << 10}),
+		historyBytes: pick(rng, []int{ampleBytes, ampleBytes, scarceBytes}),
 		damaged:      rng.IntN(coreSize),
 	}
 	p.wideNode = rng.IntN(p.nodes)
 	latency := pick(rng, []time.Duration{100 * time.Microsecond, 2 * time.Millisecond, 10 * time.Millisecond})
 	// The stores are about a hundred times smaller than real ones. With such links, a copy takes as long as a real one.
-	p.link = network.Link{Latency: latency, Jitter: latency / 2, Bandwidth: pick(rng, []int{1 << 20, 4 << 20})}
+	p.link = network.Link{Latency: latency, Jitter: latency / 2, Bandwidth: pick(rng, []int{256 << 10, 1 << 20})}
 	shapes := []func(*rand.Rand) incident{p.drawSingle, p.drawSingle, p.drawOverlap, p.drawOverlap, p.drawRestart}
 	if p.inMemory {
 		shapes = append(shapes, p.drawRestart, p.drawRestart)
@@ -95,7 +95,7 @@ func newStoragePlan(seed uint64) storagePlan {
 	}
 	for range incidents {
 		next := pick(rng, shapes)(rng)
-		next.isLate = rng.IntN(2) == 0
+		next.isLate = rng.IntN(2) == 0 && !next.isRolling
 		next.stagger(rng)
 		p.judge(&next)
 		p.incidents = append(p.incidents, next)
@@ -268,8 +268,8 @@ func (in incident) String() string {
 
 func (p storagePlan) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d, storage part: %d nodes, a link delay of %v, %d MiB/s, %s storage, %d messages, %d KiB",
-		p.seed, p.nodes, p.link.Latency, p.link.Bandwidth>>20, p.storage(), p.limit, p.historyBytes>>10)
+	fmt.Fprintf(&b, "seed %d, storage part: %d nodes, a link delay of %v, %d KiB/s, %s storage, %d messages, %d KiB",
+		p.seed, p.nodes, p.link.Latency, p.link.Bandwidth>>10, p.storage(), p.limit, p.historyBytes>>10)
 	for i, in := range p.incidents {
 		fmt.Fprintf(&b, "\n  %d. %v", i+1, in)
 		if in.isLate {

@@ -5,8 +5,6 @@ package clustered
 import (
 	"fmt"
 	"log/slog"
-	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -51,6 +49,8 @@ type channel struct {
 	// Guarded by record.mu.
 	writes []*write
 	saved  []*cursor           // the positions of clients that have left
+	newest *cursor             // the one that was saved last, or nil
+	parked *cursor             // the newest one when the incident began, or nil
 	states map[position]string // the keys that a client had at each position
 }
 
@@ -100,6 +100,14 @@ func (r *record) lock() (unlock func()) {
 }
 
 func (r *record) subscribable() []*channel { return slices.Concat(r.quiet, r.boards) }
+
+// verdict returns errViolation if a violation has been reported.
+func (r *record) verdict() error {
+	if _, total := r.ledger.Violations(); total > 0 {
+		return errViolation
+	}
+	return nil
+}
 
 // begin records a call for those of the channels that have none in progress.
 func (r *record) begin(channels []*channel, padding int) (writes []*write) {
@@ -175,37 +183,3 @@ func (r *record) permitLoss(permits bool) {
 
 // mayHaveLostSince reports whether such a period has followed the given time. The caller holds r.mu.
 func (r *record) mayHaveLostSince(t time.Time) bool { return r.mayLose || !t.After(r.lossEnded) }
-
-// loadCursors returns a copy of a saved position for each channel, or a new cursor if the channel has none.
-func (r *record) loadCursors(rng *rand.Rand, channels []*channel) (cursors []*cursor) {
-	defer r.lock()()
-	for _, c := range channels {
-		if len(c.saved) == 0 {
-			cursors = append(cursors, &cursor{channel: c})
-		} else {
-			cursors = append(cursors, pick(rng, c.saved).clone())
-		}
-	}
-	return cursors
-}
-
-// saveCursors keeps the positions of a client that has left. Each replaces a random one, so some grow old.
-func (r *record) saveCursors(cursors []*cursor) {
-	const kept = 2
-	defer r.lock()()
-	for _, c := range cursors {
-		switch saved := c.channel.saved; {
-		case c.at.epoch == "":
-		case len(saved) < kept:
-			c.channel.saved = append(saved, c.clone())
-		default:
-			saved[rand.N(kept)] = c.clone()
-		}
-	}
-}
-
-func (c *cursor) clone() *cursor {
-	copied := *c
-	copied.received, copied.keys = maps.Clone(c.received), maps.Clone(c.keys)
-	return &copied
-}

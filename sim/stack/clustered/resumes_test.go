@@ -54,10 +54,14 @@ func (r *record) checkCursors(cursors []*cursor, isStrict bool) error {
 	return nil
 }
 
-func (r *storageRun) drawVisit(rng *rand.Rand) func(context.Context) {
+// drawVisit returns the task of one visitor. A visitor with parked positions comes only during a rush.
+func (r *storageRun) drawVisit(rng *rand.Rand, isParked bool) func(context.Context) {
+	if isParked && !r.isRush.Load() {
+		return func(context.Context) {}
+	}
 	m := r.pickNode(rng)
 	channels := slices.Concat(pickChannels(rng, r.record.quiet, 8, 2), pickChannels(rng, r.record.boards, rng.IntN(2), 1))
-	cursors := r.record.loadCursors(rng, channels)
+	cursors := r.record.loadCursors(rng, channels, isParked)
 	return func(ctx context.Context) {
 		if !r.holdsClients.Load() && m.isServing() {
 			_ = r.visit(ctx, m, cursors, func() error { return nil }) // a fault may end the connection
@@ -97,7 +101,7 @@ func (r *storageRun) startResidents(ctx context.Context, rng *rand.Rand) {
 		if i == r.plan.wideNode {
 			channels = slices.Concat(r.record.quiet[quietChannels/10:], r.record.boards)
 		}
-		c := &resident{home: home, cursors: r.record.loadCursors(rng, channels)}
+		c := &resident{home: home, cursors: r.record.loadCursors(rng, channels, false)}
 		r.residents = append(r.residents, c)
 		r.staying.Go(func() {
 			for ticks.Sleep(ctx, rand.N(2*pollInterval)) {

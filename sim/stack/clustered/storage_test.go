@@ -16,8 +16,13 @@ import (
 	"hawser/sim/testbed/ledger"
 )
 
-// warmUp is how long the backend publishes before an incident.
-const warmUp = 2 * time.Second
+const (
+	// warmUp is how long the backend publishes before an incident.
+	warmUp = 2 * time.Second
+	// rushLength is how long the clients that left when an incident began take to return. A follower's copy of a stream
+	// can begin 7 seconds after the follower's return.
+	rushLength = 10 * time.Second
+)
 
 // storageRun is the state of the storage part of one schedule.
 type storageRun struct {
@@ -26,6 +31,7 @@ type storageRun struct {
 	record *record
 
 	holdsClients atomic.Bool // no client may connect
+	isRush       atomic.Bool // the clients that left when the incident began are returning
 
 	residents []*resident // immutable after startResidents
 	staying   sync.WaitGroup
@@ -70,7 +76,7 @@ func (r *storageRun) followPlan(ctx context.Context) error {
 	}
 	for i, in := range r.plan.incidents {
 		r.log.Info("an incident begins", "incident", in)
-		fmt.Printf("%s incident %d begins\n", time.Now().Format(time.TimeOnly+".000"), i+1)
+		fmt.Printf("%s incident %d begins\n", time.Now().Format(timeFormat), i+1)
 		if err := r.performAndCheck(ctx, in, rng); err != nil {
 			return fmt.Errorf("incident %d: %w", i+1, err)
 		}
@@ -93,8 +99,11 @@ func (r *storageRun) performAndCheck(ctx context.Context, in incident, rng *rand
 			return errViolation
 		}
 	}
+	if err := eventually(ctx, r.checkNoFinding); err != nil {
+		return err
+	}
 	r.record.permitLoss(false)
-	return eventually(ctx, r.checkNoFinding)
+	return r.record.verdict()
 }
 
 // performWithTraffic returns when the cluster has recovered, and all calls and visits have ended.
@@ -117,14 +126,22 @@ func (r *storageRun) performWithTraffic(ctx context.Context, in incident, rng *r
 	if err := r.performIncident(ctx, in); err != nil {
 		return err
 	}
+	rush := func() {
+		r.isRush.Store(true)
+		ticks.Sleep(ctx, rushLength)
+		r.isRush.Store(false)
+	}
+	if !in.isLate {
+		rush()
+	}
 	if err := r.awaitRecovery(ctx); err != nil {
 		return err
 	}
-	if r.holdsClients.Load() {
+	if in.isLate {
 		ticks.Sleep(ctx, lateReturn)
 		r.holdsClients.Store(false)
+		rush()
 	}
-	ticks.Sleep(ctx, warmUp)
 	return nil
 }
 
@@ -149,7 +166,7 @@ func (r *storageRun) awaitRecovery(ctx context.Context) error {
 // checkClients resumes a saved position of every channel, and waits until all clients are up to date. No
 // publisher may be running.
 func (r *storageRun) checkClients(ctx context.Context, rng *rand.Rand) error {
-	cursors := r.record.loadCursors(rng, r.record.subscribable())
+	cursors := r.record.loadCursors(rng, r.record.subscribable(), false)
 	err := eventually(ctx, func(context.Context) error {
 		return r.visit(ctx, pick(rng, r.nodes), cursors, func() error { return r.checkStates(ctx, cursors) })
 	})
@@ -161,8 +178,5 @@ func (r *storageRun) checkClients(ctx context.Context, rng *rand.Rand) error {
 			return err
 		}
 	}
-	if _, total := r.record.ledger.Violations(); total > 0 {
-		return errViolation
-	}
-	return nil
+	return r.record.verdict()
 }
