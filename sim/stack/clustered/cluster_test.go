@@ -3,7 +3,6 @@
 package clustered
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -89,9 +88,9 @@ type cluster struct {
 type layout struct {
 	seed  uint64
 	nodes int
-	link  network.Link // between any two hosts
-	rules string       // the section "channels" of the configuration file
-	lanes int          // the setting nats.data_connections, or 0 for its default
+	link  network.Link         // between any two hosts
+	rules string               // the section "channels" of the configuration file
+	adapt func(*config.Config) // if set, changes the configuration of all nodes
 }
 
 // newCluster configures the nodes, but does not start them.
@@ -119,7 +118,9 @@ func newCluster(s layout, dir string) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	shared.NATS.DataConnections = cmp.Or(s.lanes, shared.NATS.DataConnections)
+	if s.adapt != nil {
+		s.adapt(&shared)
+	}
 	for i := range coreSize {
 		ip := c.net.Host(nodeID(i)).IP()
 		shared.Cluster.Join = append(shared.Cluster.Join, "http://"+ip+adminPort)

@@ -187,7 +187,9 @@ func (c *connection) handleFrame(payload []byte) error {
 			}
 			c.handleRefusal(c.cursors[m.Id-firstSubscribeID], body.Error)
 		case *clientv1.ServerMessage_Move:
-			return errors.New("the node has asked the client to move")
+			if body.Move.Reason == "drain" { // otherwise, the client stays to check the node that has fallen behind
+				return errors.New("the node is draining")
+			}
 		}
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"hawser/edge/node/config"
 	"hawser/sim/stack/machine"
 	"hawser/sim/stack/network"
 )
@@ -25,6 +26,9 @@ const (
 
 // writeErrors lists the errors with which a write can fail.
 var writeErrors = []syscall.Errno{syscall.ENOSPC}
+
+// outageLengths are the durations of single outages. A node loses its routes during the long ones.
+var outageLengths = []time.Duration{2 * time.Second, 8 * time.Second, longFault, longFault, 30 * time.Second}
 
 // An outage is what happens to one node during an incident.
 type outage struct {
@@ -63,7 +67,8 @@ type storagePlan struct {
 	inMemory     bool
 	limit        int // history_messages
 	historyBytes int
-	wideNode     int // the node that subscribes to all quiet channels
+	lingers      bool // otherwise, a node forgets a channel with its last client, and must look it up for the next
+	wideNode     int  // the node that subscribes to all quiet channels
 	incidents    []incident
 
 	damaged int // the only node whose blocks are damaged, because damage can stay unnoticed
@@ -95,11 +100,12 @@ func newStoragePlan(seed uint64) storagePlan {
 	}
 	for range incidents {
 		next := pick(rng, shapes)(rng)
-		next.isLate = rng.IntN(2) == 0 && !next.isRolling
-		next.stagger(rng)
 		p.judge(&next)
+		next.isLate = rng.IntN(2) == 0 && next.mayEndEpoch
+		next.stagger(rng)
 		p.incidents = append(p.incidents, next)
 	}
+	p.lingers = rng.IntN(3) == 0
 	return p
 }
 
@@ -111,7 +117,7 @@ func (storagePlan) drawOutage(rng *rand.Rand, node int, from ...action) outage {
 	return o
 }
 
-// drawSingle affects one node, usually for long enough to lose its routes.
+// drawSingle affects one node.
 func (p storagePlan) drawSingle(rng *rand.Rand) incident {
 	node, from := rng.IntN(p.nodes), []action{crash, shutDown, powerOff, freeze, freeze, isolate, isolate}
 	if node < coreSize {
@@ -119,7 +125,7 @@ func (p storagePlan) drawSingle(rng *rand.Rand) incident {
 	}
 	return incident{
 		outages: []outage{p.drawOutage(rng, node, from...)},
-		length:  pick(rng, []time.Duration{2 * time.Second, 8 * time.Second, longFault, 30 * time.Second}),
+		length:  pick(rng, outageLengths),
 	}
 }
 
@@ -223,7 +229,12 @@ func (p storagePlan) storage() string {
 
 func (p storagePlan) layout() layout {
 	rules := fmt.Sprintf(quietRules, p.storage(), p.limit, p.historyBytes)
-	return layout{seed: p.seed, nodes: p.nodes, link: p.link, rules: rules, lanes: 1}
+	return layout{seed: p.seed, nodes: p.nodes, link: p.link, rules: rules, adapt: func(c *config.Config) {
+		c.NATS.DataConnections = 1 // all channels share a lane, so that fewer of them cause digests
+		if !p.lingers {
+			c.NATS.InterestLinger = 0
+		}
+	}}
 }
 
 func (o outage) String() string {
@@ -270,6 +281,9 @@ func (p storagePlan) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d, storage part: %d nodes, a link delay of %v, %d KiB/s, %s storage, %d messages, %d KiB",
 		p.seed, p.nodes, p.link.Latency, p.link.Bandwidth>>10, p.storage(), p.limit, p.historyBytes>>10)
+	if !p.lingers {
+		b.WriteString(", no linger")
+	}
 	for i, in := range p.incidents {
 		fmt.Fprintf(&b, "\n  %d. %v", i+1, in)
 		if in.isLate {
