@@ -79,7 +79,7 @@ func (r *record) handleSubscribed(c *cursor, s *clientv1.Subscribed) {
 	}
 	if c.at.epoch != "" {
 		r.counts.Gaps++
-		if !r.mayHaveGap(c) {
+		if !r.mayHaveGap(c) && !r.mayChangeEpoch(c, at.epoch) {
 			r.ledger.Report(ledger.Recovery, "%v is told of a gap up to %v, although it has missed at most %d publications",
 				c, at, c.countMissed())
 		}
@@ -100,6 +100,13 @@ func (r *record) mayHaveGap(c *cursor) bool {
 	const concurrentBytes = 64 << 10 // calls that began earlier may be stored later
 	isRemoved := r.written-written+concurrentBytes > r.plan.historyBytes
 	return isRemoved || c.countMissed() >= r.plan.limit || r.mayHaveLostSince(c.moved)
+}
+
+// mayChangeEpoch reports whether the client may have received its position from a node that had yet to notice the end
+// of the epoch. observeEpoch checks whether the epoch had to end.
+func (r *record) mayChangeEpoch(c *cursor, epoch string) bool {
+	const checkInterval = 30 * time.Second // of a stream; see "Epochs" in cluster/fabric/history/DESIGN.md
+	return epoch != c.at.epoch && r.mayHaveLostSince(c.moved.Add(-checkInterval))
 }
 
 // countMissed returns how many messages the channel may have after the cursor's position.
