@@ -4,9 +4,14 @@ package embedded
 
 import (
 	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/tests/testkit"
@@ -148,4 +153,36 @@ func TestCopiedReplicaHasNoEvidenceOfItsOwn(t *testing.T) {
 	})
 	follower.run(follower.witnessLoop)
 	follower.awaitTrust()
+}
+
+func TestRestartedJetStreamAnswersOnlyAsAMember(t *testing.T) {
+	all := startReplicatedBlocks(t)
+	leader, follower := all[0], all[1]
+	for i := range 200 { // they make the restart last longer
+		must(leader.js.CreateStream(t.Context(), jetstream.StreamConfig{
+			Name:      fmt.Sprint("OTHER", i),
+			Placement: &jetstream.Placement{Tags: []string{serverTag(follower.options.NodeID)}},
+		}))
+	}
+	connection := leader.js.Conn()
+	responses := must(connection.SubscribeSync(connection.NewInbox()))
+	before := follower.disk.startedAt.Load()
+	follower.disk.repairs.request(filepath.Join(t.TempDir(), "nothing"))
+	for follower.disk.startedAt.Load() == before || follower.disk.repairs.isRunning.Load() {
+		leader.check(connection.PublishRequest("$JS.API.STREAM.INFO."+poweredStream, responses.Subject, nil))
+		leader.check(connection.Flush())
+		for m, err := responses.NextMsg(time.Millisecond); err == nil; m, err = responses.NextMsg(time.Millisecond) {
+			var info server.JSApiStreamInfoResponse
+			leader.check(json.Unmarshal(m.Data, &info))
+			isFromMember := info.StreamInfo != nil && info.Cluster != nil && info.Cluster.RaftGroup != "" ||
+				server.IsNatsErr(info.Error, server.JSClusterNotAvailErr)
+			if !isFromMember {
+				t.Fatalf("got a response of a standalone server: %s", m.Data)
+			}
+		}
+	}
+	own := takeOwnSubscriptions(*fieldOf[*server.Sublist](follower.server.SystemAccount(), "sl"))
+	if len(own) != 1 {
+		t.Errorf("got %d subscriptions to the API, want 1", len(own))
+	}
 }

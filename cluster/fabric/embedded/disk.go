@@ -85,6 +85,7 @@ type disk struct {
 	requested atomic.Bool // true from a call of Reclaim until JetStream runs
 
 	repairs   repairs
+	api       apiHold
 	startedAt atomic.Int64 // when JetStream last started, in Unix nanoseconds
 
 	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
@@ -244,7 +245,9 @@ func (e *Server) restartJetStream() bool {
 	config := *d.config
 	config.StoreDir = e.store.dir
 	d.startedAt.Store(time.Now().UnixNano())
+	d.api.begin(e.server)
 	err := e.server.EnableJetStream(&config)
+	d.api.end(err == nil)
 	d.stuck.Report(err)
 	if err != nil {
 		_ = e.server.ShutdownJetStream() // JetStream may have started partially
@@ -265,7 +268,8 @@ var ErrDiskFull = status.Unavailable("the disk is full; channels with history ar
 func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
 
 // diskLog wraps a serverLog to detect why the server disables JetStream. The cause is
-// either a full disk or the server's removal from the cluster. It also reports the replicas that have been copied.
+// either a full disk or the server's removal from the cluster. It also reports the replicas that have been copied,
+// and holds back the API during a restart.
 type diskLog struct {
 	*serverLog
 	disk    *disk
@@ -274,6 +278,7 @@ type diskLog struct {
 
 // Noticef implements server.Logger.
 func (l diskLog) Noticef(format string, v ...any) {
+	l.disk.api.hold()
 	if name := copiedStream(format, v); name != "" {
 		l.witness.recordCopy(name)
 	}

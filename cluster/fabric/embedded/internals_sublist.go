@@ -10,11 +10,11 @@ import (
 // The public API of nats-server can count the subscriptions that match a subject, but it can name their
 // queue groups only by scanning all subscriptions. This file therefore reads unexported fields.
 
-// A sublistLayout locates the fields that HasSubscribers reads.
+// A sublistLayout locates the fields that HasSubscribers and apiHold read.
 type sublistLayout struct {
-	list         []int // in server.Account
-	plain, queue []int // in server.SublistResult
-	group        []int // in a subscription
+	list            []int // in server.Account
+	plain, queue    []int // in server.SublistResult
+	group, callback []int // in a subscription
 }
 
 var sublistFields, errSublistFields = findSublistLayout()
@@ -29,14 +29,16 @@ func findSublistLayout() (sublistLayout, error) {
 		return sublistLayout{}, errLayout
 	}
 	group, _ := plain.Type.Elem().Elem().FieldByName("queue")
-	if group.Type != reflect.TypeFor[[]byte]() {
+	callback, hasCallback := plain.Type.Elem().Elem().FieldByName("icb")
+	if group.Type != reflect.TypeFor[[]byte]() || !hasCallback || callback.Type.Kind() != reflect.Func {
 		return sublistLayout{}, errLayout
 	}
 	return sublistLayout{
-		list:  list.Index,
-		plain: plain.Index,
-		queue: queue.Index,
-		group: group.Index,
+		list:     list.Index,
+		plain:    plain.Index,
+		queue:    queue.Index,
+		group:    group.Index,
+		callback: callback.Index,
 	}, nil
 }
 

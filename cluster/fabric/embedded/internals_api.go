@@ -1,0 +1,69 @@
+package embedded
+
+import (
+	"reflect"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// A restart of JetStream has two faults in nats-server 2.15.3 (see enableJetStream). The server subscribes to the
+// JetStream API before it has loaded its streams and rejoined its cluster. Meanwhile, it answers the requests of all
+// nodes as a standalone server would. It also keeps its earlier subscription, and then executes each request twice.
+
+// apiExample is a subject that only the subscriptions to the whole API match.
+const apiExample = "$JS.API.STREAM.INFO.example"
+
+// An apiHold keeps the requests to the JetStream API from a server while it restarts JetStream.
+type apiHold struct {
+	mu   sync.Mutex
+	list *server.Sublist // of the system account; nil unless JetStream is restarting; guarded by mu
+	held []reflect.Value // the subscriptions that have been taken from list; guarded by mu
+}
+
+// begin removes the subscriptions of the stopped JetStream for good.
+func (h *apiHold) begin(s *server.Server) {
+	system := s.SystemAccount()
+	if system == nil || errSublistFields != nil { // the server has stopped, or is a standalone one of an unknown version
+		return
+	}
+	unlock := readLock(system, "mu")
+	list := *fieldOf[*server.Sublist](system, "sl")
+	unlock()
+	takeOwnSubscriptions(list)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.list = list
+}
+
+// hold takes the new subscription away until end is called. The server's log calls it before each stream is loaded.
+func (h *apiHold) hold() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.list != nil {
+		h.held = append(h.held, takeOwnSubscriptions(h.list)...)
+	}
+}
+
+// end restores the new subscription, unless JetStream has failed to start.
+func (h *apiHold) end(hasStarted bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, subscription := range h.held {
+		if hasStarted {
+			reflect.ValueOf(h.list.Insert).Call([]reflect.Value{subscription}) // fails only for an invalid subject
+		}
+	}
+	h.list, h.held = nil, nil
+}
+
+// takeOwnSubscriptions removes the server's own subscriptions to the API from a list. Those of routes have no callback.
+func takeOwnSubscriptions(list *server.Sublist) (taken []reflect.Value) {
+	for _, subscription := range fieldValue(list.Match(apiExample), "psubs").Seq2() {
+		if !subscription.Elem().FieldByIndex(sublistFields.callback).IsNil() {
+			reflect.ValueOf(list.Remove).Call([]reflect.Value{subscription}) // fails only if it has been removed
+			taken = append(taken, subscription)
+		}
+	}
+	return taken
+}
