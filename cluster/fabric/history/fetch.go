@@ -29,6 +29,9 @@ type FetchRequest struct {
 	SinceTime string // expected timestamp of the message at Since; not checked if empty
 	Through   uint64 // sequence number up to which the channel has no messages after Since; 0 if unknown
 	Target    uint64 // sequence number that the result must reach; not checked if 0
+	// EmptyAt is a sequence number at which the channel had no messages, or 0. A replica that has an earlier message is
+	// behind, so that message does not prove that no later one has been removed.
+	EmptyAt uint64
 	// Splice is the sequence number after which the caller already has all messages. If the
 	// complete result would be too large, the result may end at that sequence number. If
 	// Splice is 0, the result must be complete.
@@ -316,7 +319,7 @@ func (f *fetch) completeRound(short bool) {
 
 // completeRequest completes one request from the messages read so far.
 func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, short bool) {
-	i := sort.Search(len(f.messages), func(i int) bool { return f.messages[i].Seq >= q.Since })
+	i := sort.Search(len(f.messages), func(i int) bool { return f.messages[i].Seq >= max(q.Since, q.EmptyAt+1) })
 	a := FetchResult{Short: short}
 	if i < len(f.messages) && f.messages[i].Seq == q.Since {
 		a.Pubs, a.Messages = pubs[i+1:], f.messages[i+1:]

@@ -5,7 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/streams"
+	clientv1 "hawser/proto/client/v1"
 	"hawser/tests/testkit"
 )
 
@@ -81,3 +86,34 @@ func TestTurnoverAloneIsNoGap(t *testing.T) {
 }
 
 func smallStream(cfg *history.Config) { cfg.Classes[0].HistoryBytes = 64 << 10 }
+
+// A replica that has stalled still has the message at the client's position, and has never seen the one that was removed.
+func TestStaleReplicaProvesNothing(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	replicas, err := nats.Connect(s.ClientURL())
+	must(t, err)
+	t.Cleanup(replicas.Close)
+	respond := func(subject string, response []byte) {
+		_, err := replicas.Subscribe(subject, func(m *nats.Msg) { _ = m.Respond(response) }) // otherwise, the request is repeated
+		must(t, err)
+		must(t, replicas.Flush())
+	}
+	respond(streams.ReplicaSubject("hw", s.Name()), []byte(`{"verdict":"trusted"}`))
+	r := openNode(t, bus.Access{NodeID: "n1", URL: s.ClientURL()}, asCore(s), func(cfg *history.Config) {
+		smallStream(cfg)
+		cfg.IsEmbedded = true
+	})
+	seen := r.say("h.room", "seen")
+	r.say("h.room", "missed")
+	r.turnOver()
+	r.awaitTable(s)
+	stale := streams.Page{Messages: []streams.StoredMessage{{Seq: seen, Subject: "hw.pub.acme.h.room"}}}
+	for chunk := range stale.Chunks(1024) {
+		respond(streams.TrustedReadSubject("hw", r.stream().Name), chunk)
+	}
+	since := &clientv1.Position{Incarnation: r.follow("h.room").Incarnation, Seq: seen}
+	if got := r.catchUp("h.room", since); got.recovered || got.err != nil {
+		t.Errorf("got %+v, want a gap", got)
+	}
+}

@@ -28,6 +28,7 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 	q := &history.FetchRequest{
 		Stream: c.stream, Subject: c.storedSubject, Channel: c.name, Epoch: c.epoch,
 		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.target, Splice: c.splicePoint(),
+		EmptyAt: c.chain.emptyUpTo,
 		Done: func(a history.FetchResult) {
 			l.lane.Post(func() {
 				switch {
@@ -197,7 +198,10 @@ func (l *tracker) fetch(subject string, q *history.FetchRequest) {
 		if c.state == stateLive && c.chain.last == 0 && q.Since <= c.chain.through {
 			read = l.reader.FetchEmpty
 		}
-		q.Target = c.chain.last
+		q.Target, q.EmptyAt = c.chain.last, c.chain.emptyUpTo
+		if c.chain.last == 0 {
+			q.EmptyAt = max(q.EmptyAt, c.chain.through)
+		}
 		if q.Since == c.chain.last {
 			q.SinceTime = c.chain.lastTime
 		}
