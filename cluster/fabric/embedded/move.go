@@ -119,7 +119,7 @@ func (e *Server) ReplicasCurrent() error {
 	if health := e.server.Healthz(nil); health.Status != "ok" {
 		return fmt.Errorf("fabric: %s", health.Error)
 	}
-	if untrusted := e.UntrustedReplicas(0); len(untrusted) > 0 {
+	if untrusted := e.untrustedReplicas(0); len(untrusted) > 0 {
 		return fmt.Errorf("fabric: %w", untrusted[0])
 	}
 	return nil

@@ -17,8 +17,6 @@ const (
 	// maxWaitingReads limits the queries that wait for one replica. A node sends at most 64 per stream.
 	maxWaitingReads = 2048
 	readQueue       = "replicas" // the queue group of the trusted replicas of one stream
-	// unprovenGrace is how long a review may take before operators are told. It covers an election.
-	unprovenGrace = 15 * time.Second
 )
 
 // replicaLoop reviews a replica until it is trusted, and responds to reads for as long as it stays trusted.

@@ -11,6 +11,13 @@ import (
 
 // This file shows the verdicts to the rest of the node.
 
+const (
+	// unprovenGrace is how long a review may take before operators are told. It covers an election.
+	unprovenGrace = 15 * time.Second
+	// maxListedReplicas keeps the streams of many tenants from hiding the other findings.
+	maxListedReplicas = 3
+)
+
 // TrustStats describes the replicas of this node's server.
 type TrustStats struct {
 	// Number of this node's stream replicas that serve no reads, because they are damaged or have yet to show that they are complete.
@@ -26,7 +33,7 @@ func (e *Server) TrustStats() TrustStats {
 	if e == nil {
 		return TrustStats{}
 	}
-	return TrustStats{len(e.UntrustedReplicas(0)), e.disk.repairs.total.Load(), e.witness.dropped.Load()}
+	return TrustStats{len(e.untrustedReplicas(0)), e.disk.repairs.total.Load(), e.witness.dropped.Load()}
 }
 
 // Replicas returns the server's replicas of the history streams that republish on the given subject, by name.
@@ -45,11 +52,17 @@ func (e *Server) Replicas(live string) map[string]JudgedReplica {
 }
 
 // ReplicaProblems describes for operators the replicas that are damaged, or whose review takes unusually long.
-func (e *Server) ReplicaProblems() []error { return e.UntrustedReplicas(unprovenGrace) }
+func (e *Server) ReplicaProblems() []error {
+	all := e.untrustedReplicas(unprovenGrace)
+	if more := len(all) - maxListedReplicas; more > 1 {
+		all = append(all[:maxListedReplicas], fmt.Errorf("%d more stream replicas serve no reads", more))
+	}
+	return all
+}
 
-// UntrustedReplicas describes the replicas that are damaged, or have not been trusted for the given time. It accepts
+// untrustedReplicas describes the replicas that are damaged, or have not been trusted for the given time. It accepts
 // a nil receiver.
-func (e *Server) UntrustedReplicas(grace time.Duration) (problems []error) {
+func (e *Server) untrustedReplicas(grace time.Duration) (problems []error) {
 	if e == nil {
 		return nil
 	}
