@@ -5,8 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 const blockDir = "nats-cluster/jetstream/$G/streams/S/msgs/"
@@ -64,7 +65,7 @@ func TestUntouchedDiskKeepsItsFiles(t *testing.T) {
 
 func TestRestoreStores(t *testing.T) {
 	for _, method := range []RestoreMethod{ReplaceDirectory, OverwriteAll, OverwriteChanged} {
-		synctest.Test(t, func(t *testing.T) {
+		testkit.Bubble(t, func(t *testing.T) {
 			m := &Machine{Disk: t.TempDir()}
 			original := m.writeFile(t, blockDir+"1.blk", "old")
 			held, err := os.Open(filepath.Join(m.dir(), blockDir+"1.blk")) // a new file cannot reuse this inode
@@ -92,7 +93,7 @@ func TestDamageBlock(t *testing.T) {
 	intact := bytes.Repeat([]byte("x"), 4*sectorBytes)
 	for harm, want := range map[Harm]int{ZeroedSector: sectorBytes, FlippedBit: 1, DeletedFile: len(intact)} {
 		for name, isNewest := range map[string]bool{"9.blk": false, "10.blk": true} {
-			synctest.Test(t, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
 				m := &Machine{Disk: t.TempDir()}
 				m.writeFile(t, blockDir+"9.blk", string(intact))
 				m.writeFile(t, blockDir+"10.blk", string(intact))
