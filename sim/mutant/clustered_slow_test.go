@@ -50,7 +50,7 @@ func (p *program) playSchedules(t *testing.T, first, last int) map[int][]string 
 	t.Helper()
 	command := exec.CommandContext(t.Context(), p.path+clusteredSuffix, "-test.run=^TestSchedules$",
 		"-test.parallel="+strconv.Itoa(*jobs),
-		"-first-seed", strconv.Itoa(first), "-schedules", strconv.Itoa(last-first+1))
+		"-part", "service", "-first-seed", strconv.Itoa(first), "-schedules", strconv.Itoa(last-first+1))
 	// The logs of failed schedules are not needed.
 	command.Env = append(os.Environ(), choice+"="+p.mutant, "TMPDIR="+t.TempDir())
 	out, err := command.CombinedOutput()
