@@ -23,6 +23,10 @@ type count struct {
 	IsDiscarded bool `json:"discarded,omitempty"`
 }
 
+func (now count) String() string {
+	return fmt.Sprintf("%d messages between the sequence numbers %d and %d", now.Messages, now.First, now.Last)
+}
+
 func epochKey(created time.Time, metadata map[string]string) string {
 	return fmt.Sprint(created.UnixNano(), " ", metadata[streams.MetadataEpoch])
 }

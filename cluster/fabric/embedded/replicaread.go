@@ -99,6 +99,21 @@ func (r Replica) readNext(q *streams.Query) (page streams.Page, err error) {
 	return page, nil
 }
 
+// mayBeDisplacing reports whether a state may count one message too many. The store releases its lock between
+// adding a message and removing the one that it displaces (see storeRawMsg).
+func (r Replica) mayBeDisplacing(state *server.StreamState, limit int64) bool {
+	if limit <= 0 || state.Msgs == 0 {
+		return false
+	}
+	var total uint64
+	subject, err := r.store.SubjectForSeq(state.LastSeq)
+	if err == nil {
+		total, _, err = r.store.NumPending(0, subject, false)
+	}
+	after := r.state()
+	return err != nil || total > uint64(limit) || after.LastSeq != state.LastSeq || after.Msgs != state.Msgs
+}
+
 func (r Replica) has(seq uint64) bool {
 	_, err := r.store.SubjectForSeq(seq)
 	return err == nil

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -93,8 +94,15 @@ func (v *verdict) compareCount(between span) (count, error) {
 		between = acrossTruncation
 	}
 	before, found := v.counts.get(v.replica.name)
-	if reported > v.reported || found && now.hasLostSince(before, &cfg, between) {
-		return now, errShrunk
+	if reported > v.reported {
+		return now, fmt.Errorf("NATS has found %d messages missing from its files", reported-v.reported)
+	}
+	if found && now.hasLostSince(before, &cfg, between) {
+		return now, fmt.Errorf("%w: it had %v, and has %v", errShrunk, before, now)
+	}
+	hasGrown := now.Messages+now.First > before.Messages+before.First || now.Epoch != before.Epoch
+	if hasGrown && v.replica.mayBeDisplacing(&state, cfg.MaxMsgsPer) {
+		now.Messages--
 	}
 	switch {
 	case !found || now.Limit == before.Limit:
