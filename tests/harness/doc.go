@@ -14,6 +14,7 @@
 //     partitioned.
 //   - Crowd is a group of SDK clients. Each is a Listener that tracks the
 //     numbered messages from a Publisher in a Tally.
+//   - Transcript checks that a saved position recovers all later publications.
 //   - RawClient, PlainClient and Swarm adapt wsclient.Raw, which speaks the JSON protocol without
 //     the SDK. A RawClient fails the test on an error, a PlainClient returns the error, and a Swarm
 //     has thousands of connections. DialSocket opens a wsclient.Socket for any other protocol.
