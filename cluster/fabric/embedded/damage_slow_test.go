@@ -145,12 +145,16 @@ func TestCopiedReplicaHasNoEvidenceOfItsOwn(t *testing.T) {
 		entries, _ := listReplicas(leader.server)[poweredStream].group().Size()
 		return entries < 40
 	})
+	doubts := leader.witness.find(poweredStream).generation()
 	follower.Server, follower.js = startWithClient(t, follower.options) // without the loops, which would consume the record
 	testkit.Eventually(t, "the copy is recorded", func() bool {
 		follower.witness.mu.Lock()
 		defer follower.witness.mu.Unlock()
 		return follower.witness.copied[poweredStream]
 	})
+	if v := leader.witness.find(poweredStream); v.generation() != doubts {
+		t.Error("the source of the copy has lost its verdict")
+	}
 	follower.run(follower.witnessLoop)
 	follower.awaitTrust()
 }

@@ -41,8 +41,9 @@ func isClosedRoute(format string, values []any) bool {
 	return strings.Contains(format, "%s connection closed") && len(values) > 0 && values[0] == "Router"
 }
 
-// copiedStream returns the name of the stream that a notice reports as copied from its leader, or "". The server logs
-// the notice before it counts the Raft snapshot as applied (see processCatchupSnapshot).
+// copiedStream returns the name of the stream that a notice reports as copied from its leader, or "". A follower logs
+// the notice before it counts the Raft snapshot as applied (see processCatchupSnapshot). Its leader logs the same notice.
+// Neither holds a lock of the stream.
 func copiedStream(format string, values []any) (name string) {
 	if strings.HasPrefix(format, "Catchup for stream '%s > %s' complete") && len(values) > 1 {
 		name, _ = values[1].(string)

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
+
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/wakeup"
 )
@@ -189,7 +191,7 @@ func (v *verdict) advance(generation int, to streams.Verdict) bool {
 // report withdraws the verdict, because the follower may have missed that election.
 func (v *verdict) report(q *streams.ReplicaQuery) streams.ReplicaReport {
 	group := v.replica.group()
-	isFollower := group != nil && !group.Leader()
+	isFollower := group != nil && group.State() != server.Leader
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if electedAt := max(q.ElectedAt, q.Term); isFollower && electedAt > max(v.comparedAt, v.wantedAt) {

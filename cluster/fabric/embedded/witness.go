@@ -86,8 +86,13 @@ func (w *witness) find(stream string) *verdict {
 	return w.verdicts[stream]
 }
 
-// recordCopy is called when the server has copied a replica from its leader.
+// recordCopy is called when a replica has been copied from its leader, on both servers.
 func (w *witness) recordCopy(stream string) {
+	if v := w.find(stream); v != nil {
+		if group := v.replica.group(); group != nil && group.State() == server.Leader {
+			return
+		}
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if v := w.verdicts[stream]; v != nil {
