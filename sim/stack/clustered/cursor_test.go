@@ -15,6 +15,9 @@ import (
 
 // This file checks P1 on quiet channels. The callers of its functions hold record.mu.
 
+// noticeDelay covers an inquiry that waits for a replica, and a stream check that has to be repeated.
+const noticeDelay = 10 * time.Second
+
 const timeFormat = time.TimeOnly + ".000"
 
 // A cursor is what one client knows of one channel. A copy of it is a saved position.
@@ -28,6 +31,11 @@ type cursor struct {
 	floor    int
 	next     int          // the index of the first write that can still arrive in order
 	received map[int]bool // the indexes of the writes that have arrived since start
+
+	// skipped is a write that an incident may have lost, and that a later one has overtaken. A node delivers live messages
+	// while it finds out whether the epoch has ended, so the notice may follow them by noticeDelay.
+	skipped   *write
+	skippedAt time.Time
 
 	keys map[string]bool // of a state channel
 
@@ -50,6 +58,9 @@ func (c *cursor) isOwed(w *write) bool {
 
 // firstMissing returns the first write below the given index that the client lacks although it is owed, or nil.
 func (c *cursor) firstMissing(below int) *write {
+	if c.skipped != nil {
+		return c.skipped
+	}
 	for _, w := range c.channel.writes[min(c.next, below):below] {
 		if c.isOwed(w) {
 			return w
@@ -84,7 +95,10 @@ func (r *record) handleSubscribed(c *cursor, s *clientv1.Subscribed) {
 				c, at, c.countMissed())
 		}
 	}
-	c.at, c.moved = at, time.Now()
+	if c.skipped != nil && at.epoch == c.at.epoch {
+		r.ledger.Report("P1", "%v has received a later write without %v, although the epoch has not ended", c, c.skipped)
+	}
+	c.at, c.moved, c.skipped = at, time.Now(), nil
 	c.start, c.floor, c.next, c.received = at, len(c.channel.writes), 0, map[int]bool{}
 }
 
@@ -134,7 +148,9 @@ func (r *record) handlePublication(c *cursor, p *clientv1.Publication) {
 	switch missing := c.firstMissing(index); {
 	case c.received[index] || p.Seq <= c.at.seq || w.isConfirmed && index < c.next:
 		r.ledger.Report("P1", "%v receives %v as number %d, which is twice or out of order", c, w, p.Seq)
-	case missing != nil:
+	case missing != nil && c.skipped == nil && r.mayHaveLostSince(missing.began):
+		c.skipped, c.skippedAt = missing, time.Now()
+	case missing != nil && (c.skipped == nil || time.Since(c.skippedAt) > noticeDelay):
 		r.ledger.Report("P1", "%v receives %v without %v, and without the notice of a gap", c, w, missing)
 	}
 	c.received[index], c.next = true, max(c.next, index+1)
