@@ -1,14 +1,9 @@
 package history
 
 import (
-	"cmp"
-
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 )
-
-// unknownEpoch is the epoch of no stream, so a client that resumes from it is told of a gap.
-const unknownEpoch = "unknown"
 
 // A Baseline is what the node knew about a stream before it sent a publication.
 type Baseline struct {
@@ -26,7 +21,7 @@ func (s *Stream) Baseline() Baseline {
 
 // PositionOf calls done with the position of a publication that the stream has acknowledged
 // with the sequence number seq. The callback may run on any goroutine and must not block.
-// The position is never nil.
+// The position is nil only if the node has never known the stream's epoch.
 //
 // An acknowledgement does not include the epoch. The epoch from before the publication is
 // the safe choice, because a position with an outdated epoch only causes a reported gap. A
@@ -40,7 +35,11 @@ func (s *Stream) PositionOf(before Baseline, seq uint64, duplicate bool, done fu
 	s.AfterCheck(func(v CheckResult, err *status.Error) {
 		epoch := v.epoch
 		if err != nil || v.State.LastSeq < seq {
-			epoch = cmp.Or(before.epoch, unknownEpoch)
+			epoch = before.epoch
+		}
+		if epoch == "" {
+			done(nil)
+			return
 		}
 		done(&clientv1.Position{Incarnation: epoch, Seq: seq})
 	})

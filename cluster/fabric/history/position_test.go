@@ -29,8 +29,8 @@ func TestPublicationHasAPositionWhileChecksFail(t *testing.T) {
 		}
 		return at
 	}
-	if got := positionDuringFailure(); got.GetSeq() != 7 || got.GetIncarnation() != unknownEpoch {
-		t.Errorf("before the first check: got %v, want 7 in an epoch that cannot recover", got)
+	if got := positionDuringFailure(); got != nil {
+		t.Errorf("before the first check: got %v, want no position", got)
 	}
 	failure = nil
 	s.runCheck(t.Context())

@@ -191,7 +191,13 @@ func (w *Writer) storeAfter(
 			done(nil, w.cfg.Explain(err))
 			return
 		}
-		s.PositionOf(before, ack.Seq, ack.Duplicate, func(p *clientv1.Position) { done(p, nil) })
+		s.PositionOf(before, ack.Seq, ack.Duplicate, func(p *clientv1.Position) {
+			if p == nil { // a success promises a position, and a retry with the same key returns it
+				done(nil, status.ErrAckUnknown)
+				return
+			}
+			done(p, nil)
+		})
 	})
 }
 
