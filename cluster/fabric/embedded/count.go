@@ -19,6 +19,8 @@ type count struct {
 	Messages uint64 `json:"messages"`
 	Subjects int    `json:"subjects"`
 	Limit    int64  `json:"limit"` // messages per subject
+	// IsDamaged is true if the replica has a hole that no count would reveal.
+	IsDamaged bool `json:"damaged,omitempty"`
 	// IsDiscarded is true from the removal of a damaged replica until its replacement is trusted.
 	IsDiscarded bool `json:"discarded,omitempty"`
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -68,19 +69,89 @@ func TestDamagedReplicaIsReplaced(t *testing.T) {
 	}
 }
 
+// strandedPatience covers strandedTime, and the restarts and elections that follow.
+const strandedPatience = 3 * time.Minute
+
+func awaitRepairs(t *testing.T, all []*poweredServer) {
+	t.Helper()
+	testkit.Within(t, strandedPatience, "all replicas are trusted", func() bool {
+		return !slices.ContainsFunc(all, func(p *poweredServer) bool {
+			v := p.witness.find(poweredStream)
+			if v == nil || !v.IsServing() {
+				return true
+			}
+			return v.noteError(v.replica.scrub(func() bool { return false })) != nil // as a table of ends would
+		})
+	})
+}
+
 func TestDamageOfAllReplicasEndsEpoch(t *testing.T) {
+	for name, c := range map[string]struct {
+		message int
+		change  damage
+	}{
+		"an inner file":           {blockedMessages / 2, damages["removed file"]},
+		"the end":                 {blockedMessages - 1, func(b []byte, at int) []byte { return b[:at] }},
+		"a record before the end": {blockedMessages - 1, damages["flipped bit"]},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := startReplicatedBlocks(t)
+			for _, p := range all {
+				p.stop()
+			}
+			for _, p := range all {
+				p.damageAt(c.message, c.change)
+				p.start()
+			}
+			awaitRepairs(t, all)
+			if seqs := all[0].read(); all[0].epoch() == "" || len(seqs) < blockedMessages/2 {
+				t.Errorf("got the messages %v in the epoch %q, want the remaining ones in a new epoch", seqs, all[0].epoch())
+			}
+			if last := all[0].publish("new", 1); last <= blockedMessages {
+				t.Errorf("got the sequence number %d for a new message, want an unused one", last)
+			}
+		})
+	}
+}
+
+// The intact replica cannot win an election, because its log is the shortest.
+func TestIntactMinorityOutlastsCutOffReplicas(t *testing.T) {
+	t.Parallel()
 	all := startReplicatedBlocks(t)
-	for _, p := range all {
+	all[2].stop()
+	all[0].check(all[0].witness.find(poweredStream).replica.group().StepDown()) // the election lengthens the log
+	all[0].info(nil)
+	for _, p := range all[:2] {
 		p.stop()
 	}
+	for _, p := range all[:2] {
+		p.damageAt(blockedMessages-1, func(b []byte, at int) []byte { return b[:at] })
+	}
 	for _, p := range all {
-		p.damage(damages["removed file"])
+		p.start()
 	}
-	startAndElect(all...)
-	if seqs := all[0].read(); all[0].epoch() == "" {
-		t.Errorf("got the messages %v in the old epoch", seqs)
+	awaitRepairs(t, all)
+	if seqs := all[0].read(); len(seqs) != blockedMessages && all[0].epoch() == "" {
+		t.Errorf("got the messages %v in the old epoch, want all or a new epoch", seqs)
 	}
-	awaitAllTrusted(all)
+}
+
+func TestReplicaWithoutRaftGroupIsReplaced(t *testing.T) {
+	t.Parallel()
+	all := startReplicatedBlocks(t)
+	group := all[1].witness.find(poweredStream).replica.group().Group()
+	all[1].stop()
+	snapshots := must(filepath.Glob(filepath.Join(escapeGlob(all[1].store.groupDir(group)), "snapshots", "*")))
+	snapshot := must(os.ReadFile(snapshots[0]))
+	snapshot[len(snapshot)/2] ^= 1
+	all[1].check(os.WriteFile(snapshots[0], snapshot, 0o600))
+	all[1].start()
+	awaitRepairs(t, all)
+	awaitSameMessages(t, all, blockedMessages)
+	if epoch := all[0].epoch(); epoch != "" {
+		t.Errorf("got the new epoch %q, want none", epoch)
+	}
 }
 
 func TestMemoryStreamKeepsEpochOnlyWithItsMessages(t *testing.T) {

@@ -90,12 +90,14 @@ var damages = map[string]damage{
 }
 
 // damage applies a damage to a message in the middle of the stream.
-func (p *poweredServer) damage(change damage) {
+func (p *poweredServer) damage(change damage) { p.damageAt(blockedMessages/2, change) }
+
+func (p *poweredServer) damageAt(message int, change damage) {
 	p.t.Helper()
 	files, _ := filepath.Glob(filepath.Join(escapeGlob(p.store.streamBlocksDir(poweredStream)), "*"+blockSuffix))
 	for _, path := range files {
 		block := must(os.ReadFile(path))
-		at := bytes.Index(block, payloadOf(blockedMessages/2))
+		at := bytes.Index(block, payloadOf(message))
 		if at < 0 || len(files) < 3 {
 			continue
 		}
@@ -106,7 +108,7 @@ func (p *poweredServer) damage(change damage) {
 		}
 		return
 	}
-	p.t.Fatalf("the message is in none of the inner files among %q", files)
+	p.t.Fatalf("the message is in none of the files %q", files)
 }
 
 func startBlocked(t *testing.T, isState bool) *poweredServer {
@@ -152,6 +154,41 @@ func TestDamageOfTheOnlyReplicaEndsEpoch(t *testing.T) {
 	}
 }
 
+// The saved count does not include the damaged message.
+func TestDamageOfTheLastSecondEndsEpoch(t *testing.T) {
+	for name, change := range map[string]damage{
+		"flipped bit": damages["flipped bit"],
+		"cut":         func(b []byte, at int) []byte { return b[:at+100] },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := startBlocked(t, false)
+			must(p.js.Publish(t.Context(), poweredStream+".a", payloadOf(blockedMessages+1)))
+			p.crash()
+			p.damageAt(blockedMessages+1, change)
+			p.start()
+			if seqs := p.read(); p.epoch() == "" || len(seqs) != blockedMessages {
+				t.Errorf("got the messages %v in the epoch %q, want the earlier ones in a new epoch", seqs, p.epoch())
+			}
+		})
+	}
+}
+
+// No read finds the damage first.
+func TestDisplacingADamagedRecordEndsEpoch(t *testing.T) {
+	p := startBlocked(t, false)
+	c := blockedConfig(false, 1)
+	c.MaxMsgsPerSubject = blockedMessages
+	must(p.js.UpdateStream(t.Context(), c))
+	p.stop()
+	p.damageAt(1, damages["flipped bit"])
+	p.start()
+	p.awaitTrust()
+	_, _ = p.js.Publish(t.Context(), poweredStream+".a", nil) // the server may report the failed removal
+	testkit.Eventually(t, "the epoch ends", func() bool { return p.epoch() != "" })
+	p.publish("new", 1)
+}
+
 func TestIntactReplicaKeepsEpoch(t *testing.T) {
 	for name, between := range map[string]func(*poweredServer){
 		"stopped": func(p *poweredServer) { p.stop() },
@@ -159,7 +196,8 @@ func TestIntactReplicaKeepsEpoch(t *testing.T) {
 		"torn write": func(p *poweredServer) {
 			p.crash()
 			last := filepath.Join(p.store.streamBlocksDir(poweredStream), "4"+blockSuffix)
-			p.check(os.WriteFile(last, append(must(os.ReadFile(last)), "the start of a record that was never confirmed"...), 0o600))
+			block := must(os.ReadFile(last))
+			p.check(os.WriteFile(last, append(block, bytes.Repeat([]byte{1}, 4096-len(block)%4096)...), 0o600))
 		},
 		"moved, with another owner and mode": func(p *poweredServer) {
 			p.stop()

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -84,9 +85,10 @@ type disk struct {
 	starting  atomic.Bool // true while restartJetStream runs
 	requested atomic.Bool // true from a call of Reclaim until JetStream runs
 
-	repairs   repairs
-	api       apiHold
-	startedAt atomic.Int64 // when JetStream last started, in Unix nanoseconds
+	repairs      repairs
+	api          apiHold
+	hasRestarted atomic.Bool  // true once restartJetStream has been called
+	startedAt    atomic.Int64 // when JetStream last started, in Unix nanoseconds
 
 	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
 
@@ -242,6 +244,7 @@ func (e *Server) restartJetStream() bool {
 	d.starting.Store(true)
 	defer d.starting.Store(false)
 	d.removed.Store(false)
+	d.hasRestarted.Store(true)
 	config := *d.config
 	config.StoreDir = e.store.dir
 	d.startedAt.Store(time.Now().UnixNano())
@@ -268,7 +271,7 @@ var ErrDiskFull = status.Unavailable("the disk is full; channels with history ar
 func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
 
 // diskLog wraps a serverLog to detect why the server disables JetStream. The cause is
-// either a full disk or the server's removal from the cluster. It also reports the replicas that have been copied,
+// either a full disk or the server's removal from the cluster. It also reports the replicas that have been copied or are damaged,
 // and holds back the API during a restart.
 type diskLog struct {
 	*serverLog
@@ -288,6 +291,7 @@ func (l diskLog) Noticef(format string, v ...any) {
 // Errorf implements server.Logger.
 func (l diskLog) Errorf(format string, v ...any) {
 	l.detectFullDisk(format, v)
+	l.detectDamage(format, v)
 	if format == removedLine {
 		l.disk.removed.Store(true)
 	}
@@ -297,7 +301,17 @@ func (l diskLog) Errorf(format string, v ...any) {
 // Warnf implements server.Logger.
 func (l diskLog) Warnf(format string, v ...any) {
 	l.detectFullDisk(format, v)
+	l.detectDamage(format, v)
 	l.serverLog.Warnf(format, v...)
+}
+
+// detectDamage condemns the replica in which a log line reports an invalid record.
+func (l diskLog) detectDamage(format string, values []any) {
+	if name, err := damagedStream(format, values); err != nil {
+		if v := l.witness.find(name); v != nil {
+			v.condemn(fmt.Errorf("%w: %w", errUnreadable, err))
+		}
+	}
 }
 
 // detectFullDisk records whether a log line reports a failed write.

@@ -78,7 +78,7 @@ func (r *review) findDivergence(ctx context.Context, info *jetstream.StreamInfo,
 	replica := r.verdict.replica
 	group := replica.group()
 	if group == nil {
-		return notDiverged, errCatchingUp
+		return notDiverged, errNoGroup
 	}
 	_, committed, _ := group.Progress()
 	err := awaitReplica(ctx, reviewRequestTimeout, func() bool { // the Raft log may have messages that the stream's files lack

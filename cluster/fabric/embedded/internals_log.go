@@ -51,6 +51,20 @@ func copiedStream(format string, values []any) (name string) {
 	return name
 }
 
+// damagedStream returns the name of the stream in which a log line reports an invalid record, and that error. A
+// write fails in this way if it displaces such a record, and the server then stops the replica (see setWriteErr). A copy to a
+// follower fails too (see runCatchup).
+func damagedStream(format string, values []any) (name string, err error) {
+	if !strings.Contains(format, "'%s > %s'") || len(values) < 3 {
+		return "", nil
+	}
+	name, _ = values[1].(string)
+	if err, _ = values[len(values)-1].(error); err == nil || !isCorrupt(err) {
+		return "", nil
+	}
+	return name, err
+}
+
 // isAbsent reports whether an error of a store means that a limit has removed the message, or that it is yet to come.
 func isAbsent(err error) bool {
 	return errors.Is(err, server.ErrStoreMsgNotFound) || errors.Is(err, server.ErrStoreEOF) ||

@@ -151,6 +151,20 @@ func (r Replica) reportedLosses() (messages int, isTruncated bool) {
 	return 0, false
 }
 
+// mayBeTorn reports whether the server has cut off only a write that a killed process had begun. The kernel
+// interrupts a write only between two pages. It must be called before the replica stores a message.
+func (r Replica) mayBeTorn() bool {
+	const sector = 512 // bytes; a divisor of every page size
+	defer readLock(r.store, "mu")()
+	lost, blocks := *fieldOf[*server.LostStreamData](r.store, "ld"), fieldValue(r.store, "blks")
+	if lost == nil || blocks.Len() == 0 {
+		return false
+	}
+	newest := blocks.Index(blocks.Len() - 1).Interface()
+	defer readLock(newest, "mu")()
+	return (*fieldOf[uint64](newest, "rbytes")+lost.Bytes)%sector == 0
+}
+
 // fieldsOf returns the fields of a message that may be loaded repeatedly.
 func fieldsOf(m *server.StoreMsg) (subject *string, data *[]byte, seq *uint64, nanos *int64) {
 	return fieldOf[string](m, "subj"), fieldOf[[]byte](m, "msg"), fieldOf[uint64](m, "seq"), fieldOf[int64](m, "ts")

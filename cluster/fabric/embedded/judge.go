@@ -74,7 +74,7 @@ func (e evidence) judge() ruling {
 func chooseSuccessor(peers []streams.Witness) string {
 	for _, best := range []streams.Verdict{streams.Trusted, "", streams.Original, streams.Unproven, streams.Copied} {
 		for _, w := range peers {
-			if w.IsInContact && w.Report.Verdict == best && (w.Err == nil || w.HasNoVerdict()) {
+			if w.IsInContact && !w.Report.IsCopying && w.Report.Verdict == best && (w.Err == nil || w.HasNoVerdict()) {
 				return w.Server
 			}
 		}
@@ -82,16 +82,21 @@ func chooseSuccessor(peers []streams.Witness) string {
 	return ""
 }
 
-// mayDiscard reports whether a damaged follower can be removed and copied again. The leader must be trusted, and
-// the stream must be able to elect a leader without the follower's log. Damaged replicas take turns by name.
+// mayDiscard reports whether a damaged follower can be removed and copied again.
 func mayDiscard(self string, peers []streams.Witness) bool {
-	staying, hasSource := 0, false
+	isSource := func(w streams.Witness) bool { return w.IsLeader && w.IsTrusted() }
+	return slices.ContainsFunc(peers, isSource) && hasQuorumWithout(self, peers)
+}
+
+// hasQuorumWithout reports whether a stream can elect a leader after one replica has lost its log. Damaged replicas
+// take turns by name.
+func hasQuorumWithout(self string, peers []streams.Witness) bool {
+	staying := 0
 	for _, w := range peers {
 		if w.IsInContact && (w.IsTrusted() || w.Report.Verdict == streams.Damaged && w.Server > self) {
 			staying++
 		}
-		hasSource = hasSource || w.IsLeader && w.IsTrusted()
 	}
 	quorum := (len(peers)+1)/2 + 1
-	return hasSource && staying >= min(quorum, len(peers))
+	return staying >= min(quorum, len(peers))
 }

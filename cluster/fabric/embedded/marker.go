@@ -20,10 +20,11 @@ const markerFile = "hawser.unsynced"
 // A marker maintains markerFile and countsFile. It is safe for concurrent use.
 type marker struct {
 	// Immutable after readMarker.
-	path   string
-	cache  string // see cacheID
-	isNew  bool   // this process has detected the loss
-	counts *savedCounts
+	path           string
+	cache          string // see cacheID
+	isNew          bool   // this process has detected the loss
+	hasEarlierLoss bool   // an earlier process has detected a loss that the streams have yet to account for
+	counts         *savedCounts
 
 	mu      sync.Mutex
 	loss    string // guarded by mu
@@ -41,7 +42,7 @@ func readMarker(s *store) *marker {
 		m.loss, m.written = strings.TrimSpace(loss), cache+"\n"+loss
 		m.isNew = m.isNew || m.cache == "" || cache != m.cache
 	}
-	if m.isNew {
+	if m.hasEarlierLoss = m.loss != ""; m.isNew {
 		m.loss = rand.Text()
 	}
 	return m

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
@@ -31,31 +32,44 @@ func (r *review) repair(ctx context.Context, info *jetstream.StreamInfo) error {
 		return errRepairing
 	}
 	if !r.isLeader(info) {
-		r.strandedFrom = time.Time{}
-		if group == nil || !mayDiscard(r.server.Name(), peers) {
+		r.unrelievedFrom = time.Time{}
+		if info.Cluster.RaftGroup == "" || !mayDiscard(r.server.Name(), peers) || !r.canSpareMemory(ctx) {
 			return errNoSource
 		}
 		r.log.Warn("restarting JetStream to copy a damaged replica from the stream's leader", "stream", name)
 		r.verdict.counts.set(name, count{IsDiscarded: true})
-		return r.restartWithout(ctx, r.store.groupDir(group.Group()), filepath.Dir(r.store.streamBlocksDir(name)))
+		return r.restartWithout(ctx, r.store.groupDir(info.Cluster.RaftGroup), filepath.Dir(r.store.streamBlocksDir(name)))
 	}
 	if successor := chooseSuccessor(peers); successor != "" && group != nil {
-		r.strandedFrom = time.Time{}
+		r.unrelievedFrom = time.Time{}
 		return errors.Join(errRepairing, group.StepDown(PeerID(successor)))
 	}
-	if r.strandedFrom.IsZero() {
-		r.strandedFrom = time.Now()
+	if r.unrelievedFrom.IsZero() {
+		r.unrelievedFrom = time.Now()
 	}
 	isAbsent := func(w streams.Witness) bool { return w.Report.Verdict != streams.Damaged }
-	if slices.ContainsFunc(peers, isAbsent) && time.Since(r.strandedFrom) < streams.InquiryPatience {
+	if slices.ContainsFunc(peers, isAbsent) && time.Since(r.unrelievedFrom) < streams.InquiryPatience {
 		return errNoSource
 	}
 	if err := r.endEpoch(ctx, info); err != nil {
 		return err
 	}
 	// The server's counts per channel still include the lost messages, and a record may be unreadable.
-	r.verdict.counts.remove(name)
+	r.verdict.counts.set(name, count{Last: max(info.State.LastSeq, r.verdict.replica.state().LastSeq)}) // see releaseStranded
 	return r.restartWithout(ctx, filepath.Join(r.store.streamBlocksDir(name), indexName))
+}
+
+// canSpareMemory reports whether the replicated streams in memory survive a restart of this server's JetStream.
+func (r *review) canSpareMemory(ctx context.Context) bool {
+	for name, v := range r.witness.all() {
+		if v == r.verdict || v.replica.store.Type() != server.MemoryStorage || v.replica.group() == nil || v.current() != streams.Trusted {
+			continue
+		}
+		if info, err := r.witness.fetchInfo(ctx, name); err != nil || !hasQuorumWithout(r.server.Name(), r.askPeers(ctx, info, nil)) {
+			return false
+		}
+	}
+	return true
 }
 
 func (r *review) restartWithout(ctx context.Context, paths ...string) error {

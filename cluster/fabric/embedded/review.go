@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -46,11 +47,12 @@ type review struct {
 	// beforeTrust is called before the replica is trusted, which an error prevents.
 	beforeTrust func() error
 
-	hasStarted   bool      // the replica's first state has been compared with its saved count
-	isScrubbed   bool      // every message has been read
-	wasTrusted   bool      // the saved count comes from this replica
-	isRepairing  bool      // a restart of JetStream has been requested
-	strandedFrom time.Time // since when the replica has been a damaged leader without a successor
+	isScrubbed     bool      // every message has been read
+	wasTrusted     bool      // the saved count comes from this replica
+	isRepairing    bool      // a restart of JetStream has been requested
+	unrelievedFrom time.Time // since when the replica has been a damaged leader without a successor
+	progressAt     time.Time // when isStranded first saw progressSeq as the last sequence number
+	progressSeq    uint64
 }
 
 // run returns nil if it has made the replica trusted.
@@ -59,9 +61,12 @@ func (r *review) run(ctx context.Context) error {
 	if r.isRepairing {
 		return errRepairing
 	}
-	if !v.replica.IsServing() && v.current() != streams.Damaged {
+	isCopying := !v.replica.IsServing() && v.current() != streams.Damaged
+	if isCopying {
 		v.withdraw(false)
-		return errCatchingUp
+		if err := r.releaseStranded(ctx); err != nil {
+			return err
+		}
 	}
 	generation := v.generation()
 	_, lastBefore, _ := v.replica.Bounds()
@@ -73,6 +78,13 @@ func (r *review) run(ctx context.Context) error {
 		return errCatchingUp
 	}
 	r.recordStart(info)
+	if isCopying { // the epoch must not wait for the copy
+		_, err := r.accountForLoss(ctx, info)
+		return cmp.Or(err, errCatchingUp)
+	}
+	if !r.isLeader(info) && v.replica.group() == nil && r.isStranded() {
+		v.condemn(errNoGroup)
+	}
 	err = r.compareNewest(ctx, info, lastBefore)
 	if v.current() == streams.Damaged {
 		return r.repair(ctx, info)
@@ -106,16 +118,23 @@ func (e *Server) isMember(info *jetstream.StreamInfo) bool {
 
 // recordStart makes a replica report a loss if it has started without the messages that it once acknowledged.
 func (r *review) recordStart(info *jetstream.StreamInfo) {
-	if r.hasStarted {
+	v := r.verdict
+	if v.hasStarted.Load() {
 		return
 	}
-	r.hasStarted = true
-	v := r.verdict
+	defer v.hasStarted.Store(true)
 	v.examining.Lock()
 	v.created = info.Created
 	v.examining.Unlock()
 	saved, isListed := v.counts.get(info.Config.Name)
+	if saved.IsDamaged {
+		v.condemn(errCutOff)
+	}
 	isAlone := info.Cluster == nil || len(info.Cluster.Replicas) == 0
+	// The saved count lacks the last second. A power loss ends the epoch in any case, and other replicas have those messages.
+	if isAlone && v.hasInvalidRecord && !r.witness.marker.isNew && !r.disk.hasRestarted.Load() {
+		v.condemn(errUnreadable)
+	}
 	isOld := info.Created.UnixNano() < r.disk.startedAt.Load()
 	wasHere := isOld && (isListed || isAlone || !v.counts.isKnown)
 	v.mu.Lock()
@@ -142,6 +161,11 @@ func (r *review) accountForLoss(ctx context.Context, info *jetstream.StreamInfo)
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
 	valid, err := r.inquiry.Run(ctx, r.witness.api, info)
+	if err == nil {
+		v.mu.Lock()
+		v.provenTerm = streams.LeadershipOf(valid).ElectedAt()
+		v.mu.Unlock()
+	}
 	// NATS refuses every update while the streams reserve more memory than it has. A new stream has a new epoch too.
 	if streams.HasCode(err, streams.CodeOutOfMemory) && info.Config.Storage == jetstream.MemoryStorage && r.isLeader(info) {
 		r.log.Warn("deleting a stream that has lost its messages in memory, because the streams reserve more than "+
@@ -230,7 +254,7 @@ func (r *review) compareWithPeers(ctx context.Context, info *jetstream.StreamInf
 	if !v.advance(generation, streams.Trusted) {
 		return errCatchingUp
 	}
-	r.wasTrusted = true
+	r.wasTrusted, r.progressAt = true, time.Time{}
 	return nil
 }
 

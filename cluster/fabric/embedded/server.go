@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"net/url"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"sync"
@@ -303,6 +304,10 @@ func startError(cfg Config, fatal string) error {
 		return fmt.Errorf(
 			"fabric: cannot listen on %s for connections from other NATS servers (%s); change nats.cluster_listen",
 			cfg.Cluster.Listen, fatal)
+	case strings.Contains(fatal, "snapshot corrupt"):
+		return fmt.Errorf("fabric: the NATS store is damaged (%s); if the other core nodes are running, remove %s "+
+			"and start this node again, which copies their streams; otherwise, restore a backup",
+			fatal, filepath.Join(cfg.StoreDir, dirCluster))
 	}
 	return fmt.Errorf("fabric: embedded NATS failed to start: %s", fatal)
 }

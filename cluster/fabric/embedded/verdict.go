@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -24,7 +25,11 @@ type verdict struct {
 	replica Replica
 	counts  *savedCounts
 	disk    *disk
-	kick    chan struct{} // wakes replicaLoop; capacity 1, never closed
+	// hasInvalidRecord is true if the server has cut off a file while opening it, and no interrupted write explains that.
+	hasInvalidRecord bool
+	kick             chan struct{} // wakes replicaLoop; capacity 1, never closed
+
+	hasStarted atomic.Bool // the review has found out whether the replica started without its messages
 
 	// Guarded by examining, which is held during calls of the store.
 	examining   sync.Mutex
@@ -40,6 +45,7 @@ type verdict struct {
 	doubts     int       // the number of calls to withdraw; one during a review makes that review void
 	isCopy     bool      // the replica has been copied or has lost writes since it was last trusted
 	loss       string    // a streams.ReplicaReport.Loss that concerns only this replica
+	provenTerm int64     // the election that an inquiry has found unaffected by the loss
 	isCompared bool      // the leader that was elected at comparedAt has every message of the replica
 	comparedAt int64
 	wantedAt   int64 // the latest election for which a query has asked for that comparison
@@ -47,7 +53,9 @@ type verdict struct {
 
 func newVerdict(r Replica, counts *savedCounts, d *disk) *verdict {
 	v := &verdict{replica: r, counts: counts, disk: d, kick: make(chan struct{}, 1), state: streams.Unproven, since: time.Now()}
-	v.reported, _ = r.reportedLosses() // a stale index also reports the files that limits have removed
+	var isTruncated bool
+	v.reported, isTruncated = r.reportedLosses() // a stale index also reports the files that limits have removed
+	v.hasInvalidRecord = isTruncated && !r.mayBeTorn()
 	return v
 }
 
@@ -191,10 +199,16 @@ func (v *verdict) advance(generation int, to streams.Verdict) bool {
 // report withdraws the verdict, because the follower may have missed that election.
 func (v *verdict) report(q *streams.ReplicaQuery) streams.ReplicaReport {
 	group := v.replica.group()
+	isStarting := !v.hasStarted.Load() // before the loss is read, which is set first
 	isFollower := group != nil && group.State() != server.Leader
+	isCopying := isFollower && !v.replica.IsServing()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if electedAt := max(q.ElectedAt, q.Term); isFollower && electedAt > max(v.comparedAt, v.wantedAt) {
+	electedAt := q.ElectedAt
+	if q.HasLoss {
+		electedAt = max(electedAt, q.Term)
+	}
+	if isFollower && electedAt > max(v.comparedAt, v.wantedAt) {
 		v.wantedAt, v.isCompared = electedAt, false
 		if v.doubts++; v.state != streams.Damaged {
 			v.change(streams.Unproven)
@@ -203,7 +217,14 @@ func (v *verdict) report(q *streams.ReplicaQuery) streams.ReplicaReport {
 	if v.state != streams.Trusted {
 		wakeup.Send(v.kick) // somebody is waiting, so the review need not back off
 	}
-	return streams.ReplicaReport{Loss: v.loss, IsComparing: !v.isCompared, Verdict: v.state}
+	return streams.ReplicaReport{
+		Loss:        v.loss,
+		IsHarmless:  q.Term != 0 && q.Term == v.provenTerm,
+		IsCopying:   isCopying,
+		IsStarting:  isStarting,
+		IsComparing: !v.isCompared,
+		Verdict:     v.state,
+	}
 }
 
 // A JudgedReplica is a Replica whose reads are subject to its verdict. Equal values denote the same store.

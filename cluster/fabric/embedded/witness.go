@@ -29,6 +29,7 @@ type witness struct {
 	connection *nats.Conn // nil if the server has no streams of channels
 	api        jetstream.JetStream
 	marker     *marker
+	openedAt   time.Time     // before the server started
 	kick       chan struct{} // wakes witnessLoop; capacity 1, never closed
 	scrubs     chan struct{} // holds a value for each replica that is being read in full; never closed
 
@@ -49,6 +50,7 @@ func (e *Server) openWitness(s *server.Server) (err error) {
 		return nil
 	}
 	w := &e.witness
+	w.openedAt = time.Unix(0, e.disk.startedAt.Load())
 	w.marker, w.scrubs = e.durability.marker, make(chan struct{}, parallelScrubs)
 	w.connection, err = nats.Connect("", nats.Name("hawser "+e.cfg.NodeID+" replicas"), nats.InProcessServer(s),
 		nats.UserInfo(e.cfg.User, e.cfg.Password), nats.Token(e.cfg.Token), nats.Timeout(startTimeout),
@@ -125,7 +127,7 @@ func (w *witness) handleQuery(m *nats.Msg) {
 }
 
 func (w *witness) report(q *streams.ReplicaQuery) streams.ReplicaReport {
-	r := streams.ReplicaReport{IsComparing: true, Verdict: streams.Unproven}
+	r := streams.ReplicaReport{IsStarting: true, IsComparing: true, Verdict: streams.Unproven}
 	if v := w.find(q.Stream); v == nil || !v.replica.isOpen() {
 		wakeup.Send(w.kick)
 	} else {
@@ -143,6 +145,8 @@ func (w *witness) report(q *streams.ReplicaQuery) streams.ReplicaReport {
 	if loss := w.marker.pendingLoss(); loss != "" && isSuspect {
 		r.Loss = loss
 	}
+	// A leader never loses its own log, and this server cannot have voted for one that is older than it.
+	r.IsHarmless = r.IsHarmless || q.Tenure > time.Since(w.openedAt) && !w.marker.hasEarlierLoss
 	return r
 }
 

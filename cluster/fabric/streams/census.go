@@ -10,6 +10,7 @@ type census struct {
 	needsComparison bool // see ReplicaReport.IsComparing
 
 	intact, suspect, silent, comparing int
+	harmless                           int // the replicas whose loss followed the election
 	assumed                            int // the intact replicas on servers that no node embeds
 	isLeaderIntact                     bool
 	leader                             *Witness // nil until the leader has been counted
@@ -24,8 +25,12 @@ func (c *census) add(w Witness) {
 		if w.IsInContact {
 			c.silent++
 		}
+	case r.Loss != "" && !isAccountedFor && r.IsHarmless:
+		c.harmless++
 	case r.Loss != "" && !isAccountedFor:
 		c.suspect++
+	case r.IsStarting && !isAccountedFor:
+		c.silent++
 	case r.IsComparing && !w.HasNoVerdict() && !isAccountedFor:
 		// The replica may have missed the election, and may have messages that the leader lacks.
 	default:
@@ -41,16 +46,20 @@ func (c *census) add(w Witness) {
 	if r.Loss != "" {
 		c.ids = append(c.ids, r.Loss)
 	}
-	if r.IsComparing {
+	if r.IsComparing && w.HasNoVerdict() { // any other replica serves no reads meanwhile
 		c.comparing++
 	}
 }
 
-// isProven reports whether every quorum that can have confirmed a message includes an intact replica.
+// isProven reports whether the leader has every confirmed message. That holds if every quorum that can have confirmed one
+// includes an intact replica.
 func (c *census) isProven(isPatient bool) bool {
 	intact := c.intact
 	if isPatient && c.suspect > 0 {
 		intact -= c.assumed // these servers may have lost power too, and have no route to this one yet
+	}
+	if c.isLeaderIntact && intact+c.harmless == c.replicas {
+		return true // every vote came from an intact replica
 	}
 	return intact > c.replicas-quorum(c.replicas) && (c.isLeaderIntact || !c.isMoving)
 }

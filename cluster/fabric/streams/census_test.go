@@ -16,6 +16,8 @@ func TestOutcomes(t *testing.T) {
 		comparing = Witness{IsInContact: true, Report: ReplicaReport{IsComparing: true}}
 		foreign   = Witness{IsInContact: true, Err: nats.ErrNoResponders}
 		late      = Witness{IsInContact: true, Report: ReplicaReport{IsComparing: true, Verdict: Unproven}}
+		starting  = Witness{IsInContact: true, Report: ReplicaReport{IsStarting: true, IsComparing: true, Verdict: Unproven}}
+		harmless  = Witness{IsInContact: true, Report: ReplicaReport{Loss: "new", IsHarmless: true}}
 		silent    = Witness{IsInContact: true, Err: context.DeadlineExceeded}
 		down      = Witness{Err: nats.ErrNoResponders}
 	)
@@ -32,6 +34,10 @@ func TestOutcomes(t *testing.T) {
 		{"two of five", []Witness{intact, intact, intact, lost, lost}, false, keepEpoch, keepEpoch},
 		{"another replica is down", []Witness{intact, lost, down}, false, askAgain, renewEpoch},
 		{"a replica has missed the election", []Witness{intact, lost, late}, false, askAgain, renewEpoch},
+		{"two replicas are starting", []Witness{intact, starting, starting}, false, askAgain, keepEpoch},
+		{"a loss after the election", []Witness{intact, harmless, silent}, false, askAgain, keepEpoch},
+		{"two losses after the election", []Witness{intact, harmless, harmless}, false, keepEpoch, keepEpoch},
+		{"a loss before and one after", []Witness{intact, lost, harmless}, false, askAgain, renewEpoch},
 		{"a failover", []Witness{intact, intact, down}, false, keepEpoch, keepEpoch},
 		{"foreign servers", []Witness{foreign, foreign, lost}, false, askAgain, keepEpoch},
 		{"foreign servers without a loss", []Witness{foreign, foreign, intact}, false, keepEpoch, keepEpoch},

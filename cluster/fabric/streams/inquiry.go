@@ -131,9 +131,9 @@ func (q *Inquiry) poll(ctx context.Context, connection *nats.Conn, info *jetstre
 		isMoving: info.Cluster != nil && info.Cluster.Desired != nil,
 	}
 	count.needsComparison = q.IsReader && q.term.since != 0 && q.term.since == count.record.ElectedAt
-	query := ReplicaQuery{Stream: info.Config.Name, ElectedAt: count.record.ElectedAt}
-	if !q.IsReader {
-		query.Term = q.term.since
+	query := ReplicaQuery{Stream: info.Config.Name, ElectedAt: count.record.ElectedAt, Term: q.term.since, HasLoss: !q.IsReader}
+	if query.Term != 0 {
+		query.Tenure = info.TimeStamp.Sub(time.Unix(0, query.Term))
 	}
 	for w := range AskReplicas(ctx, connection, q.Prefix, info, query) {
 		count.add(w)

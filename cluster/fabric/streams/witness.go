@@ -35,9 +35,11 @@ const (
 type ReplicaQuery struct {
 	Stream    string `json:"stream"`
 	ElectedAt int64  `json:"elected_at,omitempty"` // from the stream's LossRecord
-	// Term is when the present leader was elected. It is set if the sender has lost writes, and needs to know
-	// whether that leader has all messages of the replica.
-	Term      int64      `json:"term,omitempty"`
+	// Term is when the present leader was elected, and Tenure is how long ago that was by its own clock.
+	Term   int64         `json:"term,omitempty"`
+	Tenure time.Duration `json:"tenure,omitempty"`
+	// HasLoss is true if the sender has lost writes, and needs to know whether that leader has all messages of the replica.
+	HasLoss   bool       `json:"has_loss,omitempty"`
 	Inventory *Inventory `json:"inventory,omitempty"` // the sender's, if it wants ReplicaReport.Missing
 }
 
@@ -46,6 +48,12 @@ type ReplicaReport struct {
 	// Loss is empty if the replica has every message that it has acknowledged. Otherwise, it identifies
 	// the event in which the replica may have lost some, such as a power loss.
 	Loss string `json:"loss,omitempty"`
+	// IsHarmless is true if the loss cannot have affected the election of the leader in the query.
+	IsHarmless bool `json:"harmless,omitempty"`
+	// IsCopying is true while the replica is behind its Raft snapshot, and therefore cannot lead.
+	IsCopying bool `json:"copying,omitempty"`
+	// IsStarting is true until the replica knows whether it has a loss.
+	IsStarting bool `json:"starting,omitempty"`
 	// IsComparing is true while the replica may have messages that the stream's leader has lost.
 	IsComparing bool    `json:"comparing,omitempty"`
 	Verdict     Verdict `json:"verdict,omitempty"`
