@@ -107,11 +107,23 @@ func (u *indexUpdate) advance(ctx context.Context) error {
 	return nil
 }
 
+// minIndexPage is the size of the first read of an update, in bytes.
+const minIndexPage = 32 << 10
+
+// nextIndexPage returns the size of the read that follows one of the given size and duration. A page that a slow link
+// cannot carry in time would be requested forever, and would keep that link congested.
+func nextIndexPage(size int, took time.Duration) int {
+	if took < streams.ReadTimeout/16 {
+		return min(2*size, streams.PageBytes)
+	}
+	return max(size/2, minIndexPage)
+}
+
 // readThrough adds the stream's messages from the head up to the sequence number end.
 func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
 	subject := u.store.history.ReadSubject(u.stream)
 	var took time.Duration
-	for u.head.Through < end {
+	for size := minIndexPage; u.head.Through < end; size = nextIndexPage(size, took) {
 		u.unfinished = u.read >= maxCatchUp
 		if u.unfinished {
 			return nil
@@ -119,7 +131,7 @@ func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
 		query := streams.Query{
 			Seq:      u.head.Through + 1,
 			Batch:    int(min(end-u.head.Through, sweepPage)),
-			MaxBytes: streams.PageBytes,
+			MaxBytes: size,
 		}
 		if !ticks.Sleep(ctx, took) { // the stream's writes wait for each read
 			return ctx.Err()
