@@ -51,6 +51,7 @@ func mayYetVouch(w streams.Witness) bool {
 func (e evidence) judge() ruling {
 	agreesWithTrusted, lacksOfTrusted := e.compare(streams.Trusted)
 	agreesWithOriginal, lacksOfOriginal := e.compare(streams.Original)
+	_, lacksOfCopied := e.compare(streams.Copied)
 	hasUnjudgedPeer := e.anyPeer(func(w streams.Witness) bool { return w.HasNoVerdict() })
 	hasDamagedPeer := e.anyPeer(func(w streams.Witness) bool { return w.Report.Verdict == streams.Damaged })
 	switch {
@@ -64,6 +65,10 @@ func (e evidence) judge() ruling {
 		return rulingTrust
 	case !e.isLeader:
 		return rulingWait
+	case lacksOfCopied && e.isPatient:
+		return rulingWait
+	case lacksOfCopied: // the replicas would otherwise give different responses in one epoch
+		return rulingCondemn
 	case lacksOfOriginal, hasDamagedPeer: // the replica may be a copy of the damaged one
 		return rulingEndEpoch
 	}

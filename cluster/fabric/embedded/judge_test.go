@@ -26,6 +26,7 @@ func TestRulings(t *testing.T) {
 		original  = peerWith("b", streams.Original, 0)
 		differing = peerWith("b", streams.Original, 1)
 		copied    = peerWith("c", streams.Copied)
+		fuller    = peerWith("c", streams.Copied, 6)
 		damaged   = peerWith("d", streams.Damaged)
 		older     = peerWith("e", "")
 		down      = streams.Witness{Err: context.DeadlineExceeded}
@@ -45,6 +46,7 @@ func TestRulings(t *testing.T) {
 		{"the only undamaged one", evidence{isOriginal: true, peers: peers{damaged, damaged}}, rulingTrust, rulingTrust},
 		{"perhaps a copy of a damaged one", evidence{isLeader: true, peers: peers{damaged, down}}, rulingEndEpoch, rulingEndEpoch},
 		{"all have lost power, as leader", evidence{isLeader: true, peers: peers{copied, copied}}, rulingTrust, rulingTrust},
+		{"all have lost power, and one has more", evidence{isLeader: true, peers: peers{fuller, copied}}, rulingWait, rulingCondemn},
 		{"all have lost power, as follower", evidence{peers: peers{copied, copied}}, rulingWait, rulingWait},
 		{"the previous release", evidence{peers: peers{older, older}}, rulingTrust, rulingTrust},
 	} {

@@ -61,6 +61,9 @@ func (r *review) run(ctx context.Context) error {
 	if r.isRepairing {
 		return errRepairing
 	}
+	if err := r.reopenStopped(ctx); err != nil {
+		return err
+	}
 	isCopying := !v.replica.IsServing() && v.current() != streams.Damaged
 	if isCopying {
 		v.withdraw(false)
@@ -262,7 +265,8 @@ func (r *review) compareWithPeers(ctx context.Context, info *jetstream.StreamInf
 func (r *review) askPeers(ctx context.Context, info *jetstream.StreamInfo, inventory *streams.Inventory) (peers []streams.Witness) {
 	query, done := streams.ReplicaQuery{Stream: info.Config.Name}, []string{r.server.Name()}
 	for w := range streams.AskReplicas(ctx, r.witness.connection, r.cfg.Prefix, info, query, done...) {
-		if isReference := w.Report.Verdict == streams.Trusted || w.Report.Verdict == streams.Original; inventory == nil || !isReference {
+		isReference := slices.Contains([]streams.Verdict{streams.Trusted, streams.Original, streams.Copied}, w.Report.Verdict)
+		if inventory == nil || !isReference {
 			peers, done = append(peers, w), append(done, w.Server)
 		}
 	}

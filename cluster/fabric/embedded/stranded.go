@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/cluster/fabric/streams"
 )
 
 // Damage can keep a replica out of its Raft group's elections, where it would wait forever for a leader to help it.
@@ -26,6 +28,20 @@ func (r *review) isStranded() bool {
 		r.progressAt, r.progressSeq = now, last
 	}
 	return now.Sub(r.progressAt) >= strandedTime
+}
+
+// reopenStopped restarts JetStream if damage has made a write fail. NATS then stops the replica's Raft group, and this
+// server responds that the stream has no leader. The result is nil if the review can continue.
+func (r *review) reopenStopped(ctx context.Context) error {
+	replica := r.verdict.replica
+	if group := replica.group(); group == nil || group.State() != server.Closed || r.verdict.current() != streams.Damaged {
+		return nil
+	}
+	if r.disk.suspect.Load() || !replica.isOpen() || !r.canSpareMemory(ctx) {
+		return errRepairing
+	}
+	r.log.Warn("restarting JetStream, because NATS has stopped a damaged replica", "stream", replica.name)
+	return r.restartWithout(ctx, filepath.Join(r.store.streamBlocksDir(replica.name), indexName))
 }
 
 // releaseStranded is called while the replica is behind its Raft snapshot. NATS does not let it lead until it has copied
