@@ -137,6 +137,30 @@ func TestIntactMinorityOutlastsCutOffReplicas(t *testing.T) {
 	}
 }
 
+// A write that must displace a message of a missing file makes NATS stop the replica.
+func TestStoppedReplicaIsReplaced(t *testing.T) {
+	t.Parallel()
+	c := blockedConfig(false, 3)
+	c.MaxMsgsPerSubject = blockedMessages
+	all := startReplicatedWith(t, c)
+	all[0].fillBlocks()
+	awaitSameMessages(t, all, blockedMessages)
+	all[2].stop() // empties the cache
+	all[2].start()
+	awaitAllTrusted(all)
+	group := all[2].witness.find(poweredStream).replica.group()
+	all[2].damageAt(1, damages["removed file"])
+	testkit.Eventually(t, "a message is stored", func() bool {
+		_, err := all[0].js.Publish(t.Context(), poweredStream+".a", nil, jetstream.WithMsgID("displacing"))
+		return err == nil
+	})
+	testkit.Eventually(t, "the replica stops", func() bool { return group.State() == server.Closed })
+	awaitRepairs(t, all)
+	if seqs := all[2].read(); len(seqs) != blockedMessages || all[2].epoch() != "" {
+		t.Errorf("got the messages %v in the epoch %q, want all in the old one", seqs, all[2].epoch())
+	}
+}
+
 func TestReplicaWithoutRaftGroupIsReplaced(t *testing.T) {
 	t.Parallel()
 	all := startReplicatedBlocks(t)
