@@ -224,6 +224,35 @@ func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
 }
 
 // A follower that is behind the leader's Raft snapshot copies the stream, and passes over the displaced messages.
+func TestReplicaWithLostElectionsIsReplaced(t *testing.T) {
+	t.Parallel()
+	all := startReplicated(t)
+	awaitSameMessages(t, all, all[0].publish("synced", 3))
+	awaitAllTrusted(all)
+	for _, p := range all {
+		p.stop()
+	}
+	restore := all[0].saveStore()
+	startAndElect(all[0], all[2])
+	group := listReplicas(all[2].server)[poweredStream].group()
+	index, _, _ := group.Progress()
+	testkit.Eventually(t, "the log has further entries", func() bool {
+		if stream, err := all[0].js.Stream(t.Context(), poweredStream); err == nil {
+			_ = stream.Purge(t.Context(), jetstream.WithPurgeSubject("absent")) // adds an entry, but no message
+		}
+		_, committed, _ := group.Progress()
+		return committed > index+8
+	})
+	all[0].stop()
+	all[2].stop()
+	restore()
+	startAndElect(all[:2]...)
+	all[2].start()
+	testkit.Within(t, strandedPatience, "the replica is repaired", func() bool { return all[2].TrustStats().Repairs > 0 })
+	awaitRepairs(t, all)
+	awaitSameMessages(t, all, all[1].publish("new", 1))
+}
+
 func TestCopiedReplicaHasNoEvidenceOfItsOwn(t *testing.T) {
 	all := startReplicatedWith(t, jetstream.StreamConfig{Name: poweredStream, Replicas: 3, MaxMsgsPerSubject: 64})
 	all[0].publish("old", 3)

@@ -16,7 +16,10 @@ import (
 // Replicas that have lost writes can elect a leader that lacks confirmed messages. nats-server never takes back a
 // committed message, so a follower that has them would keep them under the sequence numbers that the leader reuses.
 
-var errDiverged = errors.New("the replica has messages that its stream has lost")
+var (
+	errDiverged    = errors.New("the replica has messages that its stream has lost")
+	errLogDiverged = errors.New("the replica does not accept its leader's Raft log")
+)
 
 // A divergence is the result of looking for one of the replica's messages on the leader.
 type divergence int
@@ -120,6 +123,32 @@ func (r *review) findDivergence(ctx context.Context, info *jetstream.StreamInfo,
 		return notDiverged, errCatchingUp
 	}
 	return unexplained, nil
+}
+
+// A logEnd is the state of a replica's Raft log.
+type logEnd struct{ term, index uint64 }
+
+// awaitAcknowledgment returns nil if the replica accepts its leader's Raft entries. A follower that has committed
+// entries that the leader has lost ignores the leader, even if none of those entries is a message.
+func (r *review) awaitAcknowledgment(info *jetstream.StreamInfo) error {
+	group := r.verdict.replica.group()
+	isLagging := func(p *jetstream.PeerInfo) bool { return p.Name == r.server.Name() && p.Lag > 0 }
+	before := r.logEnd
+	if r.logEnd = (logEnd{}); group == nil || r.isLeader(info) || !slices.ContainsFunc(info.Cluster.Replicas, isLagging) {
+		return nil
+	}
+	index, _, _ := group.Progress()
+	now := logEnd{group.Term(), index}
+	switch {
+	case now.term == before.term && now.index > before.index:
+		return nil
+	case now != before:
+		r.logEndAt = time.Now()
+	case time.Since(r.logEndAt) >= strandedTime:
+		r.verdict.condemn(errLogDiverged)
+	}
+	r.logEnd = now
+	return errCatchingUp
 }
 
 // lastMessageBefore returns the sequence number and the time of a message, or zeros if there is none.

@@ -53,6 +53,8 @@ type review struct {
 	unrelievedFrom time.Time // since when the replica has been a damaged leader without a successor
 	progressAt     time.Time // when isStranded first saw progressSeq as the last sequence number
 	progressSeq    uint64
+	logEnd         logEnd    // at the last call of awaitAcknowledgment
+	logEndAt       time.Time // when logEnd was first seen
 }
 
 // run returns nil if it has made the replica trusted.
@@ -250,6 +252,9 @@ func (r *review) compareWithPeers(ctx context.Context, info *jetstream.StreamInf
 		if err := r.endEpoch(ctx, info); err != nil {
 			return err
 		}
+	}
+	if err := r.awaitAcknowledgment(info); err != nil {
+		return err
 	}
 	if err := r.beforeTrust(); err != nil {
 		return err
