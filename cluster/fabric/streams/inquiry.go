@@ -34,6 +34,7 @@ type Inquiry struct {
 	isReset, readsDirectly atomic.Bool
 
 	term     Leadership
+	created  time.Time // of the stream
 	began    time.Time // of the inquiry of term
 	isPassed bool
 }
@@ -77,8 +78,9 @@ func (q *Inquiry) Run(
 // isDue reports whether the leader in info has yet to pass its inquiry.
 func (q *Inquiry) isDue(info *jetstream.StreamInfo) bool {
 	wasReset := q.isReset.Swap(false)
-	if term := LeadershipOf(info); wasReset || term != q.term || q.began.IsZero() {
-		q.term, q.began, q.isPassed = term, time.Now(), false
+	isRecreated := !info.Created.Equal(q.created) // a stream with one replica has no elections
+	if term := LeadershipOf(info); wasReset || isRecreated || term != q.term || q.began.IsZero() {
+		q.term, q.created, q.began, q.isPassed = term, info.Created, time.Now(), false
 	}
 	return !q.isPassed
 }
@@ -98,7 +100,7 @@ func (q *Inquiry) runRound(
 	}
 	info := stream.CachedInfo()
 	hasSameRecord := info.Config.Metadata[metadataLost] == before.Config.Metadata[metadataLost]
-	if !hasSameRecord || LeadershipOf(info) != q.term {
+	if !hasSameRecord || LeadershipOf(info) != q.term || !info.Created.Equal(q.created) {
 		return info, nil
 	}
 	outcome := count.outcome(isPatient)
