@@ -95,6 +95,20 @@ func (r *review) endEpoch(ctx context.Context, info *jetstream.StreamInfo) (err 
 	return err
 }
 
+// recreate replaces a stream in memory by an empty one with as many replicas. The leader node would give a missing
+// stream all its replicas at once, which can leave no memory for another stream that has existed until now.
+func (r *review) recreate(ctx context.Context, config jetstream.StreamConfig) error {
+	r.log.Warn("recreating a stream that has lost its messages in memory, because the streams reserve more than "+
+		"nats.max_memory; clients are told of a gap", "stream", config.Name)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), streams.CheckTimeout) // the deletion cancels the review
+	defer cancel()
+	if err := r.witness.api.DeleteStream(ctx, config.Name); err != nil {
+		return err
+	}
+	_, err := r.witness.api.CreateStream(ctx, config)
+	return err
+}
+
 // repairs holds the files that diskLoop must remove.
 type repairs struct {
 	isRunning atomic.Bool // true while JetStream is stopped for a repair

@@ -173,9 +173,7 @@ func (r *review) accountForLoss(ctx context.Context, info *jetstream.StreamInfo)
 	}
 	// NATS refuses every update while the streams reserve more memory than it has. A new stream has a new epoch too.
 	if streams.HasCode(err, streams.CodeOutOfMemory) && info.Config.Storage == jetstream.MemoryStorage && r.isLeader(info) {
-		r.log.Warn("deleting a stream that has lost its messages in memory, because the streams reserve more than "+
-			"nats.max_memory; clients are told of a gap", "stream", info.Config.Name)
-		err = errors.Join(errRepairing, r.witness.api.DeleteStream(ctx, info.Config.Name))
+		err = errors.Join(errRepairing, r.recreate(ctx, info.Config))
 	}
 	return valid, err
 }
