@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/streams"
 	"hawser/tests/testkit"
 )
 
@@ -201,6 +202,36 @@ func TestMemoryStreamKeepsEpochOnlyWithItsMessages(t *testing.T) {
 }
 
 // The first server elects a leader with the second one, which is behind. The third has the confirmed messages.
+func TestOvercommittedMemoryStreamsOutlastARestart(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20
+	all := startReplicated(t)
+	created, namesOn := map[string]time.Time{}, map[string][]string{}
+	var pair []string // two streams on one server
+	for i := 0; len(pair) < 2; i++ {
+		c := jetstream.StreamConfig{Name: fmt.Sprint(poweredStream, i), Storage: jetstream.MemoryStorage, MaxBytes: size}
+		info := must(all[0].js.CreateStream(t.Context(), c)).CachedInfo()
+		pair = append(namesOn[info.Cluster.Leader], c.Name)
+		created[c.Name], namesOn[info.Cluster.Leader] = info.Created, pair
+	}
+	for name := range created {
+		if !slices.Contains(pair, name) {
+			all[0].check(all[0].js.DeleteStream(t.Context(), name))
+		}
+	}
+	for _, p := range all {
+		p.stop()
+		p.options.MaxMemoryBytes = size
+	}
+	startAndElect(all...)
+	for _, name := range pair {
+		testkit.Eventually(t, name+" has a new epoch and its one replica", func() bool {
+			info, err := all[0].witness.fetchInfo(t.Context(), name)
+			return err == nil && info.Config.Replicas == 1 && (info.Created.After(created[name]) || len(streams.LossRecordOf(info.Config).IDs) > 0)
+		})
+	}
+}
+
 func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
 	all := startReplicated(t)
 	awaitSameMessages(t, all, all[0].publish("synced", 3))
