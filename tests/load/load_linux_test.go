@@ -4,6 +4,7 @@ package load
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/edge/client"
+	"hawser/cluster/fabric/streams"
 	"hawser/proto/cause"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
@@ -122,6 +124,7 @@ func TestTenThousand(t *testing.T) {
 	})
 	nc := harness.ConnectApp(t, h.NATS)
 	harness.First(harness.ConnectRaw(t, h, "")).Goodbye() // the first connection makes one-time allocations
+	awaitTrustedReplica(t, nc, "HW_hw_JOURNAL")
 	before := h.Footprint()
 
 	balancers, began := askOn(t, asked), time.Now()
@@ -187,6 +190,18 @@ func TestTenThousand(t *testing.T) {
 			t.Errorf("%s is %v, want 0", gauge, all[gauge])
 		}
 	}
+}
+
+// awaitTrustedReplica waits until a single node has judged its replica of a stream. The goroutine that does so stays,
+// and can start up to a second after the node has become ready.
+func awaitTrustedReplica(t *testing.T, nc *nats.Conn, stream string) {
+	t.Helper()
+	query, _ := json.Marshal(streams.ReplicaQuery{Stream: stream})
+	testkit.Eventually(t, "the replica of "+stream+" is trusted", func() bool {
+		var report streams.ReplicaReport
+		response, err := nc.Request(streams.ReplicaSubject("hw", nc.ConnectedServerName()), query, time.Second)
+		return err == nil && json.Unmarshal(response.Data, &report) == nil && report.Verdict == streams.Trusted
+	})
 }
 
 // publish is like harness.PublishFire but does not wait for the NATS server.
