@@ -10,21 +10,20 @@ import (
 	"hawser/actors/internal/recent"
 	"hawser/actors/session"
 	"hawser/proto/support/channelrule"
+	"hawser/proto/support/memlimit"
 )
 
 // Default values for Config. Package session defines the defaults for the embedded
 // session.Config.
 const (
-	DefaultConnectTimeout   = 10 * time.Second
-	DefaultRetryAfter       = session.DefaultRetryAfter
-	DefaultOutboxBytes      = 256 << 10
-	DefaultOutboxTotalBytes = 256 << 20
-	DefaultRecoveryBytes    = 1 << 20
-	DefaultHotMessages      = 256
-	DefaultHotAge           = 60 * time.Second
-	DefaultHotBytes         = 1 << 20
-	DefaultHotTotalBytes    = 64 << 20
-	DefaultLinger           = 10 * time.Second
+	DefaultConnectTimeout = 10 * time.Second
+	DefaultRetryAfter     = session.DefaultRetryAfter
+	DefaultOutboxBytes    = 256 << 10
+	DefaultRecoveryBytes  = 1 << 20
+	DefaultHotMessages    = 256
+	DefaultHotAge         = 60 * time.Second
+	DefaultHotBytes       = 1 << 20
+	DefaultLinger         = 10 * time.Second
 )
 
 // These aliases let callers fill in a Config without importing further packages.
@@ -57,7 +56,8 @@ type Config struct {
 	// OutboxTotalBytes limits the total amount of data queued for all clients whose sockets
 	// are full. A shared frame is counted once for each client. When the limit is exceeded,
 	// the clients with the largest backlogs are treated as if they had exceeded
-	// OutboxBytes. The limit must be at least OutboxBytes. The default is 256 MiB.
+	// OutboxBytes. The same limit applies separately to large replies; see replyBudget.
+	// It must be at least OutboxBytes. The default is memlimit.Outboxes.
 	OutboxTotalBytes int
 	// RecoveryBytes is the outbox space that a client may use in addition to OutboxBytes
 	// while it receives missed publications. If the missed publications need more space,
@@ -73,7 +73,7 @@ type Config struct {
 	HotAge                time.Duration
 	// HotTotalBytes limits the total size of all hot buffers. When the limit is exceeded,
 	// the buffer of the least recently active channel is evicted. The limit must be at
-	// least HotBytes. The default is 64 MiB.
+	// least HotBytes. The default is memlimit.HotBuffers.
 	HotTotalBytes int
 	// Linger is how long the node stays subscribed to a channel after the last local
 	// subscriber leaves. It applies only to channels with history and lets reconnecting
@@ -92,12 +92,12 @@ func DefaultConfig() Config {
 		Config:           session.DefaultConfig(),
 		ConnectTimeout:   DefaultConnectTimeout,
 		OutboxBytes:      DefaultOutboxBytes,
-		OutboxTotalBytes: DefaultOutboxTotalBytes,
+		OutboxTotalBytes: memlimit.Outboxes.Bytes(),
 		RecoveryBytes:    DefaultRecoveryBytes,
 		HotMessages:      DefaultHotMessages,
 		HotAge:           DefaultHotAge,
 		HotBytes:         DefaultHotBytes,
-		HotTotalBytes:    DefaultHotTotalBytes,
+		HotTotalBytes:    memlimit.HotBuffers.Bytes(),
 		Linger:           DefaultLinger,
 	}
 }
@@ -118,8 +118,8 @@ func (c Config) Validate() error {
 		return bad("ConnectTimeout", c.ConnectTimeout, "between 20ms and 1h")
 	case c.OutboxBytes < 4<<10 || c.OutboxBytes > 1<<30:
 		return bad("OutboxBytes", c.OutboxBytes, "between 4096 and 1 GiB")
-	case c.OutboxTotalBytes < c.OutboxBytes || c.OutboxTotalBytes > 1<<40:
-		return bad("OutboxTotalBytes", c.OutboxTotalBytes, fmt.Sprintf("between OutboxBytes (%d) and 1 TiB", c.OutboxBytes))
+	case c.OutboxTotalBytes < c.OutboxBytes:
+		return bad("OutboxTotalBytes", c.OutboxTotalBytes, fmt.Sprintf("at least OutboxBytes (%d)", c.OutboxBytes))
 	case c.RecoveryBytes < 0 || c.RecoveryBytes > 1<<30:
 		return bad("RecoveryBytes", c.RecoveryBytes, "between 0 and 1 GiB")
 	case c.HotMessages < 0 || c.HotMessages > 100_000:
@@ -128,8 +128,8 @@ func (c Config) Validate() error {
 		return bad("HotAge", c.HotAge, "between 0 and 24h")
 	case c.HotBytes < 0 || c.HotBytes > 1<<30:
 		return bad("HotBytes", c.HotBytes, "between 0 and 1 GiB")
-	case c.HotTotalBytes < c.HotBytes || c.HotTotalBytes > 1<<40:
-		return bad("HotTotalBytes", c.HotTotalBytes, fmt.Sprintf("between HotBytes (%d) and 1 TiB", c.HotBytes))
+	case c.HotTotalBytes < c.HotBytes:
+		return bad("HotTotalBytes", c.HotTotalBytes, fmt.Sprintf("at least HotBytes (%d)", c.HotBytes))
 	case c.Linger < 0 || c.Linger > session.MaxInterval:
 		return bad("Linger", c.Linger, "between 0 and 1h")
 	}

@@ -37,7 +37,7 @@ func (s *System) recordDrops(l outbox.Losses) {
 // the limit, which avoids scanning all connections for every publication. It may be called
 // from any goroutine. While the node is under the limit, a call costs only one atomic load.
 func (s *System) enforceBacklogLimit() {
-	limit := int64(s.config.OutboxTotalBytes)
+	limit := int64(max(s.config.OutboxTotalBytes, s.config.limits().OutboxBytes)) // a reload can raise OutboxBytes
 	if s.stuck.Load() <= limit || s.backlogLimiter.backoff.Load() || !s.backlogLimiter.running.CompareAndSwap(false, true) {
 		return
 	}

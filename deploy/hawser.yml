@@ -202,12 +202,15 @@ edge:
   # queue tolerates slower clients and uses memory only while a client is lagging. The
   # value must be at least max_message_bytes. Accepts 4KiB to 1GiB. (shared)
   outbox_bytes: 256KiB
-  # The maximum total size of all send queues on this node. Default 256MiB. When the
-  # limit is reached, the node applies the slow-client policy to the clients with the
-  # longest queues. The policy either drops publications or closes the connection with
-  # code 4413. Actual memory use is lower, because a message that is queued for several
-  # clients is counted once per client but stored only once. Accepts 4KiB to 1TiB.
-  outbox_total_bytes: 256MiB
+  # The maximum total size of all send queues on this node. Default 0B, which derives
+  # the size from the node's memory: 256MiB on a machine of 2 to 4 GB, less on a smaller
+  # one and more on a larger one. When the limit is reached, the node applies the
+  # slow-client policy to the clients with the longest queues. The policy either drops
+  # publications or closes the connection with code 4413. Actual memory use is lower,
+  # because a message that is queued for several clients is counted once per client but
+  # stored only once. Large recoveries, history pages and presence lists that would
+  # exceed this size together fail with the temporary error 503. Accepts 0B to 1TiB.
+  outbox_total_bytes: 0B
   # The extra send queue space for a client that is recovering missed publications.
   # Default 1MiB. This space is added to outbox_bytes. If the missed publications do not
   # fit, the subscribe reply contains "recovered": false. Accepts 0B to 1GiB. (shared)
@@ -222,10 +225,12 @@ edge:
   # holds up to one minute of recent publications for reconnecting clients. Publications
   # that are not in the cache are read from NATS. Accepts 0B to 1GiB.
   hot_bytes: 1MiB
-  # The total size of the history caches of all channels. Default 64MiB. When the caches
-  # reach this size, the node discards the cache of the channel that has been idle the
-  # longest. The value must be at least hot_bytes. Accepts 0B to 1TiB.
-  hot_total_bytes: 64MiB
+  # The total size of the history caches of all channels. Default 0B, which derives the
+  # size from the node's memory: 64MiB on a machine of 2 to 4 GB, less on a smaller one
+  # and more on a larger one. When the caches reach this size, the node discards the
+  # cache of the channel that has been idle the longest. Any other value must be at
+  # least hot_bytes. Accepts 0B to 1TiB.
+  hot_total_bytes: 0B
   # The maximum number of subscriptions on one connection. Default 128. Additional
   # subscribe commands fail with error 429. After a reload, open connections keep their
   # old limit. Accepts 1 to 10000. (shared)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/url"
 	"slices"
@@ -379,8 +380,8 @@ func (c Config) validateNumbers() error {
 		{"RecoveryBytes", c.RecoveryBytes, 1 << 30},
 		{"FetchRate", c.FetchRate, 1 << 20},
 		{"PendingFetches", c.PendingFetches, 1 << 24},
-		{"StateLimits.MemoryBytes", c.StateLimits.MemoryBytes, 1 << 30},
-		{"StateLimits.WaitingBytes", c.StateLimits.WaitingBytes, 1 << 30},
+		{"StateLimits.MemoryBytes", c.StateLimits.MemoryBytes, math.MaxInt},
+		{"StateLimits.WaitingBytes", c.StateLimits.WaitingBytes, math.MaxInt},
 	} {
 		if n.value < 1 || n.value > n.max {
 			return fmt.Errorf("fabric: %s %d: must be between 1 and %d", n.field, n.value, n.max)

@@ -8,6 +8,7 @@ import (
 
 	"hawser/cluster/fabric"
 	"hawser/edge/node/config"
+	"hawser/proto/support/memlimit"
 	"hawser/sim/event"
 )
 
@@ -22,8 +23,14 @@ type queue struct {
 // node's other queues have no such gauge. They count the items that they reject or drop
 // when they are full.
 var queues = []queue{
-	{"hawser_actors_stuck_bytes", "outboxes of blocked sockets (bytes)", func(c config.Config) int64 { return int64(c.Edge.OutboxTotalBytes) }},
-	{"hawser_actors_hot_bytes", "hot buffers (bytes)", func(c config.Config) int64 { return int64(c.Edge.HotTotalBytes) }},
+	{"hawser_actors_stuck_bytes", "outboxes of blocked sockets (bytes)", func(c config.Config) int64 {
+		total, _ := c.Edge.TotalBytes(memlimit.NodeBytes())
+		return int64(total)
+	}},
+	{"hawser_actors_hot_bytes", "hot buffers (bytes)", func(c config.Config) int64 {
+		_, total := c.Edge.TotalBytes(memlimit.NodeBytes())
+		return int64(total)
+	}},
 	{"hawser_edge_sockets", "sockets", func(c config.Config) int64 { return int64(c.Edge.MaxConnections) }},
 	{"hawser_fabric_pending_messages", "the queue of incoming NATS messages", func(config.Config) int64 { return fabric.DefaultPendingMessages }},
 	{"hawser_fabric_pending_publishes", "the queue of publications to NATS", func(config.Config) int64 { return fabric.DefaultPendingPublishes }},

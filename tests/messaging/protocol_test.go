@@ -141,7 +141,7 @@ func limitTable() string {
 		{"edge.max_channels", c.Edge.MaxChannels, "Subscriptions per connection. Additional subscriptions fail with error 429."},
 		{"edge.max_rpc_in_flight", c.Edge.MaxRPCInFlight, "Pending RPC and history requests per connection, combined. Additional requests fail with error 429."},
 		{"edge.outbox_bytes", c.Edge.OutboxBytes, "Data queued for one slow client. At the limit, the channel's `slow` policy applies. By default, the connection closes with 4413."},
-		{"edge.outbox_total_bytes", c.Edge.OutboxTotalBytes, "Data queued for all slow clients of a node. At the limit, the `slow` policy applies to the clients with the largest queues."},
+		{"edge.outbox_total_bytes", "256MiB on a machine of 2 to 4 GB", "Data queued for all slow clients of a node. At the limit, the `slow` policy applies to the clients with the largest queues."},
 		{"edge.recovery_bytes", c.Edge.RecoveryBytes, "Missed publications queued for one connection during recovery. Beyond the limit, `recovered` is false."},
 		{"edge.ping_interval", c.Edge.PingInterval, "Heartbeat interval, reported as `ping_ms`."},
 		{"edge.pong_timeout", c.Edge.PongTimeout, "Heartbeat timeout, reported as `pong_ms`. On timeout, the connection closes with 4408."},

@@ -45,13 +45,14 @@ var releaseLists = map[string]func(*testing.T, version) names{
 // grown maps each name whose properties have changed to the reason why the change is
 // compatible.
 var grown = map[string]string{
-	"auth.audience":         "a text is a list of one",
-	"auth.issuer":           "a text is a list of one",
-	"channels[].data":       "one word more is accepted",
-	"channels[].publish":    "one word more is accepted",
-	"channels[].publish_to": "one word more is accepted",
-	"channels[].state_age":  "one word more is accepted",
-	"channels[].subscribe":  "one word more is accepted",
+	"auth.audience":           "a text is a list of one",
+	"auth.issuer":             "a text is a list of one",
+	"channels[].data":         "one word more is accepted",
+	"channels[].publish":      "one word more is accepted",
+	"channels[].publish_to":   "one word more is accepted",
+	"channels[].state_age":    "one word more is accepted",
+	"channels[].subscribe":    "one word more is accepted",
+	"edge.outbox_total_bytes": "0 is accepted too",
 }
 
 // misdocumented lists the keys whose type or reloadability was documented incorrectly in

@@ -3,7 +3,6 @@ package embedded
 import (
 	"cmp"
 	"context"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -18,9 +17,7 @@ import (
 // needs several cycles to free one sooner, so publications on quiet channels could hold a node at its memory limit.
 
 const (
-	blockCacheTime     = 10 * time.Second // defaultCacheBufferExpiration in nats-server
-	blockCacheShare    = 8                // the loaded blocks may use one part in this many of the node's memory
-	minBlockCacheBytes = 32 << 20
+	blockCacheTime = 10 * time.Second // defaultCacheBufferExpiration in nats-server
 	// The blocks are counted once per calmCacheTick, and once per busyCacheTick while half of the limit is in use.
 	calmCacheTick, busyCacheTick = time.Second, 100 * time.Millisecond
 )
@@ -34,7 +31,7 @@ type loadedBlock struct {
 
 // cacheLoop limits the memory of the blocks that the server has loaded.
 func (e *Server) cacheLoop(ctx context.Context) {
-	limit := max(memlimit.Size(os.DirFS("/"))/blockCacheShare, minBlockCacheBytes)
+	limit := uint64(memlimit.LoadedBlocks.Bytes())
 	for tick := calmCacheTick; ticks.Sleep(ctx, ticks.Within(tick)); {
 		tick = calmCacheTick
 		if e.running.Load() && trimBlocks(e.server, limit) > limit/2 {

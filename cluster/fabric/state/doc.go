@@ -47,7 +47,8 @@
 //	waiting requests  Limits.WaitingBytes, and half   error 503, or 429 for a session; Stats.RefusedWaiting
 //	                  of it per tenant;
 //	                  maxSessionBytes per session
-//	live messages     maxReceived, maxInboxBytes      dropped and read from the stream; Stats.Dropped
+//	live messages     maxReceived;                    dropped and read from the stream; Stats.Dropped
+//	                  memlimit.StateInbox
 //
 // Clients are refused at clientShare of the limits for the stream, the memory and the waiting
 // requests.

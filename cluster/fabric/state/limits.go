@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/memlimit"
 )
 
 const (
@@ -24,15 +25,17 @@ const nearlyFull = 0.7
 
 // Limits bounds the memory of a Store. One tenant can use half of each limit.
 type Limits struct {
-	// MemoryBytes limits the estimated memory of all copies. The default is 512 MiB. Copies
+	// MemoryBytes limits the estimated memory of all copies. The default is memlimit.StateCopies. Copies
 	// that are already loaded still grow if other nodes write to them.
 	MemoryBytes int
-	// WaitingBytes limits the requests that wait for NATS. The default is 128 MiB.
+	// WaitingBytes limits the requests that wait for NATS. The default is memlimit.StateRequests.
 	WaitingBytes int
 }
 
 // DefaultLimits returns the default Limits.
-func DefaultLimits() Limits { return Limits{MemoryBytes: 512 << 20, WaitingBytes: 128 << 20} }
+func DefaultLimits() Limits {
+	return Limits{MemoryBytes: memlimit.StateCopies.Bytes(), WaitingBytes: memlimit.StateRequests.Bytes()}
+}
 
 // A quota counts the bytes of the node and of each tenant.
 type quota struct{ fair.Counter[string] }

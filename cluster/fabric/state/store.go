@@ -16,12 +16,12 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/fair"
+	"hawser/proto/support/memlimit"
 )
 
 const (
-	maxReceived   = 16384    // live messages that can wait for receiveLoop
-	maxInboxBytes = 64 << 20 // live messages that can wait for workers, in all channels together
-	maxWorkers    = 128      // per stream, so that a stream without a leader does not delay others
+	maxReceived = 16384 // live messages that can wait for receiveLoop
+	maxWorkers  = 128   // per stream, so that a stream without a leader does not delay others
 )
 
 // Config holds the settings and dependencies of a Store.
@@ -218,7 +218,7 @@ func (s *Store) receive(m *nats.Msg) {
 	if c == nil {
 		return
 	}
-	if size := len(m.Data) + requestBytes; s.inboxBytes+size > maxInboxBytes {
+	if size := len(m.Data) + requestBytes; s.inboxBytes+size > memlimit.StateInbox.Bytes() {
 		s.count.dropped.Add(1)
 		c.suspect = true
 	} else {

@@ -7,13 +7,12 @@ import (
 	"time"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/memlimit"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
 )
 
 const (
-	// maxTenantDirectBytes limits the memory for the direct events of all tenants on one node.
-	maxTenantDirectBytes = 128 << 20
 	// eventOverheadBytes is an estimate of the memory that a queued event needs besides its body.
 	eventOverheadBytes = 1 << 10
 )
@@ -137,7 +136,7 @@ func (td *tenantDirects) waiting() int {
 	return td.budget.events
 }
 
-// directBudget shares maxTenantDirectBytes between directSenders. A nil budget has no limit.
+// directBudget shares memlimit.TenantWebhooks between directSenders. A nil budget has no limit.
 type directBudget struct {
 	mu            sync.Mutex
 	events, bytes int // guarded by mu
@@ -152,7 +151,7 @@ func (b *directBudget) take(d *directSender, e *event) bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	free := maxTenantDirectBytes - estimateMemory(b.events, b.bytes)
+	free := memlimit.TenantWebhooks.Bytes() - estimateMemory(b.events, b.bytes)
 	if !directShare.Admits(estimateMemory(d.queue.len(), d.bytes), free, estimateMemory(1, len(e.body))) {
 		return false
 	}

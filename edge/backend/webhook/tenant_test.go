@@ -13,6 +13,7 @@ import (
 
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/memlimit"
 )
 
 // beginTenants starts a leader for the given tenants and waits until it is delivering.
@@ -240,7 +241,7 @@ func TestTenantDirectBudget(t *testing.T) {
 		td.open("app", e).add(e, time.Now())
 	}
 	last := td.active["11"].waiting()
-	if td.budget.bytes > maxTenantDirectBytes || last < 2 || td.base.dropped.Load() == 0 {
+	if td.budget.bytes > memlimit.TenantWebhooks.Bytes() || last < 2 || td.base.dropped.Load() == 0 {
 		t.Errorf("got %d bytes and %d events of the last tenant, want at most the limit and several events",
 			td.budget.bytes, last)
 	}

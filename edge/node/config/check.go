@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"hawser/edge/protocols/module"
 	"hawser/proto/names"
 	weborigin "hawser/proto/origin"
+	"hawser/proto/support/memlimit"
 	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
@@ -71,12 +73,15 @@ func (k *checker) checkEdge(e Edge, servesTLS bool) {
 		k.fail("edge.outbox_bytes", e.OutboxBytes, "must be at least edge.max_message_bytes (%s); "+
 			"otherwise a single large message could cause its subscribers to be disconnected", e.MaxMessageBytes)
 	}
-	if e.OutboxTotalBytes < e.OutboxBytes {
-		k.fail("edge.outbox_total_bytes", e.OutboxTotalBytes, "must be at least edge.outbox_bytes (%s); "+
+	// A total that is not set counts with its usual size, so that a configuration is valid on all machines or on none.
+	outboxTotal := cmp.Or(e.OutboxTotalBytes, Size(memlimit.Outboxes.BytesFor(memlimit.UsualBytes)))
+	hotTotal := cmp.Or(e.HotTotalBytes, Size(memlimit.HotBuffers.BytesFor(memlimit.UsualBytes)))
+	if outboxTotal < e.OutboxBytes {
+		k.fail("edge.outbox_total_bytes", outboxTotal, "must be at least edge.outbox_bytes (%s); "+
 			"otherwise a single client could use all of the node's send queue space", e.OutboxBytes)
 	}
-	if e.HotTotalBytes < e.HotBytes {
-		k.fail("edge.hot_total_bytes", e.HotTotalBytes,
+	if hotTotal < e.HotBytes {
+		k.fail("edge.hot_total_bytes", hotTotal,
 			"must be at least edge.hot_bytes (%s), so that there is room for the history cache of at least one channel",
 			e.HotBytes)
 	}

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"time"
 
 	"hawser/cluster/fabric"
+	"hawser/proto/support/memlimit"
 )
 
 // Edge holds the keys of the edge section.
@@ -148,11 +150,14 @@ type Edge struct {
 	// must be at least max_message_bytes.
 	OutboxBytes Size `yaml:"outbox_bytes" range:"4KiB..1GiB" reload:"live"`
 	// OutboxTotalBytes is the maximum total size of all send queues on this node. Default
-	// 256MiB. When the limit is reached, the node applies the slow-client policy to the
-	// clients with the longest queues. The policy either drops publications or closes the
-	// connection with code 4413. Actual memory use is lower, because a message that is queued for
-	// several clients is counted once per client but stored only once.
-	OutboxTotalBytes Size `yaml:"outbox_total_bytes" range:"4KiB..1TiB"`
+	// 0B, which derives the size from the node's memory: 256MiB on a machine of 2 to 4 GB, less
+	// on a smaller one and more on a larger one. When the limit is reached, the node applies
+	// the slow-client policy to the clients with the longest queues. The policy either drops
+	// publications or closes the connection with code 4413. Actual memory use is lower, because a
+	// message that is queued for several clients is counted once per client but stored only once.
+	// Large recoveries, history pages and presence lists that would exceed this size together fail
+	// with the temporary error 503.
+	OutboxTotalBytes Size `yaml:"outbox_total_bytes" range:"0B..1TiB"`
 	// RecoveryBytes is the extra send queue space for a client that is recovering missed
 	// publications. Default 1MiB. This space is added to outbox_bytes. If the missed
 	// publications do not fit, the subscribe reply contains "recovered": false.
@@ -166,9 +171,11 @@ type Edge struct {
 	// cache holds up to one minute of recent publications for reconnecting clients.
 	// Publications that are not in the cache are read from NATS.
 	HotBytes Size `yaml:"hot_bytes" range:"0B..1GiB"`
-	// HotTotalBytes is the total size of the history caches of all channels. Default 64MiB.
+	// HotTotalBytes is the total size of the history caches of all channels. Default 0B,
+	// which derives the size from the node's memory: 64MiB on a machine of 2 to 4 GB, less on
+	// a smaller one and more on a larger one.
 	// When the caches reach this size, the node discards the cache of the channel that has
-	// been idle the longest. The value must be at least hot_bytes.
+	// been idle the longest. Any other value must be at least hot_bytes.
 	HotTotalBytes Size `yaml:"hot_total_bytes" range:"0B..1TiB"`
 	// MaxChannels is the maximum number of subscriptions on one connection. Default 128.
 	// Additional subscribe commands fail with error 429.
@@ -246,11 +253,9 @@ func defaultEdge() Edge {
 		RateBurst:           200,
 		RateBytes:           1 * MiB,
 		OutboxBytes:         256 * KiB,
-		OutboxTotalBytes:    256 * MiB,
 		RecoveryBytes:       1 * MiB,
 		RecoveryMessages:    fabric.DefaultRecoveryMessages,
 		HotBytes:            1 * MiB,
-		HotTotalBytes:       64 * MiB,
 		MaxChannels:         128,
 		MaxRPCInFlight:      16,
 		PresenceGrace:       5 * time.Second,
@@ -259,4 +264,12 @@ func defaultEdge() Edge {
 		TLSTickets:          NodeTickets,
 		EBPF:                "auto",
 	}
+}
+
+// TotalBytes returns edge.outbox_total_bytes and edge.hot_total_bytes for a node with the given
+// memory. A derived total always has room for one connection or one channel.
+func (e Edge) TotalBytes(nodeBytes int64) (outbox, hot Size) {
+	outbox = max(Size(memlimit.Outboxes.BytesFor(nodeBytes)), e.OutboxBytes)
+	hot = max(Size(memlimit.HotBuffers.BytesFor(nodeBytes)), e.HotBytes)
+	return cmp.Or(e.OutboxTotalBytes, outbox), cmp.Or(e.HotTotalBytes, hot)
 }

@@ -38,3 +38,20 @@ func TestLimitWarnings(t *testing.T) {
 func mixedRules() []ChannelRule {
 	return []ChannelRule{{Pattern: "room.*", Subscribe: Allow, Class: History}, {Pattern: ">", Subscribe: Allow}}
 }
+
+func TestTotalBytes(t *testing.T) {
+	for _, c := range []struct {
+		name                        string
+		edge                        Edge
+		memory, wantOutbox, wantHot Size
+	}{
+		{"a small node", Default().Edge, 384 * MiB, 64 * MiB, 16 * MiB},
+		{"a large node", Default().Edge, 16 * GiB, 1 * GiB, 256 * MiB},
+		{"the operator's values", Edge{OutboxTotalBytes: 256 * MiB, HotTotalBytes: 64 * MiB}, 384 * MiB, 256 * MiB, 64 * MiB},
+		{"large single limits", Edge{OutboxBytes: 100 * MiB, HotBytes: 20 * MiB}, 384 * MiB, 100 * MiB, 20 * MiB},
+	} {
+		if outbox, hot := c.edge.TotalBytes(int64(c.memory)); outbox != c.wantOutbox || hot != c.wantHot {
+			t.Errorf("%s: got %v and %v, want %v and %v", c.name, outbox, hot, c.wantOutbox, c.wantHot)
+		}
+	}
+}

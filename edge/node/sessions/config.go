@@ -4,6 +4,7 @@ import (
 	"hawser/actors"
 	"hawser/edge/node/config"
 	"hawser/edge/transport/message"
+	"hawser/proto/support/memlimit"
 )
 
 // ActorsConfig converts c to the configuration of package actors.
@@ -13,9 +14,10 @@ func ActorsConfig(c config.Config) actors.Config {
 	a.Shards = c.Edge.Shards
 	a.PingInterval, a.PongTimeout, a.ConnectTimeout = c.Edge.PingInterval, c.Edge.PongTimeout, c.Edge.ConnectTimeout
 	a.ResumeWindow = c.Auth.ResumeWindow
-	a.OutboxBytes, a.OutboxTotalBytes = int(c.Edge.OutboxBytes), int(c.Edge.OutboxTotalBytes)
+	outboxTotal, hotTotal := c.Edge.TotalBytes(memlimit.NodeBytes())
+	a.OutboxBytes, a.OutboxTotalBytes = int(c.Edge.OutboxBytes), int(outboxTotal)
 	a.RecoveryBytes = int(c.Edge.RecoveryBytes)
-	a.HotBytes, a.HotTotalBytes = int(c.Edge.HotBytes), int(c.Edge.HotTotalBytes)
+	a.HotBytes, a.HotTotalBytes = int(c.Edge.HotBytes), int(hotTotal)
 	a.Linger = c.NATS.InterestLinger
 	a.MaxMessageBytes, a.MaxChannels, a.MaxRPCInFlight = int(c.Edge.MaxMessageBytes), c.Edge.MaxChannels, c.Edge.MaxRPCInFlight
 	a.RateMessages, a.RateBurst, a.RateBytes = c.Edge.RateMessages, c.Edge.RateBurst, int(c.Edge.RateBytes)

@@ -40,7 +40,8 @@ func (s MemoryStats) share() float64 {
 }
 
 // MemoryLimit reports a node that is near its memory limit. It ignores garbage and the kernel's caches,
-// because they grow up to the limit on a healthy node.
+// because they grow up to the limit on a healthy node. That is safe only if the Go runtime's limit is
+// within the memory that other processes leave, so each sample also calls memlimit.Adjust.
 type MemoryLimit struct {
 	// Immutable after NewMemoryLimit.
 	root fs.FS
@@ -91,13 +92,15 @@ func (m *MemoryLimit) problem() error {
 	if m.stats.isCgroup {
 		subject = "the node's cgroup"
 	}
-	return fmt.Errorf("%s needs %d MiB of memory, and its limit is %d MiB; raise the limit or add nodes",
+	return fmt.Errorf("%s needs %d MiB of memory, and its limit is %d MiB; raise the limit, free memory on the machine or add nodes",
 		subject, m.stats.Needed>>20, m.stats.Limit>>20)
 }
 
 func (m *MemoryLimit) takeSample(needed, reusable uint64) {
+	room := min(needed+reusable+memlimit.Available(m.root), memlimit.None)
+	memlimit.Adjust(room)
 	closest := MemoryStats{Needed: needed}
-	if size := memlimit.Size(m.root); size != memlimit.None {
+	if size := min(memlimit.Size(m.root), room); size != memlimit.None {
 		closest.Limit = size
 	}
 	for _, c := range memlimit.Cgroups(m.root) { // these also count other processes

@@ -45,3 +45,29 @@ func TestMemoryNearLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryOfASharedMachine(t *testing.T) {
+	for _, c := range []struct {
+		name                       string
+		needed, garbage, available uint64 // MiB of 1000
+		want                       string
+	}{
+		{"a small node on a busy machine", 50, 10, 80, ""},
+		{"garbage", 400, 450, 50, ""},
+		{"other processes or socket buffers", 400, 20, 30, "the node needs 400 MiB of memory, and its limit is 450 MiB"},
+		{"nothing available", 400, 0, 0, "the node needs 400 MiB of memory, and its limit is 400 MiB"},
+	} {
+		meminfo := fmt.Appendf(nil, "MemTotal: %d kB\nMemAvailable: %d kB\n", 1000<<10, c.available<<10)
+		m := MemoryLimit{root: fstest.MapFS{"proc/meminfo": {Data: meminfo}}}
+		for range memorySamples {
+			m.takeSample(c.needed<<20, c.garbage<<20)
+		}
+		var got string
+		for _, trouble := range m.Troubles() {
+			got, _, _ = strings.Cut(trouble.GetWhat(), ";")
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}

@@ -18,6 +18,6 @@
 //
 //	resource            limit                 when exceeded
 //	running requests    workerCount           the request is queued
-//	queued requests     see queueLimits       the request fails with error 503, and is counted in Stats.Rejected
+//	queued requests     see maxQueued         the request fails with error 503, and is counted in Stats.Rejected
 //	time and memory     see package sandbox   the request fails with error 500
 package filter

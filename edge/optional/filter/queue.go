@@ -4,13 +4,17 @@ import (
 	"sync"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/memlimit"
 )
 
 // load is an amount of queued or running work.
 type load struct{ requests, bytes int }
 
-// queueLimits holds the limits for one session, one tenant and the node.
-var queueLimits = struct{ session, tenant, node load }{load{512, 4 << 20}, load{8192, 32 << 20}, load{32768, 128 << 20}}
+// sessionLimit is the limit for the queued requests of one session.
+var sessionLimit = load{512, 4 << 20}
+
+// A node queues up to maxQueued requests within memlimit.FilterQueue. One tenant can use 1/tenantDivisor of both.
+const maxQueued, tenantDivisor = 32768, 4
 
 // job is one request of a session.
 type job struct {
@@ -44,7 +48,7 @@ type queue struct {
 
 func newQueue() *queue {
 	q := &queue{sessions: map[sessionKey]*sessionQueue{}}
-	q.wake.L, q.requests.Capacity, q.bytes.Capacity = &q.mu, queueLimits.node.requests, queueLimits.node.bytes
+	q.wake.L, q.requests.Capacity, q.bytes.Capacity = &q.mu, maxQueued, memlimit.FilterQueue.Bytes()
 	return q
 }
 
@@ -54,8 +58,8 @@ func (q *queue) push(tenant, session string, j job) bool {
 	defer q.mu.Unlock()
 	key := sessionKey{tenant, session}
 	s := q.sessions[key]
-	if q.closed || s != nil && (len(s.jobs) >= queueLimits.session.requests || s.bytes+j.bytes > queueLimits.session.bytes) ||
-		!q.requests.Admits(tenant, 1, fair.Fixed(queueLimits.tenant.requests)) || !q.bytes.Admits(tenant, j.bytes, fair.Fixed(queueLimits.tenant.bytes)) {
+	if q.closed || s != nil && (len(s.jobs) >= sessionLimit.requests || s.bytes+j.bytes > sessionLimit.bytes) ||
+		!q.requests.Admits(tenant, 1, fair.Fixed(maxQueued/tenantDivisor)) || !q.bytes.Admits(tenant, j.bytes, fair.Fixed(q.bytes.Capacity/tenantDivisor)) {
 		q.rejected++
 		return false
 	}

@@ -148,7 +148,7 @@ func TestQueue(t *testing.T) {
 	}
 	q.close()
 	q.work(nil)
-	if want := []string{"a1", "b1", "a2", "b1", "a3", "a1"}; len(order) != queueLimits.session.requests+4 || !slices.Equal(order[:6], want) {
+	if want := []string{"a1", "b1", "a2", "b1", "a3", "a1"}; len(order) != sessionLimit.requests+4 || !slices.Equal(order[:6], want) {
 		t.Errorf("%d jobs ran, starting with %v; want %v", len(order), order[:6], want)
 	}
 	if queued, rejected := q.stats(); queued != 0 || rejected != 1 || len(q.sessions) != 0 {

@@ -25,7 +25,7 @@
 //
 //	resource           limit
 //	a batch            batchRows, and batchBytes unless it has one row
-//	batches in memory  memoryBytes, of which a tenant gets tenantShare; Stats.Deferred
+//	batches in memory  memlimit.DatabaseBatches, of which a tenant gets tenantShare; Stats.Deferred
 //	remembered lanes   maxLanes
 //	arrivals           maxLanes and maxArrivals; surveys then walk the whole index
 //	locked rows        maxLocked

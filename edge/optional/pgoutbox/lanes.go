@@ -13,11 +13,10 @@ import (
 
 const (
 	// batchRows is well below statemap.MaxWriters, so that a state channel remembers all unsettled rows.
-	batchRows   = 128
-	batchBytes  = 64 << 10
-	memoryBytes = 128 << 20
-	maxLanes    = 50_000
-	maxLocked   = 50_000 // rows that have run and cannot be settled
+	batchRows  = 128
+	batchBytes = 64 << 10
+	maxLanes   = 50_000
+	maxLocked  = 50_000 // rows that have run and cannot be settled
 	// restTime is how long the surveys skip a tenant with many lanes that is suspended or over its rate limit.
 	restTime = 250 * time.Millisecond
 )

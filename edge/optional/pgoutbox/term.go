@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/memlimit"
 	"hawser/proto/support/wakeup"
 )
 
@@ -66,11 +67,11 @@ func newTerm(w *Worker, cfg Config, db *database) *term {
 		fetchBytes: firstFetchBytes,
 		beganAt:    time.Now(),
 		progressAt: time.Now(),
-		finished:   make(chan *batch, memoryBytes/batchBytes),
+		finished:   make(chan *batch, memlimit.DatabaseBatches.Bytes()/batchBytes),
 		wake:       make(chan struct{}, 1),
 		lanes:      map[laneID]*lane{},
 		cursors:    map[string]cursor{},
-		memory:     fair.Counter[string]{Capacity: memoryBytes},
+		memory:     fair.Counter[string]{Capacity: memlimit.DatabaseBatches.Bytes()},
 	}
 	t.nextCheck.Store(new(make(chan struct{})))
 	return t

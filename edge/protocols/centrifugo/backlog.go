@@ -8,6 +8,7 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
+	"hawser/proto/support/memlimit"
 )
 
 // Centrifugo executes a connection's commands one after another, so its clients do not limit their
@@ -17,9 +18,9 @@ import (
 const (
 	// maxBacklogBytes limits the encoded size of a backlog. Its length counts toward maxCalls.
 	maxBacklogBytes = 1 << 20
-	// maxNodeBacklogBytes limits the memory of all backlogs of a node. Beyond it, each connection can still use
-	// reservedBacklogBytes, so that other clients cannot make its burst fail.
-	maxNodeBacklogBytes, reservedBacklogBytes = 64 << 20, 64 << 10
+	// reservedBacklogBytes is what each connection can still use when the backlogs of the node have reached
+	// memlimit.CentrifugoBacklogs, so that other clients cannot make its burst fail.
+	reservedBacklogBytes = 64 << 10
 	// commandOverheadBytes estimates the memory of a decoded command, apart from its fields' contents.
 	commandOverheadBytes = 512
 )
@@ -74,7 +75,7 @@ func (t *translator) admit(c *protocol.Command, out *ports.Translation) {
 		t.translateRequest(c, out)
 	case w.backlogBytes+c.SizeCF() > maxBacklogBytes:
 		t.overflow(c, "too much data is waiting for earlier commands", out)
-	case t.dialect.backlogs.bytes.Load() >= maxNodeBacklogBytes && !w.fitsReserve(c):
+	case t.dialect.backlogs.bytes.Load() >= int64(memlimit.CentrifugoBacklogs.Bytes()) && !w.fitsReserve(c):
 		t.overflow(c, "too many commands are waiting on this node", out)
 	default:
 		t.enqueue(c)

@@ -8,6 +8,7 @@ import (
 
 	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/memlimit"
 	"hawser/tests/testkit"
 )
 
@@ -25,7 +26,7 @@ func TestBacklogsShareTheNodesLimit(t *testing.T) {
 	}
 	var clients []*translator
 	for isRefused := false; !isRefused; {
-		if len(clients) > maxNodeBacklogBytes/(size*burst)+1 {
+		if len(clients) > memlimit.CentrifugoBacklogs.Bytes()/(size*burst)+1 {
 			t.Fatalf("the node holds the bursts of %d clients, want error 111", len(clients))
 		}
 		var client *translator

@@ -14,14 +14,13 @@ import (
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/codec"
 	"hawser/proto/support/fair"
+	"hawser/proto/support/memlimit"
 	"hawser/proto/support/status"
 	"hawser/proto/support/steady"
 	"hawser/proto/support/ticks"
 )
 
 const (
-	// totalBytes is the memory for waiting messages that the tenants of a node share.
-	totalBytes = 256 << 20
 	// closeWait is how long Close waits for the last messages of connections that have ended.
 	closeWait = 500 * time.Millisecond
 )
@@ -69,7 +68,7 @@ var _ protocols.RawPaths = (*Service)(nil)
 
 // New returns a Service. Attach must be called before the first client connects.
 func New(b Backend, paths Paths, log *slog.Logger) *Service {
-	s := &Service{backend: b, log: log, memory: fair.Counter[string]{Capacity: totalBytes}}
+	s := &Service{backend: b, log: log, memory: fair.Counter[string]{Capacity: memlimit.RawMessages.Bytes()}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.SetPaths(paths)
 	return s

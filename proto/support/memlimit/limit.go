@@ -6,24 +6,44 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // None is the value of a limit that is not set or not known. The Go runtime uses the same value.
 const None = math.MaxInt64
 
-// Apply sets the memory limit of the Go runtime to 90% of the lowest cgroup limit, and returns the new limit.
-// The rest is left for the program's code and for the kernel's socket buffers. Apply does nothing and returns
-// None if no cgroup has a limit, or if environ sets GOMEMLIMIT, even to "off".
+// appliedLimit is the limit that Apply has given to the Go runtime, or 0.
+var appliedLimit atomic.Uint64
+
+// Apply sets the memory limit of the Go runtime to 90% of the machine's memory or of the lowest cgroup limit,
+// and returns the new limit. The rest is left for the program's code and for the kernel. Apply leaves the limit
+// alone and returns None if neither size is known, or if environ sets GOMEMLIMIT, even to "off".
 //
-// Apply does not change the environment, so a binary that replaces this one reads the cgroups again.
+// Apply also sets NodeBytes to the lowest of the machine's memory, 90% of the cgroup limit and GOMEMLIMIT.
+// If GOMEMLIMIT is set, the cgroup limit counts in full.
+//
+// Apply does not change the environment, so a binary that replaces this one reads the sizes again.
 func Apply(root fs.FS, environ []string) uint64 {
-	limit := lowestLimit(root)
-	if limit == None || slices.ContainsFunc(environ, setsGoLimit) {
-		return None
+	size, limit := Size(root), uint64(None)
+	if !slices.ContainsFunc(environ, setsGoLimit) {
+		group, machine := lowestLimit(root), readMachine(root, "MemTotal:")
+		size, limit = min(withoutReserve(group), machine), withoutReserve(min(group, machine))
 	}
-	limit -= limit / 10
-	debug.SetMemoryLimit(int64(limit))
+	nodeBytes.Store(int64(orZero(size)))
+	appliedLimit.Store(orZero(limit))
+	if limit != None {
+		debug.SetMemoryLimit(int64(limit))
+	}
 	return limit
+}
+
+// Adjust lowers the limit that Apply has set while other processes or the kernel's socket buffers leave less
+// memory than that, and raises it again afterward. The runtime would otherwise let garbage grow into memory that
+// does not exist. The room is the memory that the runtime holds plus the result of Available.
+func Adjust(room uint64) {
+	if limit := appliedLimit.Load(); limit > 0 {
+		debug.SetMemoryLimit(int64(min(limit, room-room/20)))
+	}
 }
 
 // Size returns the memory that the process may use, which is the lowest of the Go runtime's limit, the limits
@@ -55,8 +75,22 @@ func lowestLimit(root fs.FS) uint64 {
 }
 
 func readMachine(root fs.FS, key string) uint64 {
-	if kib := findNumber(readText(root, "proc/meminfo"), key); kib > 0 {
-		return kib << 10
+	if text := readText(root, "proc/meminfo"); strings.Contains(text, key) { // MemAvailable can be 0
+		return findNumber(text, key) << 10
 	}
 	return None
+}
+
+func withoutReserve(size uint64) uint64 {
+	if size == None {
+		return None
+	}
+	return size - size/10
+}
+
+func orZero(size uint64) uint64 {
+	if size == None {
+		return 0
+	}
+	return size
 }

@@ -19,6 +19,7 @@ func files(pairs ...string) fstest.MapFS {
 const (
 	own, mounts = "proc/self/cgroup", "proc/self/mountinfo"
 	v1, v2      = "sys/fs/cgroup/memory/", "sys/fs/cgroup/"
+	meminfo     = "proc/meminfo"
 	unlimited   = "9223372036854771712"
 )
 
@@ -59,17 +60,29 @@ func TestCgroups(t *testing.T) {
 	}
 }
 
+// restoreAfter undoes the effects of Apply when the test ends.
+func restoreAfter(t *testing.T) {
+	limit := debug.SetMemoryLimit(-1)
+	t.Cleanup(func() {
+		Apply(files(), nil)
+		debug.SetMemoryLimit(limit)
+	})
+}
+
 func TestApply(t *testing.T) {
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	restoreAfter(t)
+	machine := files(meminfo, "MemTotal:  1000000 kB")
 	limited := files(own, "0::/a", v2+"a/memory.max", "2000000000", v2+"memory.max", "1000000000")
 	for _, c := range []struct {
 		name, variable string
 		root           fstest.MapFS
 		before, after  int64
-		size           uint64
+		size           int64
 	}{
-		{"nothing is known", "", files(), None, None, None},
-		{"no cgroup", "", files("proc/meminfo", "MemTotal:  1024 kB"), None, None, 1 << 20},
+		{"nothing is known", "", files(), None, None, UsualBytes},
+		{"no cgroup", "", machine, None, 9216e5, 1024e6},
+		{"a cgroup above the machine", "", files(meminfo, "MemTotal: 1000000 kB", own, "0::/", v2+"memory.max", "2000000000"), None, 9216e5, 1024e6},
+		{"a limit above the machine", "GOMEMLIMIT=2000000000", machine, 2e9, 2e9, 1024e6},
 		{"nested limits", "GOGC=50", limited, None, 9e8, 9e8},
 		{"an empty variable", "GOMEMLIMIT=", limited, None, 9e8, 9e8},
 		{"the operator's limit", "GOMEMLIMIT=500000000", limited, 5e8, 5e8, 5e8},
@@ -77,9 +90,24 @@ func TestApply(t *testing.T) {
 	} {
 		debug.SetMemoryLimit(c.before)
 		Apply(c.root, []string{c.variable})
-		if after, size := debug.SetMemoryLimit(-1), Size(c.root); after != c.after || size != c.size {
+		if after, size := debug.SetMemoryLimit(-1), NodeBytes(); after != c.after || size != c.size {
 			t.Errorf("%s: got limit %d and size %d, want %d and %d", c.name, after, size, c.after, c.size)
 		}
+	}
+}
+
+func TestAdjust(t *testing.T) {
+	restoreAfter(t)
+	root := files(own, "0::/", v2+"memory.max", "1000000000")
+	Apply(root, nil)
+	for _, c := range []struct{ room, want uint64 }{{6e8, 57e7}, {1e9, 9e8}, {None, 9e8}} {
+		if Adjust(c.room); Size(root) != c.want {
+			t.Errorf("room %d: got limit %d, want %d", c.room, Size(root), c.want)
+		}
+	}
+	Apply(root, []string{"GOMEMLIMIT=900000000"})
+	if Adjust(6e8); Size(root) != 9e8 {
+		t.Errorf("got limit %d, want the operator's", Size(root))
 	}
 }
 

@@ -291,7 +291,7 @@ var differences = []accepted{
 	{
 		behavior: "By default, a node accepts 100,000 connections (`edge.max_connections`), " +
 			"2,000 new connections per second (`edge.accept_rate`) and 24 KiB of request headers " +
-			"(`edge.max_header_bytes`). Its send queues share 256 MiB (`edge.outbox_total_bytes`).",
+			"(`edge.max_header_bytes`). Its send queues share a part of its memory (`edge.outbox_total_bytes`).",
 		reason: "A node must not run out of memory. You can raise these limits.",
 	},
 	{

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"hawser/proto/support/memlimit"
 	pausev1 "hawser/proto/support/pause/v1"
 )
 
@@ -102,7 +103,7 @@ func reencode(t testing.TB, exported *pausev1.Sender) *pausev1.Sender {
 func BenchmarkCarry(b *testing.B) {
 	cfg := Config{Subjects: NewSubjects("hw"), Process: "sender", Start: time.Now()}
 	s := NewSender(cfg, nil)
-	for n := range uint64(maxLogBytes / 256) {
+	for n := range uint64(memlimit.RetainedMessages.Bytes() / 256) {
 		subject := "hw.fire.a.room." + strconv.FormatUint(n%10_000, 10)
 		s.log.add("a", message{number: n + 1, key: subject, subject: subject, data: make([]byte, 100)})
 	}

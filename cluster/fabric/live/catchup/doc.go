@@ -48,7 +48,7 @@
 // # Limits
 //
 //	resource                     limit                   behavior at the limit
-//	retained messages            maxLogBytes, retention  the largest tenant's oldest are dropped; Counters.Lost on a lane that needs them
+//	retained messages            retention and a budget  the largest tenant's oldest are dropped; Counters.Lost on a lane that needs them
 //	remembered keys              maxLogKeys              the largest tenant's oldest are forgotten; as above, for all its channels
 //	senders of a lane            maxSources              the one that has been silent longest is forgotten
 //	senders without a mark       maxUnmarked             their messages are dropped, and fetched after their first mark

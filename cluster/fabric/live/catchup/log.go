@@ -11,9 +11,8 @@ import (
 const (
 	// retention is how long a sender can repeat a message.
 	retention = time.Minute
-	// maxLogBytes limits the retained messages, and messageOverhead is the memory that each needs apart
-	// from its contents.
-	maxLogBytes, messageOverhead = 32 << 20, 128
+	// messageOverhead is the memory that a retained message needs apart from its contents, in bytes.
+	messageOverhead = 128
 	// headerOverhead is the memory that a message's map of headers needs apart from its contents.
 	headerOverhead = 384
 	// maxLogKeys limits the remembered keys. One tenant can use half of them.

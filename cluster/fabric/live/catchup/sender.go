@@ -12,6 +12,7 @@ import (
 
 	"hawser/cluster/fabric/internal/bus"
 	livev1 "hawser/proto/support/live/v1"
+	"hawser/proto/support/memlimit"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
 )
@@ -88,7 +89,7 @@ func NewSender(cfg Config, link Link) *Sender {
 		link:  link,
 		inbox: make(chan *nats.Msg, maxQueuedRequests),
 		kick:  make(chan struct{}, 1),
-		log:   newLog(maxLogBytes, maxLogKeys),
+		log:   newLog(memlimit.RetainedMessages.Bytes(), maxLogKeys),
 	}
 }
 

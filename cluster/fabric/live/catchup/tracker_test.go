@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"hawser/proto/support/memlimit"
 )
 
 const news, chat, otherTenant = "hw.fire.a.news", "hw.fire.a.chat", "hw.fire.b.news"
@@ -98,14 +100,14 @@ func TestLossNamesItsChannel(t *testing.T) {
 	w.expect(news, 2)
 	w.expect(chat, 1)
 	w.expect(otherTenant, 1)
-	if got := w.sender.Retained(); got > maxLogBytes || got < maxLogBytes/2 {
+	if got, limit := w.sender.Retained(), int64(memlimit.RetainedMessages.Bytes()); got > limit || got < limit/2 {
 		t.Errorf("the log holds %d bytes", got)
 	}
 }
 
 func TestForgottenKeysAffectOnlyTheirTenant(t *testing.T) {
 	w := newWorld(t)
-	w.sender.log = newLog(maxLogBytes, 64)
+	w.sender.log = newLog(memlimit.RetainedMessages.Bytes(), 64)
 	w.subscribe(news, otherTenant)
 	w.drop(otherTenant, news)
 	for i := range 1000 {

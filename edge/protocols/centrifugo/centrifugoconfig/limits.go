@@ -17,7 +17,7 @@ const (
 	maxConnections                   = 10_000_000
 	maxUserSessions                  = 1_000_000
 	minMessageBytes, maxMessageBytes = 128, 64 << 20
-	minQueueBytes, maxQueueBytes     = 4 << 10, 256 << 20 // the maximum is the default of edge.outbox_total_bytes
+	minQueueBytes, maxQueueBytes     = 4 << 10, 256 << 20 // a larger queue requires edge.outbox_total_bytes
 )
 
 func (t *translation) translateLimits() {

@@ -151,7 +151,7 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 		s.log.Debug("cannot raise the timer slack, so the node uses more CPU time", "err", err)
 	}
 	if limit := memlimit.Apply(os.DirFS("/"), s.process.Environ); limit != memlimit.None {
-		s.log.Debug("derived the Go memory limit from the cgroup", "bytes", limit)
+		s.log.Debug("derived the Go memory limit from the machine or the cgroup", "bytes", limit)
 	}
 	n, err := s.open(s.cfg, s.log)
 	if err != nil {
