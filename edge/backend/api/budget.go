@@ -63,6 +63,18 @@ func (b *byteBudget) acquire(ctx context.Context, tenant string, cost int) bool 
 	return false
 }
 
+// overdraw charges a cost without waiting, ahead of the waiting reservations. It may exceed the limits by a
+// quarter, because reservations fill them whenever calls are waiting. It returns false if that is not enough.
+func (b *byteBudget) overdraw(tenant string, cost int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.granted.Held(tenant)+cost > b.tenantLimit+b.tenantLimit/4 || cost > b.granted.Free()+b.granted.Capacity/4 {
+		return false
+	}
+	b.granted.Add(cost, tenant)
+	return true
+}
+
 func (r *reservation) isGranted() bool {
 	select {
 	case <-r.granted:

@@ -29,6 +29,7 @@
 //	calls per key or tenant        see callSlots             503 with Retry-After
 //	bytes of buffered requests     see callMemory            503 with Retry-After
 //	memory of running calls        see callMemory            the call waits for memoryWait; then 503
+//	memory of responses            see responseMemory        the call waits for memoryWait; then 503
 //	messages of a tenant           Deps.AdmitMessage         429 with Retry-After; an append request waits
 //	append requests in progress    2 × MaxCalls              503 with Retry-After
 //	unconfirmed text of an append  see appendBytes           the body is not read

@@ -32,11 +32,13 @@ type caller struct {
 	// currentKey authenticates the request again, and returns nil if its key has been revoked. The
 	// field is nil for a call over NATS.
 	currentKey    func() *Key
-	plainJSON     bool   // the request was decoded as plainJSON; set before the request starts
-	viaGateway    bool   // the call was made to a Gateway
-	admitted      bool   // the rate limit has admitted all messages of the call; see Call.AdmitMessages
-	subscribeData []byte // see Call.Subscribe
-	writer        Writer // replaces the Broker and the States if it is not nil; see Server.Execute
+	plainJSON     bool       // the request was decoded as plainJSON; set before the request starts
+	viaGateway    bool       // the call was made to a Gateway
+	admitted      bool       // the rate limit has admitted all messages of the call; see Call.AdmitMessages
+	isPeeking     bool       // see Call.Peek
+	subscribeData []byte     // see Call.Subscribe
+	writer        Writer     // replaces the Broker and the States if it is not nil; see Server.Execute
+	reads         *readClaim // nil for a simple publish request and for a Command, which cannot read
 	// expired is closed when a simple publish request times out. It is nil for other calls, whose contexts
 	// have a deadline.
 	expired <-chan struct{}
@@ -59,7 +61,7 @@ func (s *Server) recordFailure(c *caller, err error) {
 	case err == errOverShare:
 		s.recorder.AppCallRejected(RejectedShare)
 		kind = FailureOverloaded
-	case err == errNoMemory:
+	case err == errNoMemory, err == errNoReadMemory:
 		s.recorder.AppCallRejected(RejectedMemory)
 		kind = FailureOverloaded
 	case err == errTooManyAppends:

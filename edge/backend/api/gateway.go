@@ -76,6 +76,22 @@ func (c *Call) Start(q proto.Message) (wait func() (proto.Message, error)) {
 // Do executes a request from proto/app/v1 and waits for the response.
 func (c *Call) Do(q proto.Message) (proto.Message, error) { return c.Start(q)() }
 
+// Peek is like Do for a read whose result does not become part of the response, so the caller must not keep
+// it. The read is not charged, and does not wait for the memory of responses.
+func (c *Call) Peek(q proto.Message) (proto.Message, error) {
+	c.caller().isPeeking = true
+	defer func() { c.caller().isPeeking = false }()
+	return c.Do(q)
+}
+
+// ReserveReads waits for the memory of a response that consists of about the given number of pages of history,
+// members or channels. A call with several reads should use it before it starts any command, because
+// only its first read can wait. The call must call finish after its last read, to return the excess.
+func (c *Call) ReserveReads(pages int) (finish func(), err error) {
+	reads := c.caller().reads
+	return reads.shrink, reads.reserve(c.ctx, pages*responseCopies*pageBytes)
+}
+
 // AdmitMessages applies the tenant's rate limit to all n messages of the call at once. It is for a
 // protocol that cannot report which messages were refused.
 func (c *Call) AdmitMessages(n int) error {

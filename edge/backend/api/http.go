@@ -293,6 +293,7 @@ func (s *Server) serveCall(ctx context.Context, request *payload) (*payload, err
 	x.received = true
 	x.claim.shrink(len(request.raw))
 	response, err := s.execute(ctx, x, request.raw)
+	x.reads.shrink()
 	if err != nil {
 		e := statusOf(err)
 		x.status = int(e.GetCode())

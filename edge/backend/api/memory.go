@@ -6,15 +6,11 @@ import (
 	"time"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/memlimit"
 )
 
 const (
-	defaultMemoryBytes = 4 << 30
-	// Running calls may use 1/runningDivisor of the node's memory, and buffered requests 1/bufferedDivisor.
-	runningDivisor, bufferedDivisor = 4, 8
-	// minBufferedBytes leaves room for a request of the maximum size if another tenant has used up its share.
-	minBufferedBytes = 12 * MaxRequestBytes
-	// memoryWait is how long a buffered request waits for the memory to run.
+	// memoryWait is how long a call waits for the memory to run, and again for the memory of its response.
 	memoryWait = 3 * time.Second
 
 	// requestCopies is how often a running call holds its request: in a buffer that has grown by
@@ -37,28 +33,32 @@ var errNoMemory = newError(503, "the calls in progress have used up the memory t
 //     sender holds only what it has sent. This stage rejects a call instead of waiting. Partial requests
 //     would otherwise wait for each other, and an unread HTTP/2 stream would stall its whole connection.
 //   - With the complete request, the call waits for the memory that it needs to run.
+//
+// A call that reads is also charged for its response; see responseMemory.
 type callMemory struct {
 	// Immutable after newCallMemory.
-	running *byteBudget
-	maxCost int // the part of the running budget that one tenant must leave to the others
+	running   *byteBudget
+	maxCost   int // the part of the running budget that one tenant must leave to the others
+	responses responseMemory
 
 	mu       sync.Mutex
 	buffered fair.Counter[account] // guarded by mu
 }
 
 func newCallMemory(nodeBytes int64) *callMemory {
-	capacity := int(nodeBytes / runningDivisor)
+	capacity := memlimit.RunningCalls.BytesFor(nodeBytes)
 	running := newByteBudget(capacity)
 	return &callMemory{
-		running:  running,
-		maxCost:  capacity - running.tenantLimit,
-		buffered: fair.Counter[account]{Capacity: max(int(nodeBytes/bufferedDivisor), minBufferedBytes)},
+		running:   running,
+		maxCost:   capacity - running.tenantLimit,
+		buffered:  fair.Counter[account]{Capacity: memlimit.BufferedCalls.BytesFor(nodeBytes)},
+		responses: newResponseMemory(memlimit.CallResponses.BytesFor(nodeBytes)),
 	}
 }
 
 // MemoryBytes returns the estimated memory of the calls in progress, apart from small calls.
 func (s *Server) MemoryBytes() int {
-	running := s.memory.running.used()
+	running := s.memory.running.used() + s.memory.responses.tenants.used()
 	s.memory.mu.Lock()
 	defer s.memory.mu.Unlock()
 	return running + s.memory.buffered.Used()
@@ -70,11 +70,19 @@ type memoryClaim struct {
 	key               *Key
 	mayHaveItems      bool
 	buffered, running int
+	reads             readClaim
 }
 
-// newClaim returns an empty claim for an authenticated caller, who must release it.
+// newClaim returns an empty claim for an authenticated caller, who must release it. It also sets c.reads.
 func (m *callMemory) newClaim(c *caller) *memoryClaim {
-	return &memoryClaim{memory: m, key: c.key, mayHaveItems: c.viaGateway || c.method == "batch" || c.method == "broadcast"}
+	claim := &memoryClaim{
+		memory:       m,
+		key:          c.key,
+		mayHaveItems: c.viaGateway || c.method == "batch" || c.method == "broadcast",
+		reads:        readClaim{memory: m.responses, key: c.key},
+	}
+	c.reads = &claim.reads
+	return claim
 }
 
 // buffer sets the size of the buffered request. It does not block, and fails only if the size grows.
@@ -121,6 +129,7 @@ func (c *memoryClaim) shrink(size int) {
 func (c *memoryClaim) release() {
 	_ = c.buffer(0) // cannot fail
 	c.shrink(0)
+	c.reads.release()
 }
 
 // estimateCost returns the charge for running a request of the given size, which is 0 for a small call.

@@ -76,6 +76,14 @@ func (s *Server) startRequest(ctx context.Context, q proto.Message) future {
 	if err != nil {
 		return failedFuture(err)
 	}
+	if scopeOf(q) == ScopeRead && !from.isPeeking {
+		return s.startRead(ctx, from, tenant, q)
+	}
+	return s.startMethod(ctx, from, tenant, q)
+}
+
+// startMethod starts a request that has been authorized for the tenant.
+func (s *Server) startMethod(ctx context.Context, from *caller, tenant string, q proto.Message) future {
 	switch q := q.(type) {
 	case *appv1.PublishRequest:
 		return s.publish(ctx, tenant, q)

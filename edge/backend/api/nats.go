@@ -43,6 +43,10 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 		if err == nil {
 			done, err = s.executeJSON(ctx, request.New().Interface(), data)
 		}
+		var response []byte
+		if err == nil {
+			response = codec.AppendMessage(nil, done)
+		}
 		claim.release()
 		slot.release() // release the slot before replying, because the caller may send its next request as soon as it has the reply
 		if err != nil {
@@ -51,7 +55,7 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 			return
 		}
 		s.recorder.AppCallCompleted(method, http.StatusOK, time.Since(began), carrier)
-		reply(codec.AppendMessage(nil, done))
+		reply(response)
 	})
 }
 

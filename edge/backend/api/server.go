@@ -21,6 +21,7 @@ import (
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/channelrule"
+	"hawser/proto/support/memlimit"
 )
 
 // MaxRequestBytes is the maximum size of a request, both before and after decompression. It
@@ -44,7 +45,7 @@ type Config struct {
 	// with 503. The default is DefaultMaxCalls.
 	MaxCalls int
 	// MemoryBytes is the memory of the node, of which the calls in progress may use a fixed part.
-	// The default is 4 GiB.
+	// The default is memlimit.NodeBytes.
 	MemoryBytes int64
 	// MaxPublications, MaxSends and MaxPendingBytes limit the publications and direct
 	// messages that the Broker has not yet completed. When a limit is reached, further
@@ -180,7 +181,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 		catchingUp:    deps.IsCatchingUp,
 		slots:         newCallSlots(maxCalls),
 		appendSlots:   newCallSlots(appendsPerCall * maxCalls),
-		memory:        newCallMemory(cmp.Or(cfg.MemoryBytes, defaultMemoryBytes)),
+		memory:        newCallMemory(cmp.Or(cfg.MemoryBytes, memlimit.NodeBytes())),
 		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096),
 			cmp.Or(cfg.MaxSends, 2048)),
 	}

@@ -3,7 +3,6 @@ package appserver
 import (
 	"context"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"hawser/edge/observe/metrics"
 	"hawser/edge/sessions/credentials"
 	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/proto/support/memlimit"
 	"hawser/proto/support/ticks"
 )
 
@@ -80,9 +78,6 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		MaxPublications: max(cfg.NATS.PublishQueue/2, 1),
 		MaxSends:        max(cfg.NATS.MaxRequests/2, 1),
 		MaxPendingBytes: int(cfg.NATS.PublishQueueBytes / 2),
-	}
-	if size := memlimit.Size(os.DirFS("/")); size != memlimit.None && !env.IsSimulated {
-		c.MemoryBytes = int64(size)
 	}
 	if cfg.Applications.TLSCertFile != "" {
 		if c.TLS, err = certs.NewTLS("applications", cfg.Applications.TLSCertFile, cfg.Applications.TLSKeyFile, env.Log); err != nil {

@@ -79,8 +79,13 @@ var errNotStarted = api.NewError(504,
 	"the call timed out before this operation started, so the operation was not performed")
 
 // runAll starts the commands in order. A command that does not publish waits for all earlier
-// commands, so that it observes their effects.
-func (x *execution) runAll(commands []command) []outcome {
+// commands, so that it observes their effects. If runAll returns an error, it has started no command.
+func (x *execution) runAll(commands []command) ([]outcome, error) {
+	finishReads, err := x.call.ReserveReads(expectPages(commands))
+	if err != nil {
+		return nil, err
+	}
+	defer finishReads()
 	x.items = len(commands)
 	outcomes := make([]outcome, len(commands))
 	finished := 0
@@ -103,7 +108,23 @@ func (x *execution) runAll(commands []command) []outcome {
 		}
 		outcomes[i] = c.start(x)
 	}
-	return outcomes
+	return outcomes, nil
+}
+
+// expectPages estimates the size of the commands' results; see api.Call.ReserveReads.
+func expectPages(commands []command) (pages int) {
+	const fewPublications = 4
+	for _, c := range commands {
+		switch c := c.(type) {
+		case *historyCommand:
+			if c.Limit < 0 || c.Limit > fewPublications {
+				pages += 2
+			}
+		case *presenceCommand, *channelsCommand:
+			pages++
+		}
+	}
+	return pages
 }
 
 // itemReply waits for one of several items, and counts its failure.

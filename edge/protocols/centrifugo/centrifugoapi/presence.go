@@ -3,6 +3,8 @@ package centrifugoapi
 import (
 	"encoding/json"
 
+	"google.golang.org/protobuf/proto"
+
 	"hawser/edge/backend/api"
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
@@ -38,7 +40,8 @@ func onlyJSON(data []byte) json.RawMessage {
 	return data
 }
 
-func (x *execution) readPresence(channel string) (*appv1.PresenceResponse, error) {
+// readPresence lists the members of a channel with the given method of x.call.
+func (x *execution) readPresence(channel string, read func(proto.Message) (proto.Message, error)) (*appv1.PresenceResponse, error) {
 	rule, err := x.findRule(api.ScopeRead, channel)
 	if err != nil {
 		return nil, err
@@ -46,7 +49,7 @@ func (x *execution) readPresence(channel string) (*appv1.PresenceResponse, error
 	if !rule.Presence {
 		return nil, notAvailable.errorf(`the channel has no presence; set "presence: true" in the channel's rule`)
 	}
-	response, err := x.call.Do(&appv1.PresenceRequest{Channel: channel})
+	response, err := read(&appv1.PresenceRequest{Channel: channel})
 	presence, _ := response.(*appv1.PresenceResponse)
 	return presence, err
 }
@@ -56,7 +59,7 @@ type presenceCommand struct {
 }
 
 func (c *presenceCommand) start(x *execution) outcome {
-	p, err := x.readPresence(c.Channel)
+	p, err := x.readPresence(c.Channel, x.call.Do)
 	if err != nil {
 		return completed(nil, err)
 	}
@@ -78,6 +81,6 @@ type presenceStatsCommand struct {
 }
 
 func (c *presenceStatsCommand) start(x *execution) outcome {
-	p, err := x.readPresence(c.Channel)
+	p, err := x.readPresence(c.Channel, x.call.Peek)
 	return completed(map[string]uint32{"num_clients": p.GetTotal(), "num_users": p.GetUsers()}, err)
 }

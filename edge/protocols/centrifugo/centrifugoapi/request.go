@@ -38,7 +38,11 @@ func (x *execution) serveCommand(w http.ResponseWriter, name string, transportEr
 	if err := json.Unmarshal(x.call.Body, c); err != nil {
 		return malformed(err)
 	}
-	result, err := x.runAll([]command{c})[0]()
+	outcomes, err := x.runAll([]command{c})
+	if err != nil {
+		return err
+	}
+	result, err := outcomes[0]()
 	if err == nil {
 		writeJSON(w, http.StatusOK, reply{Result: result})
 		return nil
@@ -71,10 +75,14 @@ func (x *execution) serveBatch(w http.ResponseWriter) error {
 			return malformed(err)
 		}
 	}
+	outcomes, err := x.runAll(commands)
+	if err != nil {
+		return err
+	}
 	var response struct {
 		Replies []map[string]any `json:"replies,omitempty"`
 	}
-	for i, wait := range x.runAll(commands) {
+	for i, wait := range outcomes {
 		if r := x.itemReply(wait); r.Error != nil {
 			response.Replies = append(response.Replies, map[string]any{"error": r.Error})
 		} else {
@@ -141,8 +149,12 @@ func (x *execution) serveSequence(w http.ResponseWriter) error {
 		}
 		ids, commands = append(ids, envelope.ID), append(commands, c)
 	}
+	outcomes, err := x.runAll(commands)
+	if err != nil {
+		return err
+	}
 	replies := make([]any, len(commands))
-	for i, wait := range x.runAll(commands) {
+	for i, wait := range outcomes {
 		r := x.itemReply(wait)
 		r.ID = ids[i]
 		replies[i] = r

@@ -223,7 +223,7 @@ func (c *disconnectCommand) closeExcept(x *execution, user string, kept map[stri
 	var sessions []string // listed first, because a client that is closed may reconnect
 	var unreached error
 	for q, more := (&appv1.SessionsRequest{User: user}), true; more; {
-		response, err := x.call.Do(q)
+		response, err := x.call.Peek(q)
 		if err != nil {
 			return err
 		}
