@@ -99,7 +99,7 @@ func (s *shard) fetchOldest(r *recovery, current *clientv1.Position) {
 				if recovered {
 					m.start = start
 				}
-				s.send(m)
+				s.send(s.system.replies.admitFetched(key.tenant, m))
 			})
 			return
 		}

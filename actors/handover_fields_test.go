@@ -59,7 +59,7 @@ func TestHandoverFields(t *testing.T) {
 		out: {carried: "sealed held queue", rebuilt: "mu bytes", dropped: "abandoned"},
 		fieldType(out, "queue"): {
 			carried: "frames head offset extraBytes",
-			rebuilt: "lossy full meter metered pacedBytes wake",
+			rebuilt: "lossy full meter metered pacedBytes wake watchers",
 			dropped: "writing",
 		},
 		reflect.TypeFor[shard](): {

@@ -43,9 +43,18 @@ func (ts *topics) cachedPage(key channelKey, q *clientv1.GetHistory) *clientv1.H
 // recovery. If the reply does not fit, the client receives an error instead. A client is
 // never disconnected as a slow consumer just for requesting a large reply.
 func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
+	replies, before := c.system.replies, c.out.Queued()
+	charge, hasRoom := replies.reserve(c, nil, proto.Size(m))
+	if !hasRoom {
+		return c.reply(session.ErrorMessageFor(m.Id, errNoReplyMemory))
+	}
 	first, fits := c.putExtra(ports.Reply{Message: m}, nil, true)
 	if !fits {
+		replies.release(charge)
 		return c.reply(session.ErrorMessage(m.Id, 503, "the response is too large for the connection's send buffer; try again later or request less data", true))
+	}
+	if charge != nil {
+		replies.holdUntilWritten(charge, max(charge.bytes, c.out.Queued()-before)) // JSON is larger than the estimate
 	}
 	return first
 }

@@ -31,6 +31,7 @@ type recovery struct {
 	at            *clientv1.Position // the channel position after the last publication in r.frames
 	frames        []*outbox.Frame
 	bytes         int
+	charge        *replyCharge // covers r.frames; nil if they are few or shared
 	fetches       int
 	fetchedTo     *clientv1.Position    // the channel's position when the last fetch began; the fetched publications extend at least this far
 	match         *clientv1.Publication // newest publication found so far that matches the filter; see joinAtMatch
@@ -46,6 +47,7 @@ type fetchResult struct {
 	recovered bool
 	err       error
 	start     *clientv1.Position // if not nil, replaces the client's position; see shard.fetchOldest
+	charge    *fetchedCharge     // covers pubs; may be nil
 }
 
 // startRecovery subscribes a connection to a channel with history. The client first
@@ -83,13 +85,14 @@ func (s *shard) fetch(r *recovery) {
 	}
 	key := r.topic.key
 	s.system.broker.Fetch(key.tenant, key.channel, r.at, func(pubs []*clientv1.Publication, recovered bool, err error) {
-		s.send(fetchResult{recovery: r, pubs: pubs, recovered: recovered, err: err})
+		s.send(s.system.replies.admitFetched(key.tenant, fetchResult{recovery: r, pubs: pubs, recovered: recovered, err: err}))
 	})
 }
 
 // handleFetchResult continues a recovery after Broker.Fetch has completed, unless the
 // subscription has been canceled.
 func (s *shard) handleFetchResult(m fetchResult) {
+	defer s.system.replies.releaseFetched(m.charge)
 	r := m.recovery
 	if !slices.Contains(s.recoveries[r.conn], r) {
 		return // the client has unsubscribed or disconnected
@@ -97,6 +100,10 @@ func (s *shard) handleFetchResult(m fetchResult) {
 	if m.start != nil {
 		r.since, r.at, r.fetchedTo = m.start, m.start, m.start
 	}
+	if m.err == nil && m.recovered && !s.reserveFrames(r, m.pubs) {
+		m.err = errNoReplyMemory
+	}
+	defer s.settleCharge(r)
 	if m.err == nil && m.recovered && s.encodeFetched(r, m.pubs) {
 		now := r.tail.SnapshotSince(r.at)
 		if now.Coverage == recent.TooOld && r.fetches < maxFetches {
@@ -123,7 +130,34 @@ func (s *shard) handleFetchResult(m fetchResult) {
 	s.failRecovery(r, m.err)
 }
 
-// failRecovery rejects a subscription because the broker returned an error during recovery.
+// reserveFrames charges r for the frames of the fetched publications, and reports whether there is room.
+func (s *shard) reserveFrames(r *recovery, pubs []*clientv1.Publication) (hasRoom bool) {
+	if r.shared != nil {
+		return true // all imported subscribers receive the same frames
+	}
+	bytes := 0
+	for _, p := range pubs {
+		if p.Seq > r.at.Seq && r.topic.filter().Fits(p.Tags) {
+			bytes += estimateFrame(p)
+		}
+	}
+	r.charge, hasRoom = s.system.replies.reserve(r.conn, r.charge, min(bytes, s.maxRecoveryBytes()))
+	return hasRoom
+}
+
+// settleCharge passes the charge of a recovery that has ended to the client's outbox.
+func (s *shard) settleCharge(r *recovery) {
+	if r.charge != nil && !slices.Contains(s.recoveries[r.conn], r) {
+		s.system.replies.holdUntilWritten(r.charge, min(outbox.TotalLen(r.frames), r.conn.out.Queued()))
+	}
+}
+
+func (s *shard) maxRecoveryBytes() int {
+	limits := s.system.config.limits()
+	return max(limits.OutboxBytes, limits.RecoveryBytes)
+}
+
+// failRecovery rejects a subscription because its missed publications cannot be read or sent at the moment.
 func (s *shard) failRecovery(r *recovery, err error) {
 	r.topic.adjustCount(r.conn, -1)
 	s.system.recorder.Recovered(ports.RecoveryRefused)
@@ -150,6 +184,7 @@ func (s *shard) cancelRecovery(c *Conn, channel string) *recovery {
 		if r.topic.key.channel == channel {
 			s.removeRecovery(r)
 			r.topic.adjustCount(c, -1)
+			s.system.replies.release(r.charge)
 			return r
 		}
 	}
@@ -169,7 +204,7 @@ func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 		}
 		f := s.fetchedFrame(r, p)
 		r.frames, r.bytes = append(r.frames, f), r.bytes+f.Len()
-		if r.bytes > max(s.system.config.limits().OutboxBytes, s.system.config.limits().RecoveryBytes) {
+		if r.bytes > s.maxRecoveryBytes() {
 			return false
 		}
 	}

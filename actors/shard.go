@@ -475,6 +475,7 @@ func (s *shard) detach(c *Conn) {
 	s.removeReader(c)
 	for _, r := range s.recoveries[c] {
 		r.topic.adjustCount(c, -1)
+		s.system.replies.release(r.charge)
 	}
 	delete(s.recoveries, c)
 	delete(s.refused, c)

@@ -128,6 +128,7 @@ type System struct {
 	shards        []*shard
 	topics        *topics
 	hot           *recent.Cache
+	replies       *replyBudget
 	directory     *directory
 	fence         ports.Fence // nil if there are no other nodes
 	// Session takeovers that other nodes have not yet confirmed.
@@ -227,6 +228,7 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		random:         deps.Random,
 		jitter:         deps.Jitter,
 		hot:            &recent.Cache{Limit: config.HotTotalBytes},
+		replies:        newReplyBudget(config.OutboxTotalBytes),
 		directory:      newDirectory(),
 		fence:          deps.Fence,
 		isHome:         deps.IsHome,
@@ -409,6 +411,7 @@ func (s *System) Tick() {
 	s.hot.Expire(now - uint32(s.config.HotAge.Milliseconds()))
 	s.topics.expire(now)
 	s.stateCaches.expire(now)
+	s.replies.closeOverdue(now)
 	s.rejoins.retry()
 	s.reattachTopics()
 	s.releasePresence(false)
@@ -656,6 +659,8 @@ type Stats struct {
 	Backlog int `metric:"hawser_actors_backlog_messages"`
 	// Number of bytes queued for slow clients whose socket buffers are full.
 	StuckBytes int `metric:"hawser_actors_stuck_bytes"`
+	// Size of the large recoveries, history pages and presence lists that have not been sent to their clients yet, in bytes.
+	ReplyBytes int `metric:"hawser_actors_reply_bytes"`
 	// Size of the in-memory cache of recent publications (hot buffers), in bytes. Reconnecting clients recover missed
 	// publications from this cache.
 	HotBytes int `metric:"hawser_actors_hot_bytes"`
@@ -671,6 +676,7 @@ func (s *System) Stats() Stats {
 		Actors:     int(s.alive.Load()),
 		Channels:   s.topics.count(),
 		StuckBytes: int(s.stuck.Load()),
+		ReplyBytes: s.replies.used(),
 		HotBytes:   s.hot.Bytes(),
 		Moving:     int(s.moving.Load()),
 	}

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -79,6 +80,8 @@ type frameQueue struct {
 
 	pacedBytes int32  // total size of the paced frames that are not fully written
 	wake       func() // called when pacedBytes drops to 0; may be nil
+
+	watchers []watcher // see AfterWritten; oldest first
 }
 
 var queuePool = sync.Pool{New: func() any { return new(frameQueue) }}
@@ -253,6 +256,7 @@ func (o *Outbox) discard() (dropped int) {
 		dropped++
 	}
 	q.frames = q.frames[:keep]
+	q.notifyWatchers(math.MaxInt)
 	o.finishRemoval()
 	return dropped
 }
@@ -411,6 +415,7 @@ func (o *Outbox) peek(bufs [][]byte) (_ [][]byte, offered int) {
 func (o *Outbox) advance(n int) {
 	q := o.queue
 	o.bytes -= int32(n)
+	q.notifyWatchers(n)
 	for n > 0 {
 		left := q.frames[q.head].Len() - q.offset
 		if n < left {
@@ -474,6 +479,7 @@ func (q *frameQueue) reportStuck(bytes int32) {
 func (o *Outbox) releaseQueue() {
 	q := o.queue
 	q.reportStuck(0)
+	q.notifyWatchers(math.MaxInt)
 	o.queue = nil
 	if cap(q.frames) <= maxPooledFrames {
 		*q = frameQueue{frames: q.frames[:0]}

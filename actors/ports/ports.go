@@ -379,7 +379,7 @@ const (
 	RecoveredFetched  Recovery = "fetched"  // the missed publications were read from the broker
 	RecoveredSnapshot Recovery = "snapshot" // the client of a state channel received the whole state again
 	Unrecovered       Recovery = "lost"     // the client received recovered:false
-	RecoveryRefused   Recovery = "refused"  // the broker was unavailable; the client received error 503
+	RecoveryRefused   Recovery = "refused"  // the broker was unavailable or the node had no memory for the reply; the client received error 503
 )
 
 // Recoveries lists every Recovery value.
