@@ -9,7 +9,7 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// This file shows the verdicts to the rest of the node.
+// This file reports the verdicts to metrics, to "hawser doctor" and to the tables of ends.
 
 const (
 	// unprovenGrace is how long a review may take before operators are told. It covers an election.
@@ -36,8 +36,8 @@ func (e *Server) TrustStats() TrustStats {
 	return TrustStats{len(e.untrustedReplicas(0)), e.disk.repairs.total.Load(), e.witness.dropped.Load()}
 }
 
-// Replicas returns the server's replicas of the history streams that republish on the given subject, by name.
-// It accepts a nil receiver.
+// Replicas returns the server's replicas of the history streams that republish on the given subject. The keys
+// are the names of the streams. It accepts a nil receiver.
 func (e *Server) Replicas(live string) map[string]JudgedReplica {
 	if e == nil {
 		return nil
