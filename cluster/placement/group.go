@@ -150,9 +150,11 @@ func (g *Group) open() error {
 		MaxRPCsInFlight: 1, // pipelining can stall replication permanently; see cluster/DESIGN.md
 	})
 	g.heartbeats = heartbeatTransport{g.transport, g.cfg.LeaseTimeout, new(heartbeatGate), new(sync.Map)}
-	if g.raft, err = raft.NewRaft(g.cfg.raftConfig(logger), g.fsm, g.store, g.store, g.snaps, g.heartbeats); err != nil {
+	stable := &patientStore{StableStore: g.store, streams: g.streams}
+	if g.raft, err = raft.NewRaft(g.cfg.raftConfig(logger), g.fsm, g.store, stable, g.snaps, g.heartbeats); err != nil {
 		return fmt.Errorf("placement: start raft in %s: %w", g.cfg.DataDir, err)
 	}
+	stable.isRunning.Store(true)
 	g.streams.start() // must come after NewRaft, because answering a status request requires the raft instance
 	return nil
 }

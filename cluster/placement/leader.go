@@ -16,6 +16,9 @@ import (
 // Leader returns the ID of the current leader as seen by this member. ok is false if no
 // leader is known.
 func (g *Group) Leader() (id string, ok bool) {
+	if g.streams.isSuspended.Load() {
+		return "", false // raft may be waiting for the disk, and unable to notice that its leader has changed
+	}
 	_, leader := g.raft.LeaderWithID()
 	return string(leader), leader != ""
 }
@@ -23,7 +26,9 @@ func (g *Group) Leader() (id string, ok bool) {
 // IsLeader reports whether this node is the leader and has applied all entries committed
 // before its term. It may remain true for up to LeaseTimeout after another node has been
 // elected.
-func (g *Group) IsLeader() bool { return g.leading.Load() && g.raft.State() == raft.Leader }
+func (g *Group) IsLeader() bool {
+	return g.leading.Load() && g.raft.State() == raft.Leader && !g.streams.isSuspended.Load()
+}
 
 // LeaderChanges returns the number of leader changes that this node has observed.
 func (g *Group) LeaderChanges() uint64 { return g.leaderChanges.Load() }

@@ -64,6 +64,9 @@ type streams struct {
 	// Connections rejected because their header was invalid or too many others were still sending a header.
 	refused atomic.Uint64
 
+	// While isSuspended is true, nothing is sent, and no connection is opened. See Group.SetSuspended.
+	isSuspended atomic.Bool
+
 	mu   sync.Mutex
 	open map[net.Conn]struct{} // guarded by mu; nil once closed
 }
@@ -94,6 +97,9 @@ func (s *stream) SetDeadline(t time.Time) error {
 
 // Write implements net.Conn. It extends the deadline by the time that the bytes may take.
 func (s *stream) Write(b []byte) (written int, err error) {
+	if s.owner.isSuspended.Load() {
+		return 0, errSuspended
+	}
 	for chunk := range slices.Chunk(b, bytesPerSecond) {
 		n, err := s.Conn.Write(chunk)
 		written += n
@@ -240,6 +246,9 @@ func (s *streams) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, 
 
 // dial tries each known address of a node until a connection succeeds.
 func (s *streams) dial(id string, kind byte, timeout time.Duration) (net.Conn, error) {
+	if s.isSuspended.Load() {
+		return nil, errSuspended
+	}
 	addrs, err := s.resolve(id)
 	if err != nil {
 		return nil, err
@@ -280,13 +289,13 @@ func writeAll(w io.Writer, b []byte) error {
 	return err
 }
 
-// track registers a connection so that Close closes it. If Close has already been called,
-// track closes the connection and returns false.
+// track registers a connection so that Close closes it. If Close has already been called or the member
+// is suspended, track closes the connection and returns false.
 func (s *streams) track(raw net.Conn) (net.Conn, bool) {
 	conn := &stream{Conn: raw, owner: s}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open == nil {
+	if s.open == nil || s.isSuspended.Load() {
 		_ = raw.Close()
 		return nil, false
 	}
@@ -303,6 +312,7 @@ func (s *streams) untrack(conn net.Conn) {
 // Close closes the Layer and all connections, then waits for the goroutines to exit. The
 // connections are closed here because raft's transport would leave idle connections open.
 func (s *streams) Close() error {
+	s.isSuspended.Store(true) // patientStore relies on this order
 	s.cancel()
 	s.mu.Lock()
 	open := s.open
