@@ -73,6 +73,9 @@ func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 		d.recordOutdated(now, m, b)
 		return false
 	}
+	if b.GetCoreNode() != m.beat.GetCoreNode() {
+		m.jitter.changePath()
+	}
 	m.beat = b
 	m.refutations, m.isUnreachable = 0, false
 	if b.GetReady() {
@@ -280,6 +283,7 @@ func isWatched(r *clusterv1.Node) bool {
 // evaluateMembers updates each monitored node's score and health level, and checks whether
 // the node may have failed.
 func (d *Detector) evaluateMembers(now time.Time) {
+	d.excuseClients()
 	for _, m := range d.sortedMembers() {
 		if d.trackPause(now, m) {
 			continue

@@ -624,6 +624,49 @@ func TestDetectorJitter(t *testing.T) {
 	}
 }
 
+// The round trips of a client node pass through its core node. n0 to n2 are the core nodes, and n8 is alone on n1.
+func TestJitterOfClientNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		jittery []string
+		moves   bool // n5 fails over to n2, which is further away
+		want    []string
+	}{
+		"one client node":              {jittery: []string{"n5"}, want: []string{"n5"}},
+		"a core node":                  {jittery: []string{"n3", "n4", "n5"}},
+		"a core node, noticed by some": {jittery: []string{"n4", "n5"}},
+		"a core node with one client":  {jittery: []string{"n8"}},
+		"a failover":                   {jittery: []string{"n5"}, moves: true},
+	} {
+		f, rng := newFleet(t, 9), testkit.Random(t)
+		f.s.Policy.Jitter = true
+		cores := map[string]string{"n3": "n0", "n4": "n0", "n5": "n0", "n6": "n2", "n7": "n2", "n8": "n1"}
+		var jittery []string
+		f.change = func(b *clusterv1.Heartbeat) {
+			path := link{rng: rng, factor: 10}
+			if slices.Contains(jittery, b.GetNode()) {
+				path.share = 0.3
+			}
+			for range 33 {
+				b.RttUs = append(b.RttUs, path.sample())
+			}
+			b.CoreNode = cores[b.GetNode()]
+		}
+		f.run(5 * time.Minute)
+		if jittery = c.jittery; c.moves {
+			cores["n5"] = "n2"
+		}
+		var got []string
+		for _, change := range find[SetHealth](f.run(time.Minute)) {
+			for _, n := range change.Nodes {
+				got = append(got, n.GetId())
+			}
+		}
+		if got = slices.Compact(got); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the weights of %v have changed, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestPolicyOf(t *testing.T) {
 	if got := PolicyOf(nil); got != DefaultPolicy() {
 		t.Errorf("nil: got %+v, want the defaults", got)

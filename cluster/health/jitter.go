@@ -45,6 +45,9 @@ type Jitter struct {
 	penalty     jitterPenalty
 	penalizedAt time.Time
 	reading     JitterReading
+
+	isCalm    bool // the latest window was normal
+	isExcused bool // another node may be the cause of abnormal windows; see Detector.excuseClients
 }
 
 // NewJitter returns a jitter detector. It needs 140 seconds of samples to learn its
@@ -65,6 +68,12 @@ func (j *Jitter) Add(now time.Time, micros []uint32) {
 	for _, m := range micros {
 		j.steps[j.now].Add(time.Duration(m)*time.Microsecond, 1)
 	}
+}
+
+// changePath discards the samples and the baseline, because the node's round trips now pass through another core node.
+func (j *Jitter) changePath() {
+	j.steps, j.baseline, j.isCalm = [jitterSteps]latency.Histogram{}, newBaseline(), false
+	j.penalty.abnormal = 0
 }
 
 // Step advances the detector to the given time. It evaluates the window once for each step
@@ -91,7 +100,7 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 	}
 	j.baseline.step()
 	j.penalty.step()
-	j.reading.Samples = int(window.Total())
+	j.reading.Samples, j.isCalm = int(window.Total()), false
 	if window.Total() < jitterSamples {
 		j.reading.Abnormal = j.reading.Abnormal && j.penalty.cap < Full
 		return // too few samples to decide whether latency is normal
@@ -107,9 +116,11 @@ func (j *Jitter) evaluateWindow(now time.Time) {
 	newest := &j.steps[j.now]
 	switch {
 	case p99 < limit:
-		j.reading.Abnormal = false
+		j.reading.Abnormal, j.isCalm = false, true
 		j.baseline.addWindow(p99)
 		j.penalty.recordNormal()
+	case j.isExcused:
+		j.reading.Abnormal, j.penalty.abnormal = j.reading.Abnormal && j.penalty.cap < Full, 0
 	// A single stall of a third of a second affects more than 1% of the samples in four
 	// consecutive windows. To ignore such stalls, treat a window as abnormal only if its
 	// newest step is abnormal too.

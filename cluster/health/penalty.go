@@ -62,6 +62,28 @@ func (m *member) updateScore(now time.Time, p Policy) {
 	m.unhealthy = now.Sub(m.unhealthyAt) < relapseTime
 }
 
+// excuseClients decides whose jitter counts. The round trips of a client node pass through its core node, so its jitter
+// is its own fault only if most of the other client nodes of that core node have none.
+func (d *Detector) excuseClients() {
+	type tally struct{ all, calm int }
+	byCore := map[string]tally{}
+	for _, m := range d.members {
+		t := byCore[m.beat.GetCoreNode()]
+		if t.all++; m.jitter.isCalm {
+			t.calm++
+		}
+		byCore[m.beat.GetCoreNode()] = t
+	}
+	for _, m := range d.members {
+		core := m.beat.GetCoreNode()
+		others := byCore[core]
+		if others.all--; m.jitter.isCalm {
+			others.calm--
+		}
+		m.jitter.isExcused = core != "" && 2*others.calm <= others.all
+	}
+}
+
 // targetHealth returns the health that a node should have in the ring. It also returns the
 // cause of any reduction, as a noun phrase.
 func (d *Detector) targetHealth(m *member) (health uint32, cause string) {

@@ -67,10 +67,6 @@ func startSite(t *testing.T) *site {
 		"HAWSER_CENTRIFUGO_TENANT=demo",
 		`HAWSER_PUSHER_APPS=[{id: demo, key: key, secret: `+harness.Secret+`-of-pusher}]`,
 	)
-	// The jitter detector would rightly report the other work of a busy machine.
-	if err := testbed.DisableJitterDetector(testkit.Context(t), s.v.Admin()); err != nil {
-		t.Fatal(err)
-	}
 	for n := 1; n <= 3; n++ {
 		s.raisePriority(n)
 	}
