@@ -109,6 +109,7 @@ func (g *NATSGroup) Run(ctx context.Context) {
 		Over:  "the change of the core nodes is no longer blocked",
 		Grace: time.Minute,
 	})
+	began := time.Now()
 	for now := range ticks.Each(ctx, expelInterval) {
 		g.fabric.Role().SetClusterID(g.member.ClusterID())
 		ids := ring.NodeIDs(g.member.View())
@@ -123,6 +124,7 @@ func (g *NATSGroup) Run(ctx context.Context) {
 			g.removeServer(ctx, s)
 		}
 		stuck.Report(g.adjustCore(ctx, now))
+		g.member.forgetDeparted(ctx, now, now.Sub(began))
 	}
 }
 

@@ -17,6 +17,8 @@ const (
 	// CoreLostAfter is how long a core node may be down before another node takes its role. It exceeds the
 	// time that a machine needs to reboot, because the new core node has to copy all streams.
 	CoreLostAfter = 5 * time.Minute
+	// ClientForgottenAfter is how long a client node may be shut down before the leader removes it. It covers a weekend.
+	ClientForgottenAfter = 3 * 24 * time.Hour
 	// DefaultCoreSize and LargeCoreSize are the possible numbers of core nodes.
 	DefaultCoreSize, LargeCoreSize = 3, 5
 )
