@@ -3,7 +3,6 @@ package checkup
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"hawser/cluster/admin/api"
@@ -166,24 +165,6 @@ func (s State) describeReplacement(n api.Node) string {
 		return fmt.Sprintf("or another node takes its role in about %d minutes", ring.CoreLostAfter/time.Minute)
 	}
 	return "or another node takes its role at " + n.StateSince.Add(ring.CoreLostAfter).UTC().Format("15:04:05 MST")
-}
-
-// findFullDisks returns a cause for each node that does not serve because of its disk. A disk that is
-// merely low on space explains nothing.
-func (s State) findFullDisks() (all []cause) {
-	for _, n := range s.Nodes.Nodes {
-		troubles := s.troublesOf(n)
-		i := slices.IndexFunc(troubles, func(t api.Trouble) bool { return t.Runbook == diskRunbook })
-		isStopped := slices.ContainsFunc(troubles, func(t api.Trouble) bool {
-			return t.Runbook == notReadyRunbook && strings.Contains(t.What, "disk")
-		})
-		if i >= 0 && isStopped && !s.HasFailed(n) {
-			all = append(all, s.newCause([]string{n.ID}, diskRunbook,
-				fmt.Sprintf("%s does not serve, because %s; free some space, and the node recovers by itself",
-					n.ID, troubles[i].What)))
-		}
-	}
-	return all
 }
 
 // findNATSLoss returns a cause for the nodes that have lost their connection to external NATS.

@@ -61,7 +61,7 @@ type State struct {
 
 // Findings returns every problem in the cluster separately, with causes before their effects. Diagnose groups them.
 func (s State) Findings() []api.Finding {
-	all := new(findings)
+	s, all := s.withoutDeparted(), new(findings)
 	s.checkStreams(all)
 	s.checkCore(all)
 	s.checkZones(all)
@@ -324,7 +324,7 @@ func (s State) checkNode(n api.Node, all *findings) {
 		add(notReadyRunbook, "the node is not ready")
 	}
 	for _, t := range s.troublesOf(n) {
-		if t.Runbook != UnsureRunbook {
+		if t.Runbook != UnsureRunbook && !isProbation(t) {
 			add(t.Runbook, "%s", t.What)
 		}
 	}

@@ -40,10 +40,12 @@ var regionSymptoms = []string{
 // Diagnose returns the causes with their consequences, followed by the problems that no cause explains.
 // The arguments are further findings of the caller.
 func (s State) Diagnose(more ...api.Finding) *api.Checkup {
+	departed := s.adviseOnDeparted()
+	s = s.withoutDeparted()
 	all := append(s.Findings(), more...)
 	Sort(all)
 	causes := s.findFailedNodes()
-	causes = append(causes, s.findFullDisks()...)
+	causes = append(causes, s.findDiskFaults()...)
 	causes = append(causes, s.findSlowness(causes)...)
 	causes = append(causes, s.findBrokenLinks(all, causes)...)
 	causes = append(causes, s.findFailedServers()...)
@@ -65,7 +67,7 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 			unexplained = append(unexplained, f)
 		}
 	}
-	report := &api.Checkup{Findings: []api.Finding{}, Unsure: s.Unsure(), Advice: s.Advice()}
+	report := &api.Checkup{Findings: []api.Finding{}, Unsure: s.Unsure(), Advice: slices.Concat(s.Advice(), s.adviseOnProbation(), departed)}
 	for _, c := range causes {
 		c.Consequences = append(c.Consequences, c.restated...)
 		report.Findings = append(report.Findings, api.Finding{
@@ -136,8 +138,7 @@ func (s State) node(id string) *api.Node {
 
 func (s State) isRecovering(id string) bool {
 	n := s.node(id)
-	slow, _ := s.findSlowCore()
-	return n != nil && n.Status != nil && n.Status.Recovering && !s.HasFailed(*n) && id != slow
+	return n != nil && n.Status != nil && n.Status.Recovering && !s.HasFailed(*n) && !s.isSlowNow(id)
 }
 
 // isVital reports whether other nodes can depend on a node.

@@ -94,8 +94,42 @@ func TestDiagnose(t *testing.T) {
 			want: []string{"n2: core node n2 has stopped"},
 		},
 		"core node is on probation": {
-			fault: func(s State) { s.reportSlow(health.SlowCore{Node: "n2"}) },
-			want:  []string{"n2: core node n2 was slow"},
+			fault:  func(s State) { s.reportSlow(health.SlowCore{Node: "n2"}) },
+			advice: "core node n2 was slow",
+		},
+		"a disk has stalled": {
+			fault: func(s State) {
+				s.node("n2").State, s.Cluster.NATS.Servers[1].Up, s.Voters.Servers[1].Healthy = "down", false, false
+				s.Cluster.NATS.Streams = []api.NATSStream{{Name: "S", Replicas: 3, Missing: 1}}
+				s.complain("n2", notReadyRunbook, "the node is not ready: the disk has stalled")
+				s.complain("n2", BrokenDiskRunbook, "the disk has stalled")
+			},
+			want: []string{"n2: n2 does not serve, because the disk has stalled; repair"},
+		},
+		"a disk has stalled, and its node keeps serving": {
+			fault: func(s State) {
+				s.complain("n2", BrokenDiskRunbook, "the disk has stalled")
+				s.complain("n5", "api-calls-fail", "API calls are failing")
+			},
+			want: []string{"n2: on n2, the disk has stalled; repair"},
+		},
+		"a client node was shut down": {
+			fault: func(s State) {
+				s.fail(false, "n5")
+				s.node("n5").State = "left"
+			},
+			advice: "client nodes that were shut down: n5; the cluster forgets such a node unless it returns within 3 days",
+		},
+		"a core node was shut down": {
+			fault: func(s State) {
+				s.fail(true, "n2")
+				s.node("n2").State = "left"
+			},
+			want: []string{"n2: core node n2 was shut down"},
+		},
+		"a client node has left, but is running": {
+			fault: func(s State) { s.node("n5").State = "left" },
+			want:  []string{"n5: the node is running, but is not in the cluster"},
 		},
 		"core node is evicted": {
 			fault: func(s State) {

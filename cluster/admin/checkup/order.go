@@ -11,7 +11,7 @@ import (
 // effects. A problem in one row can be caused only by problems in earlier rows. Sections
 // that are not listed describe local causes, and they rank with the row that contains "".
 var causalOrder = [][]string{
-	{"disk-full"},
+	{BrokenDiskRunbook, diskRunbook},
 	{"a-node-was-evicted", "a-node-has-stopped"},
 	{NodeLinkRunbook},
 	{"a-node-does-not-answer"},

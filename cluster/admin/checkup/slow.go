@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"hawser/cluster/admin/api"
 	"hawser/cluster/health"
 )
 
@@ -24,6 +25,25 @@ func DescribeSlowCore(v health.SlowCore) string {
 		"nodes take over its work; check its network link"
 }
 
+// slowNodeIn returns the node that a result of DescribeSlowCore names.
+func slowNodeIn(what string) string {
+	node, _, _ := strings.Cut(strings.TrimPrefix(what, "core node "), " ")
+	return node
+}
+
+// isProbation reports whether a node's report says only that a core node was slow. That fault has ended.
+func isProbation(t api.Trouble) bool {
+	return t.Runbook == SlowCoreRunbook && t.What == DescribeSlowCore(health.SlowCore{Node: slowNodeIn(t.What)})
+}
+
+// adviseOnProbation explains why a core node has no client nodes.
+func (s State) adviseOnProbation() (all findings) {
+	if _, what := s.findSlowCore(); isProbation(api.Trouble{What: what, Runbook: SlowCoreRunbook}) {
+		all.add(slowNodeIn(what), SlowCoreRunbook, "%s", what)
+	}
+	return all
+}
+
 // findSlowCore returns the core node that is reported as slow, and the text of that report. Nodes report it only as
 // text. The node's own report is the last resort, because it may be outdated.
 func (s State) findSlowCore() (node, what string) {
@@ -35,8 +55,7 @@ func (s State) findSlowCore() (node, what string) {
 			if t.Runbook != SlowCoreRunbook {
 				continue
 			}
-			node, _, _ = strings.Cut(strings.TrimPrefix(t.What, "core node "), " ")
-			if what = t.What; node != n.ID {
+			if node, what = slowNodeIn(t.What), t.What; node != n.ID {
 				return node, what
 			}
 		}
@@ -49,16 +68,16 @@ func (s State) isSlowNow(id string) bool {
 	node, what := s.findSlowCore()
 	p := s.failedProbe(id)
 	isRefused := p != nil && p.Refused
-	return node == id && !isRefused && what != DescribeSlowCore(health.SlowCore{Node: id})
+	return node != "" && node == id && !isRefused && !isProbation(api.Trouble{What: what, Runbook: SlowCoreRunbook})
 }
 
 // findSlowness returns the cause for a slow core node, unless an earlier cause concerns that node.
 func (s State) findSlowness(earlier []cause) []cause {
 	node, what := s.findSlowCore()
-	if node == "" || slices.ContainsFunc(earlier, func(c cause) bool { return slices.Contains(c.Nodes, node) }) {
+	if !s.isSlowNow(node) || slices.ContainsFunc(earlier, func(c cause) bool { return slices.Contains(c.Nodes, node) }) {
 		return nil
 	}
 	c := s.newCause([]string{node}, SlowCoreRunbook, what)
-	c.isVital = s.isSlowNow(node) // a node on probation does not affect the others
+	c.isVital = true
 	return []cause{c}
 }

@@ -118,6 +118,9 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	if err != nil {
 		return err
 	}
+	if left = x.skipDeparted(state, left); len(left) == 0 {
+		return errors.New("none of these nodes is running")
+	}
 	if err := x.fetchBatchLimits(ctx, state); err != nil {
 		return err
 	}
@@ -138,7 +141,15 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 		return nil
 	}
 	for ; len(left) > 0; left = without(left, x.batch) {
-		if err := x.restartNext(ctx, left); err != nil {
+		x.batch, x.restarted, x.rollingBack = left[:1], false, false
+		now, err := x.fetchSettledReport(ctx)
+		if err != nil {
+			return x.withResumeAdvice(err, left)
+		}
+		if left = x.skipDeparted(now, left); len(left) == 0 { // an autoscaling group can shrink at any time
+			break
+		}
+		if err := x.restartNext(ctx, now, left); err != nil {
 			return x.withResumeAdvice(err, left)
 		}
 	}
@@ -150,6 +161,18 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	}
 	x.printOutcome(ctx)
 	return nil
+}
+
+// skipDeparted returns the given nodes without the client nodes that have been shut down.
+func (x *restart) skipDeparted(state *clusterReport, ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		n := state.node(id)
+		if n == nil || !state.HasDeparted(*n) {
+			return false
+		}
+		fmt.Fprintf(x.w, "%s is skipped, because it is a client node that was shut down\n", id)
+		return true
+	})
 }
 
 // fetchSettledReport returns the state of the cluster, after waiting up to catchUpWait for replicas that are behind.

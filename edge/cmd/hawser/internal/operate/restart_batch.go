@@ -73,7 +73,7 @@ func (l batchLimits) nextBatch(s *clusterReport, left []string) []string {
 	if !l.mayShareBatch(s, left[0]) || s.PendingRoleChange() != "" { // any client node may be promoted next
 		return batch
 	}
-	most := ring.MaxAbsent(len(s.Nodes.Nodes), l.freezePermille)
+	most := ring.MaxAbsent(len(slices.DeleteFunc(slices.Clone(s.Nodes.Nodes), s.HasDeparted)), l.freezePermille)
 	if l.size > 0 {
 		most = min(most, l.size)
 	}

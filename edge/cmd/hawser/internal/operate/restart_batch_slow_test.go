@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/cluster/admin/checkup"
+	"hawser/cluster/health"
 	"hawser/edge/cmd/hawser/internal/command"
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 func TestRestartInBatches(t *testing.T) {
@@ -40,4 +43,22 @@ func TestRestartInBatches(t *testing.T) {
 
 	f.URLs = f.URLs[3:4]
 	wantOutput(t, f, "cluster restart --batch=2 --dry-run", command.ExitOK, "restart order: n2, n3, n4, n5 + n6, n1")
+}
+
+// Neither a client node that was shut down nor a core node on probation is a fault.
+func TestRestartIgnoresAdvice(t *testing.T) {
+	f := hawser.Mesh(t, 5)
+	keepTicking(t, f)
+	wantOutput(t, f, "cluster core 3 --yes", command.ExitOK, "client nodes 2")
+	shutDown := func(id string) {
+		f.Apply(&clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
+			Id: id, Incarnation: f.View().Node(id).GetIncarnation(), State: clusterv1.NodeState_NODE_STATE_LEFT,
+		}}})
+	}
+	shutDown("n5")
+	f.SetTroubles("n1", &clusterv1.Trouble{What: checkup.DescribeSlowCore(health.SlowCore{Node: "n2"}), Runbook: checkup.SlowCoreRunbook})
+	wantOutput(t, f, "cluster restart --upgrade", command.ExitOK, "n5 is skipped", "restart order: n2, n3, n4, n1", "done")
+	wantOutput(t, f, "cluster restart n5", command.ExitFailed, "none of these nodes is running")
+	shutDown("n3")
+	wantOutput(t, f, "cluster restart --upgrade", command.ExitFailed, "n3: the node has stopped")
 }

@@ -14,13 +14,9 @@ import (
 
 // restartNext restarts the first of the given nodes, together with the rest of its batch, and waits
 // until the cluster is healthy again. It sets x.batch.
-func (x *restart) restartNext(ctx context.Context, left []string) (err error) {
-	x.batch, x.restarted, x.rollingBack = left[:1], false, false
+func (x *restart) restartNext(ctx context.Context, state *clusterReport, left []string) (err error) {
+	x.batch = left[:1]
 	if x.inPlace, err = x.canUpgrade(ctx, left[0]); err != nil { // the answer can change once older nodes have been restarted
-		return err
-	}
-	state, err := x.fetchSettledReport(ctx)
-	if err != nil {
 		return err
 	}
 	if state.node(left[0]) == nil {
