@@ -161,4 +161,7 @@ func (f *Fabric) HistoryFaults() []history.Fault {
 
 // ServesHistory reports whether a stream passed a recent check by this node. The key
 // parameter identifies the stream, as in history.Fault.Key. ServesHistory does not block.
-func (f *Fabric) ServesHistory(key string) bool { return f.history.Serves(key, f.role.IsUp) }
+func (f *Fabric) ServesHistory(key string) bool {
+	// If all disks stall, the leader of a quiet stream still passes its own check, and must not attract all clients.
+	return f.history.Serves(key, f.role.IsUp) && !f.cfg.Embedded.Disk.State().IsLate
+}

@@ -23,15 +23,15 @@ var holdCall = nodecall.JSON[bool, struct{}]("/writes/hold")
 // HandOverLeaders is like core.Manager.StepDown, but this node and the others hold their writes to streams
 // meanwhile. They would otherwise fail, and retrying them would change their order. The limit applies to
 // the change of leaders itself.
-func (f *Fabric) HandOverLeaders(ctx context.Context, others []string, limit time.Duration) error {
-	subjects := core.ServerOf(f.role).LedSubjects()
+func (f *Fabric) HandOverLeaders(ctx context.Context, others []string, limit time.Duration, avoided ...string) error {
+	subjects := core.ServerOf(f.role).LedSubjects(avoided...)
 	if len(subjects) > 0 {
 		f.holdEverywhere(others, true)
 		defer f.holdEverywhere(others, false)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if err := f.role.StepDown(ctx); err != nil {
+	if err := f.role.StepDown(ctx, avoided...); err != nil {
 		return err
 	}
 	return ticks.Await(ctx, bus.FlushPoll, func() bool { // a leader subscribes a moment after its election

@@ -58,6 +58,7 @@ type peerWatch struct {
 
 	state  atomic.Pointer[peers.State] // written while mu is held
 	leftAt atomic.Pointer[time.Time]   // when a peer last announced its exit; nil if none has
+	disk   atomic.Int32                // a peers.Disk; see Fabric.SetDisk
 
 	// Owned by heartbeatLoop.
 	news       *rate.Limiter
@@ -129,7 +130,7 @@ func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 	if h.Leaving {
 		w.leftAt.Store(new(time.Now()))
 	}
-	if w.f.role.RecordHeartbeat(node, h.IsClient, hasServer, m.Data) {
+	if w.f.role.RecordHeartbeat(node, h.IsClient, hasServer && h.Disk != peers.DiskSuspended, m.Data) {
 		w.f.checkChannels() // this node stayed connected to NATS, so no reconnect will trigger this check
 	}
 	w.update(func(t *peers.Table) { t.Receive(h, time.Now()) })
@@ -152,6 +153,7 @@ func (w *peerWatch) Observe() {
 		TurnsAway: f.role.TurnsAway(),
 		IsBehind:  f.live.IsBehind(),
 		IsQuiet:   f.live.IsQuiet(),
+		Disk:      peers.Disk(w.disk.Load()),
 	}
 	s.Origin, s.Inherited = f.live.Origin()
 	if f.cfg.Members != nil {
@@ -376,6 +378,9 @@ func (w *peerWatch) Err() error {
 // Failed implements embedded.Failures.
 func (w *peerWatch) Failed() []string { return w.state.Load().Failed }
 
+// IsSuspended implements embedded.Failures.
+func (w *peerWatch) IsSuspended(name string) bool { return w.state.Load().Cores[name].IsSuspended }
+
 // FailedChanged implements embedded.Failures.
 func (w *peerWatch) FailedChanged() <-chan struct{} { return w.failedChanged }
 
@@ -427,12 +432,11 @@ func (f *Fabric) StandsAside() bool {
 	return s.Err != nil && len(s.Broken) > 0
 }
 
-// ShouldTransferLeadership reports whether this node should transfer its JetStream leader roles because of a
-// broken link. See [peers.Table.ShouldTransferLeadership] for the criteria.
-func (f *Fabric) ShouldTransferLeadership() bool {
+// Conditions returns what the heartbeats say about each node that is heard. See [peers.Table.Conditions].
+func (f *Fabric) Conditions() map[string]peers.Condition {
 	f.peers.mu.Lock()
 	defer f.peers.mu.Unlock()
-	return f.peers.table.ShouldTransferLeadership()
+	return f.peers.table.Conditions()
 }
 
 // IsRecovering reports whether this node can be expected to recover if it is not ready. This is the case

@@ -84,6 +84,12 @@ func (j *SlowJudge) Step(now time.Time, cores []string) SlowCore {
 	return SlowCore{}
 }
 
+// IsStalling reports whether a core node's process keeps stalling, and far more than this node's. Unlike a verdict of
+// Step, the result does not require that the other core nodes are healthy.
+func (j *SlowJudge) IsStalling(node, self string) bool {
+	return j.reports[node].Stall >= max(lagFloor, slowContrast*j.reports[self].Stall)
+}
+
 // review returns the verdict about the node that stands aside. It takes all other nodes to begin a case, but
 // only one to prolong it.
 func (j *SlowJudge) review(now time.Time, cores []string) SlowCore {

@@ -226,3 +226,13 @@ func TestSlowCoreNamesItsCause(t *testing.T) {
 		t.Errorf("got %+v, want a stalling process", got)
 	}
 }
+
+func TestIsStalling(t *testing.T) {
+	var j SlowJudge
+	for node, stall := range map[string]time.Duration{"calm": time.Millisecond, "busy": 400 * time.Millisecond, "paused": time.Second} {
+		j.RecordReport(begin, node, LagReport{Stall: stall})
+	}
+	if !j.IsStalling("paused", "calm") || j.IsStalling("paused", "busy") || j.IsStalling("calm", "unknown") {
+		t.Error("a node must count as stalling only if it stalls far more than the observer")
+	}
+}

@@ -176,6 +176,9 @@ func (v raftPlacement) Voters() (ids []string) {
 	return ids
 }
 
+// Voters returns the IDs of the Raft voters. The node must be a Raft member.
+func (m *Member) Voters() []string { return raftPlacement{m.Group}.Voters() }
+
 // StopHeartbeats stops the heartbeats of a node that is leaving the cluster.
 func (m *Member) StopHeartbeats() { m.left.Store(true) }
 

@@ -87,6 +87,12 @@ func (m *Member) ReportLeft(ctx context.Context) bool {
 	return err == nil
 }
 
+// ReportDown asks the cluster to evict this node. The node registers again when its fabric is no longer suspended.
+func (m *Member) ReportDown(ctx context.Context, reason string) error {
+	return m.proposeWithTimeout(ctx, &clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
+		Id: m.Self, Incarnation: m.Incarnation(), State: clusterv1.NodeState_NODE_STATE_DOWN, Reason: reason}}})
+}
+
 // Leave notifies the cluster that this node is shutting down, so that the cluster does not
 // have to wait for the failure detector.
 //

@@ -137,7 +137,7 @@ func mayPauseTogether(state *clusterv1.State, nodes []*clusterv1.Node, voters []
 // ResignLeadership transfers the leadership, if this node has it, to a node that is not excluded.
 // The only voter of a cluster remains its leader, because no node can be evicted without it.
 func (m *Member) ResignLeadership(ctx context.Context, excluded ...string) error {
-	if !m.leader.IsLocal() || len(raftPlacement{m.Group}.Voters()) < 2 {
+	if !m.leader.IsLocal() || len(m.Voters()) < 2 {
 		return nil
 	}
 	_, err := m.Group.HandOverExcept(ctx, false, excluded)

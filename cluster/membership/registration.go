@@ -23,6 +23,8 @@ import (
 // that is already in the ring.
 var errIncarnationTaken = errors.New("node: an earlier run of this node has already used this incarnation number")
 
+var errSuspended = errors.New("node: this node stays out of the cluster until its disk works again")
+
 // Reregister registers this process as a new incarnation, after the cluster has declared
 // the previous incarnation dead.
 func (m *Member) Reregister(ctx context.Context) error { return m.ReregisterAfter(ctx, 0) }
@@ -30,6 +32,9 @@ func (m *Member) Reregister(ctx context.Context) error { return m.ReregisterAfte
 // ReregisterAfter is like Reregister, but ensures that the new incarnation number is
 // greater than the "last" argument. If the registration fails, Enter retries it.
 func (m *Member) ReregisterAfter(ctx context.Context, last uint64) error {
+	if m.fabric.IsSuspended() {
+		return errSuspended
+	}
 	if err := m.beginIncarnation(last); err != nil {
 		return err
 	}

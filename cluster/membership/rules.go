@@ -112,14 +112,14 @@ func Forwarder(v *ring.View) string {
 }
 
 // mayPropose reports whether the given node is allowed to submit c. A node may only submit
-// commands that register it, drain it, mark it as having left, or report its rebalance
-// progress.
+// commands that register it, drain it, mark it as down or as having left, or report its
+// rebalance progress.
 func mayPropose(c *clusterv1.Command, node string) bool {
 	switch body := c.GetBody().(type) {
 	case *clusterv1.Command_RegisterNode:
 		return body.RegisterNode.GetNode().GetId() == node
 	case *clusterv1.Command_SetNodeState:
-		return body.SetNodeState.GetId() == node && body.SetNodeState.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
+		return body.SetNodeState.GetId() == node && HasGone(&clusterv1.Node{State: body.SetNodeState.GetState()})
 	case *clusterv1.Command_StartDrain:
 		return body.StartDrain.GetId() == node
 	case *clusterv1.Command_ReportRebalance:

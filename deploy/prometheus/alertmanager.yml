@@ -3,15 +3,15 @@
 # them into your own alertmanager.yml. The label "job" keeps one cluster's alerts from
 # suppressing those of another.
 inhibit_rules:
-  # A failed node, a full disk, a broken link or a loss of NATS also triggers these alerts on the same node.
-  - source_matchers: [alertname =~ "HawserDown|HawserNatsLink|HawserDiskFull|HawserNodeLinkBroken"]
+  # A failed node, a full or broken disk, a broken link or a loss of NATS also triggers these alerts on the same node.
+  - source_matchers: [alertname =~ "HawserDown|HawserNatsLink|HawserDiskFull|HawserDiskBroken|HawserNodeLinkBroken"]
     target_matchers: [alertname =~ "HawserNotReady|HawserDegraded|HawserHistoryDown|HawserNatsSlow|HawserUnhealthy|HawserRingBehind"]
     equal: [job, instance]
   - source_matchers: [alertname = "HawserCoreNodeDown"]
     target_matchers: [alertname = "HawserDown"]
     equal: [job, instance]
   # The fault of any node can trigger these alerts anywhere.
-  - source_matchers: [alertname =~ "HawserDown|HawserCoreNodeDown|HawserDiskFull|HawserNodeLinkBroken"]
+  - source_matchers: [alertname =~ "HawserDown|HawserCoreNodeDown|HawserDiskFull|HawserDiskBroken|HawserNodeLinkBroken"]
     target_matchers: [alertname =~ "HawserEvicted|HawserVoterMissing|HawserNoSpare|HawserZoneAtRisk|HawserUnhealthy|HawserClientsLost|HawserAnomaly"]
     equal: [job]
   # All nodes depend on the core nodes.

@@ -330,6 +330,14 @@ groups:
         annotations:
           summary: "The disk for {{ $labels.setting }} on {{ $labels.instance }} has only {{ $value | humanize1024 }}B free; history will become unavailable if the disk fills up"
           runbook: RUNBOOK.md#disk-full
+      - alert: HawserDiskBroken
+        expr: >-
+          hawser_node_disk_broken == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "The disk for node.data_dir on {{ $labels.instance }} fails its writes or has stalled"
+          runbook: RUNBOOK.md#a-disk-does-not-work
       - alert: HawserDrainStuck
         expr: >-
           hawser_cluster_moves_pending_sessions > 0 and rate(hawser_cluster_moves_total[10m]) == 0

@@ -6,6 +6,7 @@ import (
 	"hawser/actors"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/diskprobe"
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
 	"hawser/edge/auth"
@@ -94,6 +95,7 @@ func (w *wiring) openLocal(ctx context.Context) (*localStage, error) {
 type clusterStage struct {
 	*localStage
 	regions    *federation.Regions
+	disk       *diskprobe.Probe
 	standing   clustering.Standing
 	broker     *messaging.Broker
 	nats       *fabric.Fabric
@@ -114,7 +116,9 @@ func (s *localStage) openCluster(ctx context.Context) (*clusterStage, error) {
 	if s.inherited == nil && standing.HasSettings() {
 		s.settings.RequireCatchUp()
 	}
+	disk := s.host.NewDiskProbe(s.env.Config().Node.DataDir)
 	broker, err := messaging.Open(ctx, s.env, messaging.Deps{
+		Disk:          disk,
 		Host:          s.host,
 		Web:           s.web,
 		Standing:      standing,
@@ -171,6 +175,7 @@ func (s *localStage) openCluster(ctx context.Context) (*clusterStage, error) {
 	return &clusterStage{
 		localStage: s,
 		regions:    regions,
+		disk:       disk,
 		standing:   standing,
 		broker:     broker,
 		nats:       nats,
@@ -424,6 +429,7 @@ func (s *sessionStage) openTracking() (*trackingStage, error) {
 // portStage is the result of openPorts.
 type portStage struct {
 	*trackingStage
+	disks     *monitors.Disks
 	ready     *readiness.Checker
 	app       *appserver.Server
 	outbox    *backends.Outbox
@@ -435,7 +441,7 @@ type portStage struct {
 // openPorts opens the components that serve clients, backends and load balancers. They do not serve
 // until the steps of listStarts have run.
 func (s *trackingStage) openPorts() (*portStage, error) {
-	disks := monitors.NewDisks(s.env, s.nats)
+	disks := monitors.NewDisks(s.env, s.disk, s.nats, s.member)
 	s.components.Add("disks", disks)
 	ready := readiness.New(s.env, readiness.Deps{
 		Web:            s.web,
@@ -523,6 +529,7 @@ func (s *trackingStage) openPorts() (*portStage, error) {
 
 	return &portStage{
 		trackingStage: s,
+		disks:         disks,
 		ready:         ready,
 		app:           app,
 		outbox:        outbox,
@@ -584,10 +591,15 @@ func (s *portStage) openMonitors() (*monitorStage, error) {
 	})
 	s.components.Add("replicas", replicas)
 	s.later.replicas.Store(replicas)
-	s.components.Add("slow cores", messaging.NewSlowCores(s.env, messaging.SlowCoresDeps{
-		Fabric: s.nats,
-		Member: s.member,
-		Leader: &s.leader,
+	slowCores := messaging.NewSlowCores(s.env, messaging.SlowCoresDeps{Fabric: s.nats, Member: s.member})
+	s.components.Add("slow cores", slowCores)
+	s.components.Add("roles", messaging.NewRoles(s.env, messaging.RolesDeps{
+		Fabric:     s.nats,
+		Member:     s.member,
+		Leader:     &s.leader,
+		SlowCores:  slowCores,
+		Disk:       s.disk,
+		IsDiskFull: s.disks.IsFull,
 	}))
 
 	return &monitorStage{

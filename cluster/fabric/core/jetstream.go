@@ -87,12 +87,14 @@ func (m *Manager) ReplicasCurrent() error { return ServerOf(m).ReplicasCurrent()
 // CheckPause returns an error if replacing the node's process would lose a stream.
 func (m *Manager) CheckPause() error { return ServerOf(m).CheckPause() }
 
-// StepDown hands the leader roles of the embedded server to other servers, and waits until
+// StepDown hands the leader roles of the embedded server to other servers than the avoided ones, and waits until
 // they have taken over. It does nothing if NATS is external or standalone.
-func (m *Manager) StepDown(ctx context.Context) error { return ServerOf(m).StepDown(ctx) }
+func (m *Manager) StepDown(ctx context.Context, avoided ...string) error {
+	return ServerOf(m).StepDown(ctx, avoided...)
+}
 
 // IsLeading reports whether the embedded server has a leader role that StepDown would hand over.
-func (m *Manager) IsLeading() bool { return ServerOf(m).IsLeading() }
+func (m *Manager) IsLeading(avoided ...string) bool { return ServerOf(m).IsLeading(avoided...) }
 
 // StoredThrough returns the last sequence number that a node's server has stored for each stream.
 func (m *Manager) StoredThrough(ctx context.Context, node string) (map[string]uint64, error) {

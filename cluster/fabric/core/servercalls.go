@@ -126,7 +126,7 @@ func (c serverCall[Q, A]) call(ctx context.Context, m *Manager, request Q, avoid
 		return value, errors.New("fabric: no core node is reachable")
 	}
 	isPreferred := func(node string) bool {
-		return node != avoided && !linked[node].TurnsAway
+		return node != avoided && linked[node].Accepting && !linked[node].TurnsAway
 	}
 	core := candidates[max(0, slices.IndexFunc(candidates, isPreferred))]
 	r, err := c.method().Call(ctx, (*cluster).CallPeer, core, request)
@@ -144,12 +144,12 @@ func (c serverCall[Q, A]) call(ctx context.Context, m *Manager, request Q, avoid
 }
 
 // asksCore reports whether this node has no server that is a settled member of the cluster. A server
-// with a full disk has stopped JetStream.
+// whose disk does not work has stopped JetStream.
 func (m *Manager) asksCore() bool {
 	if m.IsClient() || m.CoreInUse() != "" {
 		return true
 	}
-	return ServerOf(m).IsHalted() && len(m.otherCores()) > 0
+	return ServerOf(m).Halted() != nil && len(m.otherCores()) > 0
 }
 
 // A remoteError is an error of a core node that wraps a known error.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"hawser/cluster/fabric/diskprobe"
 	"hawser/cluster/fabric/gate"
 )
 
@@ -39,6 +40,9 @@ type Config struct {
 	// The default is 1 second. If it is 0, every write is synced before it is
 	// acknowledged.
 	SyncInterval time.Duration
+	// Disk tells the server when the disk under StoreDir fails and works again. If it is nil, JetStream is restarted
+	// a second after a failed write.
+	Disk *diskprobe.Probe
 	// Held delays the start of a clustered server until Admit is called. It is used for a
 	// node that may not be a member of the hawser cluster yet. The default is false.
 	Held bool

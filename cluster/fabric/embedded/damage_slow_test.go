@@ -201,7 +201,6 @@ func TestMemoryStreamKeepsEpochOnlyWithItsMessages(t *testing.T) {
 	}
 }
 
-// The first server elects a leader with the second one, which is behind. The third has the confirmed messages.
 func TestOvercommittedMemoryStreamsOutlastARestart(t *testing.T) {
 	t.Parallel()
 	const size = 1 << 20
@@ -232,6 +231,7 @@ func TestOvercommittedMemoryStreamsOutlastARestart(t *testing.T) {
 	}
 }
 
+// The first server elects a leader with the second one, which is behind. The third has the confirmed messages.
 func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
 	all := startReplicated(t)
 	awaitSameMessages(t, all, all[0].publish("synced", 3))
@@ -254,7 +254,6 @@ func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
 	awaitSameMessages(t, all, all[1].publish("new", 8))
 }
 
-// A follower that is behind the leader's Raft snapshot copies the stream, and passes over the displaced messages.
 func TestReplicaWithLostElectionsIsReplaced(t *testing.T) {
 	t.Parallel()
 	all := startReplicated(t)
@@ -284,6 +283,7 @@ func TestReplicaWithLostElectionsIsReplaced(t *testing.T) {
 	awaitSameMessages(t, all, all[1].publish("new", 1))
 }
 
+// A follower that is behind the leader's Raft snapshot copies the stream, and passes over the displaced messages.
 func TestCopiedReplicaHasNoEvidenceOfItsOwn(t *testing.T) {
 	all := startReplicatedWith(t, jetstream.StreamConfig{Name: poweredStream, Replicas: 3, MaxMsgsPerSubject: 64})
 	all[0].publish("old", 3)
@@ -340,7 +340,8 @@ func TestRestartedJetStreamAnswersOnlyAsAMember(t *testing.T) {
 			}
 		}
 	}
-	own := takeOwnSubscriptions(*fieldOf[*server.Sublist](follower.server.SystemAccount(), "sl"))
+	list := sublistOf(follower.server.SystemAccount())
+	own := takeOwnSubscriptions(list, list.Match(apiExample))
 	if len(own) != 1 {
 		t.Errorf("got %d subscriptions to the API, want 1", len(own))
 	}

@@ -2,12 +2,15 @@ package embedded
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/diskprobe"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/backoff"
@@ -19,9 +22,9 @@ import (
 // nats-server 2.15.2 handles a failed disk write in one of two ways. It may disable
 // JetStream until the next reload, or it may leave a stream unwritable until the next
 // restart. To avoid both outcomes, hawser stops JetStream while some disk space remains and
-// restarts it when more space is available. To the other servers in the cluster, this looks
-// like a temporary outage. If the streams can free enough space themselves, hawser also restarts
-// JetStream briefly on the full disk.
+// restarts it when more space is available. It does the same while the disk fails its writes. To
+// the other servers in the cluster, this looks like a temporary outage. If the streams can free
+// enough space themselves, hawser also restarts JetStream briefly on the full disk.
 
 // Space describes the capacity of a file system, in bytes.
 type Space struct {
@@ -77,14 +80,19 @@ var reopenBackoff = backoff.Policy{First: 2 * reopenAfter, Max: time.Minute}
 
 // disk holds the state of the disk that stores the streams.
 type disk struct {
-	full      atomic.Bool // true while JetStream is stopped, or is freeing space, because the disk is full
-	halted    atomic.Bool // true while the disk is full, and afterward until all streams have been rechecked
-	sawENOSPC atomic.Bool // true if the server has logged a failed write
-	suspect   atomic.Bool // true from a failed write until discardSuspectIndexes has run
-	removed   atomic.Bool // true if JetStream is stopped because the server was removed from the cluster
-	starting  atomic.Bool // true while restartJetStream runs
-	requested atomic.Bool // true from a call of Reclaim until JetStream runs
+	probe *diskprobe.Probe // immutable; may be nil
 
+	full        atomic.Bool // true while the disk is too full for JetStream, which may run briefly to free space
+	halted      atomic.Bool // true while the disk does not work, and afterward until all streams have been rechecked
+	mustRestart atomic.Bool // true from a failed write or the end of a suspension until JetStream starts again
+	suspect     atomic.Bool // true from a failed write until discardSuspectIndexes has run
+	removed     atomic.Bool // true if JetStream is stopped because the server was removed from the cluster
+	starting    atomic.Bool // true while restartJetStream runs
+	requested   atomic.Bool // true from a call of Reclaim until JetStream runs
+	// outage explains why JetStream has last stopped because of the disk. It is set before halted.
+	outage atomic.Pointer[status.Error]
+
+	suspension   suspension
 	repairs      repairs
 	api          apiHold
 	hasRestarted atomic.Bool  // true once restartJetStream has been called
@@ -116,8 +124,8 @@ type StreamReader interface {
 	Wake()
 }
 
-// diskLoop stops JetStream while the disk is full, and restarts JetStream when space is
-// available again. It also restarts JetStream for the repair of a replica. It runs until ctx is canceled.
+// diskLoop stops JetStream while the disk is full or has failed, and restarts JetStream when the disk works
+// again. It also restarts JetStream after a suspension, and for the repair of a replica. It runs until ctx is canceled.
 func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
 	e.disk.stuck = e.log.New(conditions.Kind{
 		Began: "embedded NATS server cannot restart JetStream",
@@ -129,58 +137,53 @@ func (e *Server) diskLoop(ctx context.Context, reader StreamReader) {
 }
 
 func (e *Server) checkDisk(now time.Time, reader StreamReader) {
-	if !e.running.Load() {
+	d := &e.disk
+	if !e.running.Load() || d.suspension.isActive.Load() {
 		return
 	}
 	space, err := SpaceOf(e.store.dir)
 	if err != nil {
-		return // ignore the error; NATS still detects a full disk when a write fails
+		space = Space{} // which is never full; NATS still detects a full disk when a write fails
 	}
 	if e.guardDisk(now, space) {
 		reader.Invalidate()
 	}
-	if e.disk.full.Load() && now.Sub(e.disk.checkedAt) >= streams.BrokenCheck {
-		e.disk.checkedAt = now
+	isOut := d.full.Load() || d.mustRestart.Load() || !e.server.JetStreamEnabled()
+	if d.halted.Load() && isOut && now.Sub(d.checkedAt) >= streams.BrokenCheck {
+		d.checkedAt = now
 		reader.Wake() // other servers may have stopped JetStream too
 	}
-	if !e.disk.full.Load() && reader.Verified() {
-		e.disk.halted.Store(false)
+	if !isOut && reader.Verified() {
+		d.halted.Store(false)
 	}
 }
 
-// guardDisk stops or restarts JetStream, depending on the free disk space. It reports
+// guardDisk stops or restarts JetStream, depending on the state of the disk. It reports
 // whether it did either.
 func (e *Server) guardDisk(now time.Time, space Space) bool {
 	d := &e.disk
-	full := space.Full(d.full.Load())
+	full, failure := space.Full(d.full.Load()), d.probe.State().Err
+	d.full.Store(full)
+	if full {
+		d.halt(ErrDiskFull)
+	} else if failure != nil {
+		d.halt(explainFailure(failure))
+	}
 	if e.server.JetStreamEnabled() {
-		mayKeepRunning := !full || d.isReclaiming(now, space)
-		isHealthy := !d.sawENOSPC.Load() && mayKeepRunning
-		if isHealthy && !d.repairs.begin(now) {
+		hasRoom := !full || d.isReclaiming(now, space)
+		if hasRoom && failure == nil && !d.mustRestart.Load() && !d.repairs.begin(now) {
 			wasRequested := d.requested.Swap(false)
 			if wasRequested && full {
 				d.reclaimedAt = now // more data is being deleted
 			}
 			d.stoppedAt = time.Time{}
-			d.full.Store(full)
 			return false
 		}
-		if !isHealthy {
-			d.full.Store(true)
-			d.halted.Store(true)
-		}
+		d.suspension.await()
 		_ = e.server.ShutdownJetStream() // never fails
 	}
-	mustHalt := full
-	if !full {
-		mustHalt = d.sawENOSPC.Swap(false)
-	}
-	if mustHalt {
-		d.full.Store(true)
-		d.halted.Store(true)
-	}
 	isStopping := e.server.JetStreamConfig() != nil
-	if !isStopping {
+	if !isStopping && failure == nil {
 		e.discardSuspectIndexes()
 		e.removeForRepairs()
 	}
@@ -192,7 +195,7 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	if d.removed.Load() {
 		pause = removedPause
 	}
-	if d.config == nil || now.Sub(d.stoppedAt) < pause {
+	if d.config == nil || failure != nil || now.Sub(d.stoppedAt) < pause {
 		return false
 	}
 	if full && !d.canReclaim(now, space) {
@@ -201,11 +204,16 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	if !e.restartJetStream() {
 		return false
 	}
-	d.full.Store(full)
 	if full {
 		d.reclaimedAt, d.reclaimFree = time.Now(), space.Free
 	}
 	return true
+}
+
+// halt records why channels with history may be unavailable.
+func (d *disk) halt(why *status.Error) {
+	d.outage.Store(why)
+	d.halted.Store(true)
 }
 
 // Reclaim announces that data is to be deleted. If the disk is full, JetStream is started briefly
@@ -244,6 +252,7 @@ func (e *Server) restartJetStream() bool {
 	d.starting.Store(true)
 	defer d.starting.Store(false)
 	d.removed.Store(false)
+	d.mustRestart.Store(false)
 	d.hasRestarted.Store(true)
 	config := *d.config
 	config.StoreDir = e.store.dir
@@ -263,15 +272,31 @@ func (e *Server) restartJetStream() bool {
 	return true
 }
 
-// ErrDiskFull is returned for channels with history while the disk is full.
-var ErrDiskFull = status.Unavailable("the disk is full; channels with history are unavailable until space is freed")
+// These errors are returned for channels with history while the disk does not work.
+var (
+	ErrDiskFull   = status.Unavailable("the disk is full; channels with history are unavailable until space is freed")
+	ErrDiskFailed = status.Unavailable("the disk has failed; channels with history are unavailable until it works again")
+)
 
-// IsHalted reports whether JetStream is stopped because the disk is full. It continues to
-// return true after a restart until the streams have recovered.
-func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
+// explainFailure returns the error for clients that corresponds to the error of a write.
+func explainFailure(err error) *status.Error {
+	if errors.Is(err, syscall.ENOSPC) {
+		return ErrDiskFull
+	}
+	return ErrDiskFailed
+}
+
+// Halted returns nil unless JetStream is out of service because the disk does not work. It continues to
+// return the error after a restart until the streams have recovered.
+func (e *Server) Halted() *status.Error {
+	if e == nil || !e.disk.halted.Load() {
+		return nil
+	}
+	return e.disk.outage.Load()
+}
 
 // diskLog wraps a serverLog to detect why the server disables JetStream. The cause is
-// either a full disk or the server's removal from the cluster. It also reports the replicas that have been copied or are damaged,
+// either a failed write or the server's removal from the cluster. It also reports the replicas that have been copied or are damaged,
 // and holds back the API during a restart.
 type diskLog struct {
 	*serverLog
@@ -290,7 +315,7 @@ func (l diskLog) Noticef(format string, v ...any) {
 
 // Errorf implements server.Logger.
 func (l diskLog) Errorf(format string, v ...any) {
-	l.detectFullDisk(format, v)
+	l.detectFailedWrite(format, v)
 	l.detectDamage(format, v)
 	if format == removedLine {
 		l.disk.removed.Store(true)
@@ -300,7 +325,7 @@ func (l diskLog) Errorf(format string, v ...any) {
 
 // Warnf implements server.Logger.
 func (l diskLog) Warnf(format string, v ...any) {
-	l.detectFullDisk(format, v)
+	l.detectFailedWrite(format, v)
 	l.detectDamage(format, v)
 	l.serverLog.Warnf(format, v...)
 }
@@ -314,12 +339,11 @@ func (l diskLog) detectDamage(format string, values []any) {
 	}
 }
 
-// detectFullDisk records whether a log line reports a failed write.
-func (l diskLog) detectFullDisk(format string, values []any) {
+// detectFailedWrite records whether a log line reports a failed write.
+func (l diskLog) detectFailedWrite(format string, values []any) {
 	for _, value := range values {
 		if err, ok := value.(error); ok && isFailedWrite(format, err) {
-			l.disk.suspect.Store(true)
-			l.disk.sawENOSPC.Store(true)
+			l.disk.recordFailure(err)
 		}
 	}
 }

@@ -34,7 +34,8 @@
 //
 // Watch starts these goroutines and adds them to the caller's WaitGroup:
 //
-//   - diskLoop stops JetStream while the disk is full, and restarts it to repair a replica.
+//   - diskLoop stops JetStream while the disk is full or has failed, and restarts it after a suspension or
+//     to repair a replica.
 //   - syncLoop writes the changed files of the store to the disk.
 //   - cacheLoop limits the memory of the blocks that the server has loaded.
 //   - witnessLoop runs a replicaLoop for each replica, which reviews the replica and serves its reads.
@@ -45,6 +46,7 @@
 // The caller runs StorageLoop, which measures and compacts the streams' files, and ElectionLoop, which
 // replaces the leaders on a failed server.
 //
+// Suspend starts a goroutine for each stream and Raft group, which diskLoop or Close waits for.
 // nats-server also runs goroutines, which Close stops.
 //
 // # Handover

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/diskprobe"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -79,7 +81,7 @@ func (e *Server) syncLoop(ctx context.Context) {
 	var changes changeWatch
 	var fullAt time.Time
 	for now := range ticks.Each(ctx, interval) {
-		failing.Report(e.durability.sync(func(s *syncer) (err error) {
+		err := e.durability.sync(func(s *syncer) (err error) {
 			switch {
 			case fullAt.IsZero() || !isAlways && now.Sub(fullAt) >= fullSyncInterval:
 				fullAt, err = now, s.syncAll()
@@ -90,7 +92,11 @@ func (e *Server) syncLoop(ctx context.Context) {
 				fullAt = time.Time{}
 			}
 			return err
-		}, isAlways))
+		}, isAlways)
+		failing.Report(err)
+		if diskprobe.IsFault(err) && !errors.Is(err, syscall.ENOSPC) { // diskLoop knows whether the disk is full
+			e.disk.recordFailure(err)
+		}
 	}
 }
 

@@ -29,8 +29,10 @@ type election struct {
 
 // Failures tells a Server which of the other servers have failed. Its methods must not block.
 type Failures interface {
-	// Failed returns the names of the servers with which a majority has lost contact.
+	// Failed returns the names of the servers with which a majority has lost contact, and of the suspended ones.
 	Failed() []string
+	// IsSuspended reports whether a server has announced a call of Server.Suspend.
+	IsSuspended(name string) bool
 	// FailedChanged returns a channel that receives a value after the result of Failed has changed.
 	FailedChanged() <-chan struct{}
 	// RoutesChanged is called when the server may have gained or lost a route.
@@ -115,9 +117,9 @@ func (l *elector) replaceLeaders(now time.Time) (isUrgent bool) {
 // requestElections requests an election in the groups that the named server leads. A message from the leader cancels the
 // request. It is repeated while the group has no leader, because NATS would wait for 4s to 9s again after a split vote.
 func (l *elector) requestElections(name string, now time.Time) {
-	failed, hasRoute := PeerID(name), l.server.Routes()[name] != 0
+	failed, mayRespond := PeerID(name), l.server.Routes()[name] != 0 && !l.failures.IsSuspended(name)
 	isHeard := func(p *server.Peer) bool { return p.ID == failed && p.Current } // within 3s; see streams.MayBeReplaced
-	isReachable := func(g server.RaftNode) bool { return hasRoute && slices.ContainsFunc(g.Peers(), isHeard) }
+	isReachable := func(g server.RaftNode) bool { return mayRespond && slices.ContainsFunc(g.Peers(), isHeard) }
 	for _, g := range raftGroups(l.server.server) {
 		last, isRequested := l.elections[g]
 		leader := g.GroupLeader()

@@ -11,6 +11,14 @@ import (
 // filestore.go). It saves these counts in the stream's index when it stops, and trusts them when it
 // starts. Rollups and limits then remove the wrong messages from that replica.
 
+// recordFailure makes diskLoop restart JetStream without its indexes, as soon as the disk works again.
+func (d *disk) recordFailure(err error) {
+	d.suspect.Store(true)
+	d.mustRestart.Store(true)
+	d.probe.ReportFailure(err)
+	d.halt(explainFailure(err))
+}
+
 // discardSuspectIndexes removes the indexes of all streams if a write has failed. The server then
 // rebuilds them from the messages, as it does after a crash. JetStream must not be running.
 func (e *Server) discardSuspectIndexes() {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
 )
 
 // Group lists the embedded servers that count toward the JetStream quorum, whether or not
@@ -52,38 +54,60 @@ func (g *Group) findServer(peer string) *GroupServer {
 // The caller must pass the IDs of all nodes that may be members, because NATS identifies an
 // offline server only by a hash of its name.
 func (e *Server) Group(nodes []string) *Group {
-	if e == nil || !e.clustered || !e.running.Load() {
-		return nil
-	}
-	js, err := e.server.Jsz(nil)
-	if err != nil || js.Meta == nil {
+	meta := e.describeMeta()
+	if meta == nil {
 		return nil
 	}
 	names := map[string]string{PeerID(e.cfg.NodeID): e.cfg.NodeID}
 	for _, node := range nodes {
 		names[PeerID(node)] = node
 	}
-	g := &Group{Leader: js.Meta.Leader, Quorum: js.Meta.Size/2 + 1}
+	g := &Group{Leader: meta.Peers[meta.Leader].Name, Quorum: meta.Size/2 + 1}
+	if meta.Leader == meta.ID {
+		g.Leader = e.cfg.name()
+	}
 	now := time.Now()
-	for _, r := range js.Meta.Replicas {
-		node := names[r.Peer]
-		if node == "" && PeerID(r.Name) == r.Peer {
+	for peer, r := range meta.Peers {
+		node := names[peer]
+		if node == "" && PeerID(r.Name) == peer {
 			node = r.Name
 		}
 		// Heartbeats and routes reveal a failure in seconds, whereas NATS takes minutes.
 		up, known := e.servers.isUp(node, now)
 		if !known {
-			up = !r.Offline && e.canReach(r.Peer)
+			up = e.canReach(peer)
 		}
-		g.Servers = append(g.Servers, GroupServer{Node: node, Peer: r.Peer, Up: up, Ours: e.servers.isOurs(node)})
+		g.Servers = append(g.Servers, GroupServer{Node: node, Peer: peer, Up: up, Ours: e.servers.isOurs(node)})
 	}
-	if own := PeerID(e.cfg.NodeID); g.findServer(own) == nil && len(g.Servers) < js.Meta.Size { // the leader does not list itself
+	if own := PeerID(e.cfg.NodeID); g.findServer(own) == nil && len(g.Servers) < meta.Size { // a server does not list itself
 		g.Servers = append(g.Servers, GroupServer{Node: e.cfg.NodeID, Peer: own, Up: true, Ours: true})
 	}
 	slices.SortFunc(g.Servers, func(a, b GroupServer) int {
 		return cmp.Or(strings.Compare(a.Node, b.Node), strings.Compare(a.Peer, b.Peer))
 	})
 	return g
+}
+
+// describeMeta returns the state of the group that decides which streams exist, or nil. The result must not be modified.
+// A stalled disk can hold the group's lock, so the last state is returned while a probe is late. Server.Jsz would
+// also take the lock of every stream.
+func (e *Server) describeMeta() *server.RaftzGroup {
+	if e == nil || !e.clustered || !e.running.Load() || !e.server.JetStreamEnabled() {
+		return nil
+	}
+	if last := e.lastMeta.Load(); last != nil && (e.disk.probe.State().IsLate || e.disk.suspension.isActive.Load()) {
+		return last
+	}
+	groups := e.server.Raftz(&server.RaftzOptions{GroupFilter: metaGroup})
+	if groups == nil {
+		return nil
+	}
+	meta, exists := (*groups)[server.DEFAULT_SYSTEM_ACCOUNT][metaGroup]
+	if !exists {
+		return nil
+	}
+	e.lastMeta.Store(&meta)
+	return &meta
 }
 
 // canReach reports whether the given peer ID is that of this server, or of a server that it has a route to.

@@ -14,6 +14,9 @@ import (
 // apiExample is a subject that only the subscriptions to the whole API match.
 const apiExample = "$JS.API.STREAM.INFO.example"
 
+// raftSubjects matches the subjects of all Raft groups (see raftAllSubj in raft.go).
+const raftSubjects = "$NRG.>"
+
 // An apiHold keeps the requests to the JetStream API from a server while it restarts JetStream.
 type apiHold struct {
 	mu   sync.Mutex
@@ -23,14 +26,11 @@ type apiHold struct {
 
 // begin removes the subscriptions of the stopped JetStream for good.
 func (h *apiHold) begin(s *server.Server) {
-	system := s.SystemAccount()
-	if system == nil || errSublistFields != nil { // the server has stopped, or is a standalone one of an unknown version
+	list := sublistOf(s.SystemAccount())
+	if list == nil {
 		return
 	}
-	unlock := readLock(system, "mu")
-	list := *fieldOf[*server.Sublist](system, "sl")
-	unlock()
-	takeOwnSubscriptions(list)
+	takeOwnSubscriptions(list, list.Match(apiExample))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.list = list
@@ -41,7 +41,7 @@ func (h *apiHold) hold() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.list != nil {
-		h.held = append(h.held, takeOwnSubscriptions(h.list)...)
+		h.held = append(h.held, takeOwnSubscriptions(h.list, h.list.Match(apiExample))...)
 	}
 }
 
@@ -57,9 +57,29 @@ func (h *apiHold) end(hasStarted bool) {
 	h.list, h.held = nil, nil
 }
 
-// takeOwnSubscriptions removes the server's own subscriptions to the API from a list. Those of routes have no callback.
-func takeOwnSubscriptions(list *server.Sublist) (taken []reflect.Value) {
-	for _, subscription := range fieldValue(list.Match(apiExample), "psubs").Seq2() {
+// deafenCluster removes the subscriptions through which JetStream receives the requests to its API and the messages of its
+// Raft groups, until it is restarted. It takes no lock of JetStream.
+func deafenCluster(s *server.Server) {
+	if list := sublistOf(s.SystemAccount()); list != nil {
+		takeOwnSubscriptions(list, list.Match(apiExample))
+		takeOwnSubscriptions(list, list.ReverseMatch(raftSubjects))
+	}
+}
+
+// deafenStream removes the subscriptions through which a leader receives the writes to its stream. They would otherwise
+// fill the stream's queue, and the server would then refuse each write before the next leader could confirm it.
+func deafenStream(r Replica) {
+	if list := sublistOf(r.account); list != nil {
+		for _, subject := range exampleSubjects(r.config().Subjects) {
+			takeOwnSubscriptions(list, list.Match(subject))
+		}
+	}
+}
+
+// takeOwnSubscriptions removes the server's own subscriptions among the matches from a list. Those of routes and
+// clients have no callback.
+func takeOwnSubscriptions(list *server.Sublist, matches *server.SublistResult) (taken []reflect.Value) {
+	for _, subscription := range fieldValue(matches, "psubs").Seq2() {
 		if !subscription.Elem().FieldByIndex(sublistFields.callback).IsNil() {
 			reflect.ValueOf(list.Remove).Call([]reflect.Value{subscription}) // fails only if it has been removed
 			taken = append(taken, subscription)

@@ -2,11 +2,13 @@ package embedded
 
 import (
 	"errors"
+	"io/fs"
 	"net"
 	"strings"
-	"syscall"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/cluster/fabric/diskprobe"
 )
 
 // This file recognizes the events that nats-server reports only in its log or in the text of an error. See INTERNALS.md.
@@ -15,12 +17,16 @@ import (
 // cluster and is about to disable JetStream (see processRemovePeer).
 const removedLine = "JetStream being DISABLED, our server was removed from the cluster"
 
-// isFailedWrite reports whether an error in a log line means that the disk had no room for a write.
-// The failure of a background write is not logged. Instead, the next message does not follow the
-// last one in the store, and the server stops the replica until JetStream is restarted.
+// isFailedWrite reports whether an error in a log line means that the disk has refused a write. The server then stops
+// the replica until JetStream is restarted. The failure of a background write is not logged. Instead, the next message
+// does not follow the last one in the store.
 func isFailedWrite(format string, err error) bool {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Op == "read" {
+		return false // only one file may be damaged, which its replica's verdict covers
+	}
 	followsFailedWrite := errors.Is(err, server.ErrSequenceMismatch) && strings.Contains(format, "critical write error")
-	return errors.Is(err, syscall.ENOSPC) || followsFailedWrite
+	_, isNetwork := errors.AsType[*net.OpError](err)
+	return diskprobe.IsFault(err) && !isNetwork || followsFailedWrite
 }
 
 // isClosedListener reports whether the values of a log line describe a call of Accept on a closed

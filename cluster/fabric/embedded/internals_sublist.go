@@ -10,7 +10,7 @@ import (
 // The public API of nats-server can count the subscriptions that match a subject, but it can name their
 // queue groups only by scanning all subscriptions. This file therefore reads unexported fields.
 
-// A sublistLayout locates the fields that HasSubscribers and apiHold read.
+// A sublistLayout locates the fields that HasSubscribers and takeOwnSubscriptions read.
 type sublistLayout struct {
 	list            []int // in server.Account
 	plain, queue    []int // in server.SublistResult
@@ -42,14 +42,25 @@ func findSublistLayout() (sublistLayout, error) {
 	}, nil
 }
 
+// sublistOf returns nil if the server has stopped, or is a standalone one of an unknown version. It takes no lock,
+// because the list of an account never changes.
+func sublistOf(a *server.Account) *server.Sublist {
+	if a == nil || errSublistFields != nil {
+		return nil
+	}
+	return (*server.Sublist)(reflect.ValueOf(a).Elem().FieldByIndex(sublistFields.list).UnsafePointer())
+}
+
 // HasSubscribers reports whether a message on the subject would reach a client or a stream on any server
 // of the cluster, apart from the members of one queue group.
 func (e *Server) HasSubscribers(subject, exceptGroup string) bool {
 	if e == nil || !e.running.Load() {
 		return false
 	}
-	listField := reflect.ValueOf(e.server.GlobalAccount()).Elem().FieldByIndex(sublistFields.list)
-	list := (*server.Sublist)(listField.UnsafePointer())
+	list := sublistOf(e.server.GlobalAccount())
+	if list == nil {
+		return false
+	}
 	result := reflect.ValueOf(list.Match(subject)).Elem() // nats-server never modifies a result
 	if result.FieldByIndex(sublistFields.plain).Len() > 0 {
 		return true

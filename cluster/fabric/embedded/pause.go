@@ -2,11 +2,9 @@ package embedded
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -51,78 +49,6 @@ func (e *Server) CheckPause() error {
 		}
 	}
 	return err
-}
-
-// StepDown hands the leadership of JetStream and of every replicated stream to other servers.
-// It waits until they have taken over or ctx is done.
-func (e *Server) StepDown(ctx context.Context) error {
-	if !e.canStepDown() {
-		return nil
-	}
-	local, err := e.localStreams()
-	var resigned []string
-	for _, s := range local {
-		if e.leadsReplicas(s) {
-			resigned = append(resigned, s.Name)
-			err = errors.Join(err, e.server.JetStreamStepdownStream(server.DEFAULT_GLOBAL_ACCOUNT, s.Name))
-		}
-	}
-	if e.server.JetStreamIsLeader() {
-		err = errors.Join(err, e.resignMeta(ctx))
-	}
-	if err != nil {
-		return err
-	}
-	isElsewhere := func(leader string) bool { return leader != "" && leader != e.server.Name() }
-	return ticks.Await(ctx, pausePoll, func() bool {
-		local, _ := e.localStreams() // an error would have occurred above
-		group := e.Group(nil)
-		return group != nil && isElsewhere(group.Leader) && !slices.ContainsFunc(local, func(s server.StreamDetail) bool {
-			return slices.Contains(resigned, s.Name) && (s.Cluster == nil || !isElsewhere(s.Cluster.Leader))
-		})
-	})
-}
-
-func (e *Server) canStepDown() bool { return e != nil && e.clustered && e.store != nil && !e.IsSole() }
-
-func (e *Server) leadsReplicas(s server.StreamDetail) bool {
-	return s.Config.Replicas > 1 && e.server.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, s.Name)
-}
-
-// IsLeading reports whether this server has a leader role that StepDown would hand over.
-func (e *Server) IsLeading() bool {
-	if !e.canStepDown() || !e.running.Load() {
-		return false
-	}
-	local, _ := e.localStreams() // StepDown reports the error
-	return e.server.JetStreamIsLeader() || slices.ContainsFunc(local, e.leadsReplicas)
-}
-
-// LedSubjects returns an example for each subject filter of the streams that StepDown would hand over.
-func (e *Server) LedSubjects() (subjects []string) {
-	if !e.canStepDown() {
-		return nil
-	}
-	local, _ := e.localStreams() // StepDown reports the error
-	wildcards := strings.NewReplacer("*", "_", ">", "_")
-	for _, s := range local {
-		if e.leadsReplicas(s) {
-			for _, filter := range s.Config.Subjects {
-				subjects = append(subjects, wildcards.Replace(filter))
-			}
-		}
-	}
-	return subjects
-}
-
-// resignMeta asks this server to give up the leadership of JetStream.
-func (e *Server) resignMeta(ctx context.Context) error {
-	system, err := e.connectSystem()
-	if err != nil {
-		return err
-	}
-	defer system.Close()
-	return callJetStream(ctx, system, apiMetaStepDown, struct{}{}, new(server.JSApiLeaderStepDownResponse))
 }
 
 // Export returns the state that the next process passes to Inherit. The streams with memory

@@ -61,14 +61,14 @@ func (e *Server) replicaLoop(ctx context.Context, v *verdict) {
 // replicaReads responds to the queries for one replica. It is owned by replicaLoop.
 type replicaReads struct {
 	*Server
-	verdict      *verdict
-	queries      chan *nats.Msg // never closed
-	subscription *nats.Subscription
+	verdict *verdict
+	queries chan *nats.Msg // never closed
 }
 
-func (r *replicaReads) open() (err error) {
+func (r *replicaReads) open() error {
 	connection, subject := r.witness.connection, streams.TrustedReadSubject(r.cfg.Prefix, r.verdict.replica.name)
-	r.subscription, err = connection.ChanQueueSubscribe(subject, readQueue, r.queries)
+	subscription, err := connection.ChanQueueSubscribe(subject, readQueue, r.queries)
+	r.verdict.reads.Store(subscription)
 	return err
 }
 
@@ -103,11 +103,7 @@ func (r *replicaReads) respond(m *nats.Msg) {
 
 // close refuses the waiting queries, so that their senders turn to another replica at once.
 func (r *replicaReads) close() {
-	if r.subscription == nil {
-		return
-	}
-	_ = r.subscription.Unsubscribe() // fails only if the connection is closed
-	r.subscription = nil
+	r.verdict.stopReads()
 	for range len(r.queries) {
 		if m := <-r.queries; bus.IsInbox(m.Reply) {
 			_ = m.Respond(nil)

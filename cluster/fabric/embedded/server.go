@@ -41,13 +41,14 @@ type Server struct {
 	// closedRoutes wakes ElectionLoop when a route closes. It has capacity 1, and is never closed.
 	closedRoutes chan struct{}
 
-	running    atomic.Bool               // set when the server becomes usable; never cleared
-	server     *server.Server            // immutable after the server has started
-	addr       net.Addr                  // of the server's own client listener; immutable after the server has started
-	listener   net.Listener              // bound to addr, or nil; immutable after the server has started
-	refusing   atomic.Bool               // set when RefuseConnections closes listener; never cleared
-	gates      gates                     // immutable after the server has started
-	lastLeader atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
+	running    atomic.Bool                       // set when the server becomes usable; never cleared
+	server     *server.Server                    // immutable after the server has started
+	addr       net.Addr                          // of the server's own client listener; immutable after the server has started
+	listener   net.Listener                      // bound to addr, or nil; immutable after the server has started
+	refusing   atomic.Bool                       // set when RefuseConnections closes listener; never cleared
+	gates      gates                             // immutable after the server has started
+	lastLeader atomic.Pointer[time.Time]         // when JetStream last had a leader, or nil
+	lastMeta   atomic.Pointer[server.RaftzGroup] // the last result of describeMeta, or nil
 
 	disk   disk
 	intake intake
@@ -85,6 +86,7 @@ type Options struct {
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
 	e.closedRoutes, e.witness.kick = make(chan struct{}, 1), make(chan struct{}, 1)
+	e.disk.probe = cfg.Disk
 	err := cmp.Or(checkInternals(server.VERSION, reflect.TypeFor[server.Server]()), errSublistFields)
 	if err != nil && e.clustered {
 		return nil, err
@@ -386,6 +388,7 @@ func (e *Server) Close() {
 	e.witness.examineAll() // the next process compares its replicas with these counts
 	e.witness.close()
 	stopServer(e.server)
+	e.disk.suspension.await()
 	e.gates.close()
 	if e.store != nil {
 		e.discardSuspectIndexes()
@@ -395,7 +398,7 @@ func (e *Server) Close() {
 }
 
 // Ready returns nil if the server and JetStream are both working, and a majority of the
-// cluster's servers are reachable.
+// cluster's servers are reachable. It does not wait for a stalled disk.
 func (e *Server) Ready(now time.Time) error {
 	if err := e.checkHealth(now); err != nil {
 		return err
@@ -414,11 +417,11 @@ func (e *Server) checkHealth(now time.Time) error {
 		return errors.New("embedded NATS has stopped; restart the node")
 	case e.store == nil, e.disk.repairs.isRunning.Load():
 		return nil
-	case !e.server.JetStreamEnabled() && e.disk.full.Load():
+	case !e.server.JetStreamEnabled() && e.disk.halted.Load():
 		if e.clustered { // other servers may store replicas; see Fabric.Halted
 			return nil
 		}
-		return ErrDiskFull
+		return e.disk.outage.Load()
 	case !e.server.JetStreamEnabled():
 		return errors.New("embedded NATS: JetStream has stopped, usually because of a full or failing disk; " +
 			"see the log for the cause")
@@ -437,12 +440,22 @@ const maxLeaderless = 15 * time.Second
 
 // hadLeaderRecently reports whether JetStream has had a leader within maxLeaderless.
 func (e *Server) hadLeaderRecently(now time.Time) bool {
-	if followsLeader(e.server) {
+	if e.knowsLeader() {
 		e.lastLeader.Store(&now)
 		return true
 	}
 	last := e.lastLeader.Load()
 	return last != nil && now.Sub(*last) < maxLeaderless
+}
+
+// knowsLeader reports whether JetStream has a leader. Once it has caught up with the first one, the check takes no lock
+// that a stalled disk could hold.
+func (e *Server) knowsLeader() bool {
+	if e.lastLeader.Load() == nil {
+		return followsLeader(e.server)
+	}
+	meta := raftGroups(e.server)[metaGroup]
+	return meta != nil && !meta.Leaderless()
 }
 
 // canReachQuorum reports whether enough servers are sending heartbeats to elect a JetStream

@@ -8,8 +8,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
-
 	"hawser/cluster/fabric/gate"
 	"hawser/proto/support/freeport"
 )
@@ -20,15 +18,8 @@ import (
 
 // IsSole reports whether this server is the only member of its JetStream cluster.
 func (e *Server) IsSole() bool {
-	if e == nil || !e.clustered || !e.running.Load() {
-		return false
-	}
-	groups := e.server.Raftz(&server.RaftzOptions{GroupFilter: metaGroup})
-	if groups == nil {
-		return false
-	}
-	meta := (*groups)[server.DEFAULT_SYSTEM_ACCOUNT][metaGroup]
-	return meta.Size == 1 && len(meta.Peers) == 0 // Peers omits this server
+	meta := e.describeMeta()
+	return meta != nil && meta.Size == 1 && len(meta.Peers) == 0 // Peers omits this server
 }
 
 // name returns the server's name in the NATS cluster.

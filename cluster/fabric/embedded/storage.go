@@ -19,7 +19,7 @@ const maxCompactions = 16
 type Storage struct {
 	// Streams is sorted by name. While JetStream is stopped, it holds the last measurement.
 	Streams     []Footprint
-	Stopped     bool   // JetStream is stopped because the disk is full
+	Stopped     bool   // JetStream is stopped because the disk does not work
 	Compactions uint64 // the number of compactions that hawser has started
 	Err         error  // why a stream cannot be measured or compacted
 }
@@ -55,10 +55,10 @@ func (e *Server) StorageLoop(
 		if !e.running.Load() {
 			continue
 		}
-		isFull := e.disk.full.Load()
+		isHalted := e.disk.halted.Load()
 		isMeasured := e.checkStorage(&w, now)
-		isFull = isFull || e.disk.full.Load() // before or after the measurement
-		w.last.Stopped = !isMeasured && isFull
+		isHalted = isHalted || e.disk.halted.Load() // before or after the measurement
+		w.last.Stopped = !isMeasured && isHalted
 		report(new(w.last), now)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/wakeup"
@@ -30,6 +31,8 @@ type verdict struct {
 	kick             chan struct{} // wakes replicaLoop; capacity 1, never closed
 
 	hasStarted atomic.Bool // the review has found out whether the replica started without its messages
+	// reads is the subscription to the replica's reads, or nil. replicaLoop may be waiting for the disk when it must end.
+	reads atomic.Pointer[nats.Subscription]
 
 	// Guarded by examining, which is held during calls of the store.
 	examining   sync.Mutex
@@ -136,6 +139,13 @@ func (v *verdict) withdraw(isCopied bool) {
 	}
 }
 
+// stopReads makes the nodes read from other replicas.
+func (v *verdict) stopReads() {
+	if subscription := v.reads.Swap(nil); subscription != nil {
+		_ = subscription.Unsubscribe() // fails only if the connection is closed
+	}
+}
+
 // condemn makes the verdict "no" for as long as the replica is open. After a failed write, it only withdraws the
 // verdict, because diskLoop then restarts JetStream, which restores the messages from the Raft log.
 func (v *verdict) condemn(why error) {
@@ -186,7 +196,7 @@ func (v *verdict) generation() int {
 func (v *verdict) advance(generation int, to streams.Verdict) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.doubts != generation || v.state == streams.Damaged {
+	if v.doubts != generation || v.state == streams.Damaged || v.disk.suspension.isActive.Load() {
 		return false
 	}
 	if v.state = to; to == streams.Trusted {

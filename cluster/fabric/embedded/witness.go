@@ -29,6 +29,7 @@ type witness struct {
 	connection *nats.Conn // nil if the server has no streams of channels
 	api        jetstream.JetStream
 	marker     *marker
+	suspension *suspension   // while it is active, the witness is as silent as that of a failed node
 	openedAt   time.Time     // before the server started
 	kick       chan struct{} // wakes witnessLoop; capacity 1, never closed
 	scrubs     chan struct{} // holds a value for each replica that is being read in full; never closed
@@ -51,7 +52,7 @@ func (e *Server) openWitness(s *server.Server) (err error) {
 	}
 	w := &e.witness
 	w.openedAt = time.Unix(0, e.disk.startedAt.Load())
-	w.marker, w.scrubs = e.durability.marker, make(chan struct{}, parallelScrubs)
+	w.marker, w.suspension, w.scrubs = e.durability.marker, &e.disk.suspension, make(chan struct{}, parallelScrubs)
 	w.connection, err = nats.Connect("", nats.Name("hawser "+e.cfg.NodeID+" replicas"), nats.InProcessServer(s),
 		nats.UserInfo(e.cfg.User, e.cfg.Password), nats.Token(e.cfg.Token), nats.Timeout(startTimeout),
 		nats.MaxReconnects(-1), nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
@@ -120,7 +121,7 @@ func (w *witness) examineAll() {
 
 func (w *witness) handleQuery(m *nats.Msg) {
 	var q streams.ReplicaQuery
-	if json.Unmarshal(m.Data, &q) == nil {
+	if json.Unmarshal(m.Data, &q) == nil && !w.suspension.isActive.Load() {
 		response, _ := json.Marshal(w.report(&q)) // cannot fail
 		_ = m.Respond(response)                   // the sender asks again
 	}

@@ -72,7 +72,8 @@ func (t *Table) IsOverloadShared() bool {
 func (t *Table) findCores() map[string]Core {
 	each := func(yield func(string, Core) bool) {
 		for _, p := range t.peers {
-			if p.linked && !p.last.IsClient && !yield(p.id.Node, Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway}) {
+			core := Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway, IsSuspended: p.isSuspended()}
+			if p.linked && !p.last.IsClient && !yield(p.id.Node, core) {
 				return
 			}
 		}

@@ -19,7 +19,8 @@
 //
 //  1. A node starts accepting when every accepting peer reports that it is linked with the node.
 //     NATS routes keep their order, so that report follows all of the peer's subscriptions.
-//  2. A node stops accepting if it is cut off from NATS or in a minority of the embedded servers.
+//  2. A node stops accepting if it is cut off from NATS, in a minority of the embedded servers, or suspended
+//     because its disk has stalled.
 //  3. If the link between two accepting nodes is broken, the node with fewer links stops accepting.
 //     If they have equally many, the node with the higher ID stops.
 //

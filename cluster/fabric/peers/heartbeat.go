@@ -51,6 +51,22 @@ type Heard struct {
 	Announcement []byte `json:"announcement,omitempty"`
 }
 
+// Disk is the state of a node's disk. Its values are a part of the heartbeats.
+type Disk int32
+
+const (
+	// DiskWorks is also assumed for a node that reports nothing.
+	DiskWorks Disk = iota
+	// DiskSlow means that writes have recently been late, or that they hang while the node keeps serving.
+	DiskSlow
+	// DiskFull means that the disk has too little space for the streams.
+	DiskFull
+	// DiskFailed means that writes return errors.
+	DiskFailed
+	// DiskSuspended means that the disk has stalled, and that the other nodes must continue without the node.
+	DiskSuspended
+)
+
 // Heartbeat is the message that every node sends to all others. It is encoded as JSON.
 type Heartbeat struct {
 	Status
@@ -66,6 +82,8 @@ type Heartbeat struct {
 	RouteLosses uint64 `json:"route_losses,omitempty"`
 	// TurnsAway is true if clients should use the server of another node.
 	TurnsAway bool `json:"turns_away,omitempty"`
+	// Disk is the state of the sender's disk. Release 0.6.0 does not report it.
+	Disk Disk `json:"disk,omitempty"`
 	// HasStalledRoute repeats State.HasStalledRoute for the clients of the sender.
 	HasStalledRoute bool `json:"stalled_route,omitempty"`
 	// IsBehind is true from the start of the node's pause until its next process has fetched the messages of the pause.

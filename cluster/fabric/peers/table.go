@@ -51,7 +51,8 @@ type Surroundings struct {
 	IsMoving bool
 	// IsClient, TurnsAway, IsBehind and IsQuiet are repeated in the node's heartbeats.
 	IsClient, TurnsAway, IsBehind, IsQuiet bool
-	// Origin and Inherited are repeated there too.
+	// Disk, Origin and Inherited are repeated there too.
+	Disk      Disk
 	Origin    string
 	Inherited time.Duration
 }
@@ -70,7 +71,7 @@ type State struct {
 	Exchanging bool
 	// Broken lists the nodes to which the link is broken, in order.
 	Broken []string
-	// Failed lists the core nodes that neither this node nor the rest of a majority can hear.
+	// Failed lists the core nodes that neither this node nor the rest of a majority can hear, and the suspended ones.
 	Failed []string
 	// AtRiskUntil is in the future if a peer has just failed, and may have taken publications with it that this node
 	// lacks. It ignores what a running peer can still supply.
@@ -100,7 +101,13 @@ type State struct {
 
 // Core describes a peer whose server the node could use.
 type Core struct {
-	Accepting, TurnsAway bool
+	Accepting, TurnsAway, IsSuspended bool
+}
+
+// A Condition is what a node's latest heartbeat says about its ability to take over work.
+type Condition struct {
+	IsClient, IsAccepting, HasBrokenLink bool
+	Disk                                 Disk
 }
 
 // A peer is a Table's entry for another process. All times are read from the local clock.
@@ -206,14 +213,15 @@ func (t *Table) Detour(node string, now time.Time) string {
 	return ""
 }
 
-// ShouldTransferLeadership reports whether this node should transfer its JetStream leader roles. It should if it has a
-// broken link and every core node that it can reach is accepting and fully connected. The second condition prevents
-// two nodes from transferring a role back and forth.
-func (t *Table) ShouldTransferLeadership() bool {
-	hasImpairedCore := slices.ContainsFunc(t.peers, func(p *peer) bool {
-		return p.linked && !p.last.IsClient && (!p.last.Accepting || len(p.last.Unlinked) > 0)
-	})
-	return len(t.state.Broken) > 0 && len(t.state.Cores) > 0 && !hasImpairedCore
+// Conditions describes the nodes that this node is linked with.
+func (t *Table) Conditions() map[string]Condition {
+	all := make(map[string]Condition, len(t.peers))
+	for _, p := range t.peers {
+		if h := &p.last; p.linked {
+			all[p.id.Node] = Condition{h.IsClient, h.Accepting, len(h.Unlinked) > 0, h.Disk}
+		}
+	}
+	return all
 }
 
 // Linked returns the peers that must know of a subscription before it is confirmed. A client is not among
@@ -232,7 +240,7 @@ func (t *Table) Linked() (ids []ID) {
 func (t *Table) Announcements() (all map[string][]byte, isNew bool) {
 	for _, p := range t.peers {
 		isRunning := p.heard || !p.unlinkedAt.IsZero()
-		announces := isRunning && !p.heardAt.IsZero()
+		announces := isRunning && !p.heardAt.IsZero() && !p.isSuspended() // which cannot change its rules
 		if announces != p.announces {
 			p.announces, t.announcements = announces, nil
 		}
@@ -257,6 +265,7 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 		RouteLosses: t.routeLosses,
 		TurnsAway:   t.around.TurnsAway,
 		IsBehind:    t.around.IsBehind,
+		Disk:        t.around.Disk,
 	}
 	h.Origin, h.Inherited = t.around.Origin, t.around.Inherited
 	if h.IsClient {
@@ -414,7 +423,7 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 		}
 	}
 	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway ||
-		s.IsBehind != t.around.IsBehind
+		s.IsBehind != t.around.IsBehind || s.Disk != t.around.Disk
 	if s.IsMoving && !t.around.IsMoving {
 		t.movingSince = now
 	}

@@ -34,6 +34,7 @@ type mesh struct {
 	muted  string // a node whose heartbeats are dropped
 	moving string // a node whose move is unfinished
 	quiet  []string
+	disks  map[string]Disk
 
 	announcement []byte               // of every node
 	hasNoRoutes  bool                 // the nodes cannot see the routes, as with external NATS
@@ -165,7 +166,7 @@ func (m *mesh) run(d time.Duration) {
 				s.Connected = m.tables[core] != nil
 				s.Breaks = m.breaks[name]
 			}
-			s.IsQuiet, s.IsMoving = slices.Contains(m.quiet, name), name == m.moving
+			s.IsQuiet, s.IsMoving, s.Disk = slices.Contains(m.quiet, name), name == m.moving, m.disks[name]
 			if m.hasNoRoutes {
 				s.Routes = nil
 			}
@@ -406,39 +407,38 @@ func TestNodeWithMoreBrokenLinksStandsAside(t *testing.T) {
 	m.wantAccepting("n2", "n3", "n4", "n5")
 }
 
-// TestShouldTransferLeadership verifies that two nodes never pass a leader role back and forth.
-func TestShouldTransferLeadership(t *testing.T) {
-	for name, c := range map[string]struct {
-		size int
-		cuts [][2]string
-		want []string
-	}{
-		"no broken link":       {3, nil, nil},
-		"one link of three":    {3, [][2]string{{"n1", "n3"}}, []string{"n1", "n3"}},
-		"one link of five":     {5, [][2]string{{"n1", "n3"}}, []string{"n1", "n3"}},
-		"an isolated node":     {3, [][2]string{{"n1", "n3"}, {"n2", "n3"}}, nil},
-		"two links of a node":  {5, [][2]string{{"n1", "n3"}, {"n2", "n3"}}, []string{"n3"}},
-		"two links of any two": {5, [][2]string{{"n1", "n3"}, {"n2", "n4"}}, nil},
-	} {
-		t.Run(name, func(t *testing.T) {
-			m := newMesh(t, c.size)
-			want := func(when string, want ...string) {
-				t.Helper()
-				m.want("transferring leadership "+when, slices.DeleteFunc(slices.Clone(m.names), func(node string) bool {
-					return !m.tables[node].ShouldTransferLeadership()
-				}), want...)
-			}
-			for _, link := range c.cuts {
-				m.cut[link] = true
-			}
-			m.run(10 * time.Second)
-			want("during the fault", c.want...)
-			for _, link := range c.cuts {
-				m.heal(link[0], link[1])
-			}
-			m.run(5 * time.Second)
-			want("after the repair")
-		})
+// A node whose disk has stalled keeps sending heartbeats, but counts as failed.
+func TestSuspendedNode(t *testing.T) {
+	m := newMesh(t, 3)
+	m.disks = map[string]Disk{"n1": DiskSuspended, "n3": DiskSlow}
+	m.run(2 * interval)
+	m.wantAccepting("n2", "n3")
+	n2 := m.tables["n2"]
+	if s := n2.State(); !slices.Equal(s.Failed, []string{"n1"}) || !s.Cores["n1"].IsSuspended || s.Broken != nil {
+		t.Errorf("got %+v, want that n1 has failed without a broken link", s)
+	}
+	want := map[string]Condition{"n1": {Disk: DiskSuspended}, "n3": {IsAccepting: true, Disk: DiskSlow}}
+	if got := n2.Conditions(); !maps.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if all, _ := n2.Announcements(); !slices.Equal(slices.Collect(maps.Keys(all)), []string{"n3"}) {
+		t.Errorf("a change of the rules would wait for %v, want only n3", all)
+	}
+	m.disks = nil
+	m.run(2 * interval)
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantLosses()
+}
+
+func TestConditionsShowBrokenLinks(t *testing.T) {
+	m := newMesh(t, 5)
+	m.cut[pair("n1", "n3")], m.cut[pair("n2", "n4")] = true, true
+	m.run(10 * time.Second)
+	want := map[string]Condition{
+		"n2": {IsAccepting: true, HasBrokenLink: true}, "n4": {HasBrokenLink: true}, "n5": {IsAccepting: true},
+	}
+	if got := m.tables["n1"].Conditions(); !maps.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 var (
 	errNoNATS = errors.New("this node's heartbeats are not passing through NATS")
 	errNoRing = errors.New("this node does not know the cluster's other nodes yet")
+	errDisk   = errors.New("the disk of this node has stalled, so the other nodes have taken over its work")
 )
 
 // evaluate brings the State up to date.
@@ -25,7 +26,8 @@ func (t *Table) evaluate(now time.Time) {
 	t.state.Broken = nil
 	var broken []*peer
 	for _, p := range t.peers {
-		if t.checkLink(p, now) && !t.around.IsClient && !p.latest().IsClient { // a client follows its core node
+		isBetweenCores := !t.around.IsClient && !p.latest().IsClient // a client follows its core node
+		if t.checkLink(p, now) && isBetweenCores && !p.isSuspended() {
 			broken, t.state.Broken = append(broken, p), append(t.state.Broken, p.id.Node)
 		}
 	}
@@ -122,7 +124,8 @@ func (t *Table) findFailed() (nodes []string) {
 		return nil
 	}
 	for _, p := range t.peers {
-		if p.everLinked && !p.heard && !p.last.IsClient && !t.isHeardByAnyCore(p.id.Node) {
+		isLost := p.everLinked && !p.heard && !t.isHeardByAnyCore(p.id.Node)
+		if !p.last.IsClient && (isLost || p.isSuspended()) {
 			nodes = append(nodes, p.id.Node)
 		}
 	}
@@ -170,6 +173,9 @@ func (t *Table) findAwaited(now time.Time) bool {
 			!slices.ContainsFunc(t.peers, isReplacement)
 	})
 }
+
+// isSuspended reports whether a running peer has announced that its disk has stalled.
+func (p *peer) isSuspended() bool { return p.heard && p.last.Disk == DiskSuspended }
 
 // loseContact records that a peer is no longer heard.
 func (p *peer) loseContact() { p.heard, p.linked, p.echo = false, false, 0 }
@@ -306,6 +312,9 @@ func (t *Table) leaseEnd() time.Time {
 // checkConnection returns an error if the node cannot deliver publications to most other nodes.
 // Half of the nodes may keep accepting, because the other half is degraded too.
 func (t *Table) checkConnection(now time.Time) error {
+	if t.around.Disk == DiskSuspended {
+		return errDisk
+	}
 	hasLeaseExpired := t.needsLease() && now.After(t.leaseEnd())
 	if !t.around.Connected || hasLeaseExpired {
 		return errNoNATS

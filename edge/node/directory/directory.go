@@ -82,6 +82,7 @@ func New(env component.Env, deps Deps) *Directory {
 		IsSettled:      deps.IsSettled,
 		IsCurrent:      dr.isCurrent,
 		BehindSince:    dr.absence.BehindSince,
+		IsDiskStalled:  deps.Broker.Fabric().IsSuspended,
 	})
 	if deps.IsUpgraded {
 		// Nothing is in progress yet; the adoption of the connections opens the gate.

@@ -31,6 +31,10 @@ func (jr *Journal) reregisterLoop(ctx context.Context) {
 // replace this one.
 func (jr *Journal) reregister(ctx context.Context, incarnation uint64) {
 	const grace = 3 * time.Second // three heartbeat intervals
+	isBack := func() bool { return !jr.deps.Fabric.IsSuspended() }
+	if ticks.Await(ctx, membership.RetryEvery, isBack) != nil {
+		return
+	}
 	if !ticks.Sleep(ctx, grace) || jr.deps.Member.Incarnation() != incarnation || jr.deps.Member.HasLeft() ||
 		jr.deps.Member.View().Node(jr.env.Node).GetIncarnation() > incarnation {
 		return

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"hawser/cluster/fabric/diskprobe"
 	"hawser/cluster/fabric/leaf"
 	"hawser/edge/node/config"
 )
@@ -24,10 +25,23 @@ type Host struct {
 	// RouteListen is the address on which the embedded NATS server accepts routes if a proxy owns
 	// nats.cluster_listen. If it is empty, the server listens on nats.cluster_listen.
 	RouteListen string
+	// SyncDisk stands for a write to the disk of a simulated machine. If it is nil, that disk always works.
+	SyncDisk func() error
 }
 
 // IsReal reports whether h is the real machine rather than a simulated one.
 func (h Host) IsReal() bool { return h.Listen == nil && h.Dial == nil }
+
+// NewDiskProbe returns the probe for the disk that holds a data directory.
+func (h Host) NewDiskProbe(dataDir string) *diskprobe.Probe {
+	switch {
+	case h.IsReal():
+		return diskprobe.ForDirectory(dataDir)
+	case h.SyncDisk != nil:
+		return diskprobe.New(h.SyncDisk)
+	}
+	return diskprobe.New(func() error { return nil })
+}
 
 // Dialer adapts a dial function to the interface that package fabric expects.
 type Dialer func(ctx context.Context, network, address string) (net.Conn, error)

@@ -12,6 +12,7 @@ import (
 	"hawser/actors"
 	"hawser/cluster/backup"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/diskprobe"
 	"hawser/cluster/membership"
 	"hawser/cluster/optional/regions/homes"
 	"hawser/cluster/presence"
@@ -35,6 +36,7 @@ type Deps struct {
 	Host      machine.Host
 	Web       *http.Client // client for the admin endpoints of other nodes
 	Standing  clustering.Standing
+	Disk      *diskprobe.Probe
 	Inherited *pausev1.State // nil unless this process continues an earlier one
 	Leader    *membership.Leader
 	Tenants   *tenants.Registry
@@ -100,7 +102,7 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	f = FabricConfig(cfg, br.env.Log, br.env.Metrics)
 	f.RecoveryLimits = func() (int, int) { return recoveryLimits(br.env.Config().Edge) }
 	f.Embedded.Held, f.Embedded.Alone = d.Standing.HoldsNATS(), d.Standing.IsAlone()
-	f.Role = d.Standing.Role()
+	f.Role, f.Embedded.Disk = d.Standing.Role(), d.Disk
 	f.Embedded.Cluster.Routes = clustering.NATSRoutes(cfg, d.Standing.LastRing())
 	f.Embedded.Cluster.IsRetired = br.isClientRoute
 	f.Embedded.Cluster.Listen = cmp.Or(d.Host.RouteListen, f.Embedded.Cluster.Listen)
@@ -144,7 +146,7 @@ func (br *Broker) PresenceSink() presence.Sink { return br.inbox }
 
 // Run implements component.Runner.
 func (br *Broker) Run(ctx context.Context) {
-	component.RunAll(ctx, br.history.Run, br.lossLoop, br.standAsideLoop, br.transferLeadershipLoop, br.admitBackends)
+	component.RunAll(ctx, br.history.Run, br.lossLoop, br.admitBackends)
 }
 
 // admitBackends opens the NATS port after an in-place upgrade, when the node has started.
@@ -187,7 +189,7 @@ func (br *Broker) Close(ctx context.Context) error { return br.fabric.Close(ctx)
 // Err returns an error in the following cases:
 //
 //   - NATS is unavailable.
-//   - The disk that stores the JetStream streams is full.
+//   - The disk that stores the JetStream streams does not work.
 //   - History is unavailable on this node but works on another node.
 func (br *Broker) Err() error {
 	if err := br.fabric.Ready(); err != nil {

@@ -137,3 +137,10 @@ func (p *lagProber) findSlowCore() health.SlowCore {
 	defer p.mu.Unlock()
 	return p.judge.Step(time.Now(), cores)
 }
+
+// isStalling calls health.SlowJudge.IsStalling.
+func (p *lagProber) isStalling(node string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.judge.IsStalling(node, p.node)
+}

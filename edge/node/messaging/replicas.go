@@ -2,12 +2,14 @@ package messaging
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
 	"hawser/cluster/zones"
@@ -84,13 +86,17 @@ func (rp *Replicas) streamReplicas() (all []membership.Stream) {
 	return all
 }
 
-// explainStreamErr returns host.ErrFull if a JetStream stream failed while the disk is
-// full. Otherwise, it returns err.
+// explainStreamErr returns the fault of the disk if a JetStream stream has failed while the disk does not
+// work. Otherwise, it returns err.
 func (rp *Replicas) explainStreamErr(err error) error {
-	if err != nil && rp.deps.Fabric.Halted() != nil {
+	switch halted := rp.deps.Fabric.Halted(); {
+	case err == nil || halted == nil:
+		return err
+	case errors.Is(halted, embedded.ErrDiskFull):
 		return host.ErrFull
+	default:
+		return halted
 	}
-	return err
 }
 
 // subjectReplicasMoved is the subject that notifies all nodes when the replicas of a

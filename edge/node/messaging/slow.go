@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"hawser/cluster/admin/checkup"
@@ -17,7 +16,6 @@ import (
 	"hawser/edge/node/component"
 	"hawser/edge/observe/metrics"
 	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/proto/support/backoff"
 	"hawser/proto/support/ticks"
 )
 
@@ -28,10 +26,6 @@ const (
 	verdictInterval, verdictLife = 2 * time.Second, 8 * time.Second
 )
 
-// handOverBackoff is the wait between the attempts of a node to give up a leader role. Each attempt can hold the
-// writes of all nodes.
-var handOverBackoff = backoff.Policy{First: 2 * time.Second, Max: time.Minute}
-
 // slowCall tells a node which core node is slow. It uses the peer port, because the NATS messages to that node
 // and to its client nodes may be far behind.
 var slowCall = nodecall.JSON[health.SlowCore, struct{}]("/nats/slow")
@@ -40,18 +34,15 @@ var slowCall = nodecall.JSON[health.SlowCore, struct{}]("/nats/slow")
 type SlowCoresDeps struct {
 	Fabric *fabric.Fabric
 	Member *membership.Member
-	Leader *membership.Leader
 }
 
-// SlowCores takes the work away from a core node that is slow while the others are healthy.
-// See "Slow core nodes" in cluster/fabric/DESIGN.md.
+// SlowCores finds a core node that is slow while the others are healthy, and keeps the client nodes away from it.
+// Roles takes its leader roles away. See "Slow core nodes" in cluster/fabric/DESIGN.md.
 type SlowCores struct {
 	// Immutable after NewSlowCores.
 	env    component.Env
 	deps   SlowCoresDeps
 	prober *lagProber
-
-	handovers, failures atomic.Uint64
 
 	mu      sync.Mutex
 	verdict health.SlowCore // guarded by mu
@@ -66,10 +57,6 @@ var (
 type slowCoreStats struct {
 	// 1 while this core node leaves its work to the other core nodes because it is slow or was slow recently.
 	StandsAside bool `metric:"hawser_fabric_core_slow"`
-	// Number of times that this core node gave up its JetStream leader roles or the Raft leadership because it was slow.
-	Handovers uint64 `metric:"hawser_fabric_slow_handovers_total"`
-	// Number of attempts of this slow core node to give up a leader role that failed or timed out.
-	Failures uint64 `metric:"hawser_fabric_slow_handover_failures_total"`
 }
 
 // NewSlowCores returns the component, which accepts the verdicts of other nodes from now on.
@@ -82,21 +69,13 @@ func NewSlowCores(env component.Env, deps SlowCoresDeps) *SlowCores {
 			return struct{}{}, nil
 		})
 	})
-	metrics.Register(env.Registry, func() slowCoreStats {
-		return slowCoreStats{
-			StandsAside: sc.current().Node == env.Node,
-			Handovers:   sc.handovers.Load(),
-			Failures:    sc.failures.Load(),
-		}
-	})
+	metrics.Register(env.Registry, func() slowCoreStats { return slowCoreStats{sc.current().Node == env.Node} })
 	return sc
 }
 
 // Run implements component.Runner.
 func (sc *SlowCores) Run(ctx context.Context) {
-	component.RunAll(ctx, sc.prober.run, sc.verdictLoop,
-		func(ctx context.Context) { sc.handOverLoop(ctx, sc.deps.Fabric.Role().IsLeading, sc.handOverStreams) },
-		func(ctx context.Context) { sc.handOverLoop(ctx, sc.deps.Leader.IsLocal, sc.handOverRaft) })
+	component.RunAll(ctx, sc.prober.run, sc.verdictLoop)
 }
 
 // Troubles implements component.TroubleReporter.
@@ -208,40 +187,24 @@ func (sc *SlowCores) current() health.SlowCore {
 	return sc.verdict
 }
 
-// handOverLoop gives up one kind of leader role while this node is slow. An election or a new stream can bring the
-// role back at any time.
-func (sc *SlowCores) handOverLoop(ctx context.Context, isLeading func() bool, handOver func(context.Context) error) {
-	var wait time.Duration
-	for range ticks.Each(ctx, ticks.Step) {
-		v := sc.current()
-		if v.Node != sc.env.Node {
-			wait = 0
-			continue
-		}
-		if v.Delay == 0 || !isLeading() {
-			ticks.Sleep(ctx, time.Second) // isLeading may list all streams
-			continue
-		}
-		if err := handOver(ctx); err != nil && isLeading() {
-			sc.failures.Add(1)
-			sc.env.Log.Info("this slow core node cannot give up a leader role; retrying", "node", sc.env.Node, "err", err)
-		} else {
-			sc.handovers.Add(1)
-		}
-		wait = handOverBackoff.Next(wait)
-		ticks.Sleep(ctx, wait)
+// verdictOn returns the fault that the core nodes have found on a node, or 0.
+func (sc *SlowCores) verdictOn(node string) fault {
+	switch v := sc.current(); {
+	case v.Node != node:
+		return 0
+	case v.Delay > 0:
+		return slow
 	}
+	return wasSlow
 }
 
-func (sc *SlowCores) handOverStreams(ctx context.Context) error {
-	return sc.deps.Fabric.HandOverLeaders(ctx, runningOthers(sc.deps.Member, sc.env.Node), StepDownWait)
-}
-
-// handOverRaft is needed because a leader that is paused again and again neither evicts nodes nor reduces weights.
-func (sc *SlowCores) handOverRaft(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, resignWait)
-	defer cancel()
-	return sc.deps.Member.ResignLeadership(ctx)
+// suspicionOf returns the fault that this node alone has found on another core node, or 0. There is no verdict while a
+// link between the other core nodes is broken.
+func (sc *SlowCores) suspicionOf(node string) fault {
+	if sc.prober.isStalling(node) {
+		return stalling
+	}
+	return 0
 }
 
 // runningOthers returns the IDs of the other nodes that have not left the cluster. It includes evicted nodes, because

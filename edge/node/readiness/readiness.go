@@ -99,6 +99,9 @@ func (ck *Checker) DeliveryErr() error {
 	if !ck.env.Life.HasStarted() {
 		return ErrStarting
 	}
+	if err := ck.deps.DiskErr(); err != nil { // first, because it can cause an eviction
+		return err
+	}
 	if err := ck.deps.Member.Ready(); err != nil {
 		return err
 	}
@@ -106,9 +109,6 @@ func (ck *Checker) DeliveryErr() error {
 		return err
 	}
 	if err := ck.deps.SettingsErr(); err != nil {
-		return err
-	}
-	if err := ck.deps.DiskErr(); err != nil {
 		return err
 	}
 	if err := ck.deps.Broker.Err(); err != nil {

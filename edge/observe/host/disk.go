@@ -100,13 +100,8 @@ func isLow(s embedded.Space) bool { return s.Free < s.Total/lowSpaceDivisor }
 // ErrFull is the readiness error while the disk that holds the data directory is full.
 var ErrFull = errors.New("the disk that contains node.data_dir is full; free some space, and the node will recover automatically")
 
-// Ready returns ErrFull if the disk that holds the data directory is full.
-func (d Disks) Ready() error {
-	if len(d) > 0 && d[0].full.Load() {
-		return ErrFull
-	}
-	return nil
-}
+// IsDataFull reports whether the disk that holds the data directory is full.
+func (d Disks) IsDataFull() bool { return len(d) > 0 && d[0].full.Load() }
 
 // IsDataLow reports whether the disk that holds the data directory is low on space.
 func (d Disks) IsDataLow() bool {

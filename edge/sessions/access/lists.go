@@ -62,6 +62,8 @@ type Deps struct {
 	// earliest time of one that the node has missed during an absence, or zero. Neither may block, and both may be nil.
 	IsCurrent   func() bool
 	BehindSince func() time.Time
+	// IsDiskStalled reports whether the other nodes continue without this one because of its disk. It may be nil.
+	IsDiskStalled func() bool
 }
 
 // Lists holds this node's copy of the access lists and enforces them on its sessions. Its
@@ -85,6 +87,9 @@ func New(d Deps) *Lists {
 	blocks.cutoff, blocks.isSettled = d.BlockCutoff, d.IsSettled
 	if d.IsCurrent == nil {
 		d.IsCurrent = func() bool { return true }
+	}
+	if d.IsDiskStalled == nil {
+		d.IsDiskStalled = func() bool { return false }
 	}
 	if d.BehindSince == nil {
 		d.BehindSince = func() time.Time { return time.Time{} }
@@ -131,11 +136,13 @@ func (a *Lists) Load() {
 	}
 }
 
-// saveList writes a list's new entries to disk. If the write fails, the entries stay in
-// effect and Run retries later.
+// saveList writes a list's new entries to disk. If the write fails or the disk has stalled, the
+// entries stay in effect and Run retries later.
 func (a *Lists) saveList(l *blockList) {
 	a.logOverflow(l)
-	a.checkSaved(l.file.path, l.save())
+	if !a.IsDiskStalled() {
+		a.checkSaved(l.file.path, l.save())
+	}
 }
 
 func (a *Lists) checkSaved(path string, err error) {
