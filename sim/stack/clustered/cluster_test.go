@@ -20,6 +20,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/admin/checkup"
 	"hawser/edge/client/app"
+	"hawser/edge/node"
 	"hawser/edge/node/config"
 	"hawser/sim/stack/machine"
 	"hawser/sim/stack/network"
@@ -63,11 +64,11 @@ channels:
 // member is a node of the cluster.
 type member struct {
 	machine.Machine
-	id         string
-	config     config.Config
-	process    atomic.Pointer[machine.Process] // nil while the node has crashed
-	frozen     atomic.Bool
-	writeErrno atomic.Uintptr // the error of each write to a block file, or 0; see hookStores
+	id      string
+	config  config.Config
+	process atomic.Pointer[machine.Process] // nil while the node has crashed
+	frozen  atomic.Bool
+	disk    faultyDisk
 }
 
 // isServing reports whether a load balancer would use the node.
@@ -91,6 +92,8 @@ type layout struct {
 	link  network.Link         // between any two hosts
 	rules string               // the section "channels" of the configuration file
 	adapt func(*config.Config) // if set, changes the configuration of all nodes
+	// isShrunk selects blockBytes and raftLogBytes.
+	isShrunk bool
 }
 
 // newCluster configures the nodes, but does not start them.
@@ -129,6 +132,7 @@ func newCluster(s layout, dir string) (*cluster, error) {
 	for i := range s.nodes {
 		m := &member{id: nodeID(i), config: shared}
 		m.Host, m.Disk = c.net.Host(m.id), filepath.Join(dir, m.id)
+		m.Adapt = func(h *node.Host, _ *network.Process) { h.SyncDisk = func() error { return m.disk.write("probe") } }
 		m.config.Node.ID, m.config.Cluster.BootstrapExpect = m.id, coreSize
 		m.config.NATS.Listen, m.config.NATS.ClusterListen = m.Host.IP()+natsPort, m.Host.IP()+routePort
 		if i >= coreSize {
@@ -136,7 +140,7 @@ func newCluster(s layout, dir string) (*cluster, error) {
 		}
 		c.nodes = append(c.nodes, m)
 	}
-	return c, redirectNATS(c.net)
+	return c, errors.Join(redirectNATS(c.net), c.hookStores(s.isShrunk))
 }
 
 // form starts the core nodes, and then lets the other nodes join.
@@ -152,9 +156,6 @@ func (c *cluster) form(ctx context.Context) error {
 		return err
 	}
 	admin := c.admin(founders...)
-	if err := testbed.DisableJitterDetector(ctx, admin); err != nil { // its echo messages would be most of the traffic
-		return err
-	}
 	for _, m := range c.nodes[coreSize:] {
 		token, err := admin.CreateToken(ctx, api.CreateToken{Voter: true})
 		if err != nil {
@@ -287,6 +288,7 @@ func (c *cluster) close() error {
 	errs := make([]error, len(c.nodes))
 	var stopping sync.WaitGroup
 	for i, m := range c.nodes {
+		_ = m.disk.mend() // the run may have ended during a fault
 		if p := m.process.Load(); p != nil {
 			stopping.Go(func() { errs[i] = p.End() })
 		}

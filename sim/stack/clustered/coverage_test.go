@@ -20,7 +20,7 @@ func TestDefaultSeedsCoverAllIncidents(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"crash", "shut-down", "power-off", "freeze", "isolate", "fail-writes", "keep-up",
+		"crash", "shut-down", "power-off", "freeze", "isolate", "fail-writes", "stall-disk", "keep-up",
 		"rolling restart in memory", "loss of all replicas in memory", "long outage with turnover",
 		string(machine.ZeroedSector), string(machine.FlippedBit), string(machine.DeletedFile),
 		string(machine.ReplaceDirectory), string(machine.OverwriteAll), string(machine.OverwriteChanged),

@@ -16,6 +16,8 @@ import (
 const (
 	// diagnosisDelay is how long after a fault "hawser doctor" is run. Nodes repeat their probes no sooner.
 	diagnosisDelay = time.Second
+	// stallDiagnosisDelay replaces it for a stalled disk, which a node must first tell from a slow one.
+	stallDiagnosisDelay = 6 * time.Second
 	// diagnosedFault is the length from which a fault lasts until it has been diagnosed. A shorter one may end first.
 	diagnosedFault = 8 * time.Second
 	// diagnosisTimeout is in virtual time.
@@ -25,7 +27,7 @@ const (
 // diagnose asks one node for a diagnosis of the step's fault, once. The fault must not end before the
 // returned function has returned.
 func (r *run) diagnose(ctx context.Context, s step) (finish func()) {
-	if s.action == slowLinks { // diagnosing slowness needs the jitter detector
+	if s.action == slowLinks { // only a slow core node has a finding, and not at once
 		return func() {}
 	}
 	fault, observers := testbed.Fault{Nodes: []string{nodeID(s.node)}}, r.others(r.nodes[s.node])
@@ -33,12 +35,16 @@ func (r *run) diagnose(ctx context.Context, s step) (finish func()) {
 		fault = testbed.Fault{Nodes: nodeIDs([]int{s.node, s.other}), Runbook: checkup.NodeLinkRunbook}
 		observers = r.nodes
 	}
+	delay := diagnosisDelay
+	if s.action == stallDisk {
+		fault.Runbook, delay = checkup.BrokenDiskRunbook, stallDiagnosisDelay
+	}
 	observer := observers[int(s.delay.Milliseconds())%len(observers)]
 	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
 	done, began := make(chan struct{}), time.Now()
 	go func() {
 		defer close(done)
-		ticks.Sleep(ctx, diagnosisDelay)
+		ticks.Sleep(ctx, delay)
 		report, err := r.admin(observer).Checkup(ctx)
 		if err != nil && ctx.Err() == context.Canceled {
 			return

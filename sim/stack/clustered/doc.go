@@ -1,6 +1,6 @@
 // Package clustered tests the default deployment in virtual time. Complete nodes with clustered, embedded
-// NATS run on a simulated network, while a schedule crashes and freezes nodes, breaks links and changes the
-// core nodes. A ledger checks what clients of each protocol receive. A second cluster meets faults of its
+// NATS run on a simulated network, while a schedule crashes and freezes nodes, stalls disks, breaks links and
+// changes the core nodes. A ledger checks what clients of each protocol receive. A second cluster meets faults of its
 // storage and overlapping outages, while clients resume quiet channels. The package contains only tests:
 //
 //	go test -tags slow ./sim/stack/clustered -timeout 0 -first-seed 1 -schedules 300

@@ -41,7 +41,8 @@ func (r *run) perform(ctx context.Context, s step) error {
 	ticks.Sleep(ctx, s.length-time.Since(began))
 	finishDiagnosis()
 	if s.length >= longFault {
-		err = errors.Join(r.checkLeaders(ctx, s), r.checkDuringFault(ctx, s), r.checkSettingsChange(ctx, s))
+		err = errors.Join(r.checkLeaders(ctx, s), r.checkDuringFault(ctx, s), r.checkSettingsChange(ctx, s),
+			r.checkEviction(ctx, s))
 	}
 	r.log.Info("the fault ends")
 	return errors.Join(err, end())
@@ -61,6 +62,19 @@ func (r *run) checkSettingsChange(ctx context.Context, s step) error {
 	outcome, err := admin.ChangeSettings(ctx, api.ChangeSettings{Text: document.Text}, adminclient.DryRun())
 	if err == nil && len(outcome.Nodes) < len(r.nodes) {
 		return fmt.Errorf("only %v have validated the settings", outcome.Nodes)
+	}
+	return err
+}
+
+// checkEviction checks that the cluster treats a node whose disk has been stalled for long like one that has crashed.
+func (r *run) checkEviction(ctx context.Context, s step) error {
+	if s.action != stallDisk {
+		return nil
+	}
+	m := r.nodes[s.node]
+	n, err := r.admin(r.others(m)...).Node(ctx, m.id)
+	if err == nil && n.State != "down" {
+		return fmt.Errorf("%s is %s, although its disk has been stalled for %v", m.id, n.State, s.length)
 	}
 	return err
 }
@@ -85,12 +99,15 @@ func (r *run) inject(s step) (end func() error, err error) {
 	return r.interrupt(m, s.action)
 }
 
-// interrupt crashes, freezes or isolates a node, and returns the function that ends the fault.
+// interrupt crashes, freezes or isolates a node, or stalls its disk. It returns the function that ends the fault.
 func (c *cluster) interrupt(m *member, a action) (end func() error, err error) {
 	switch a {
 	case crash:
 		m.process.Store(nil)
 		return func() error { return c.start(m) }, m.Crash(false, machine.Untouched)
+	case stallDisk:
+		m.disk.stall()
+		return m.disk.mend, nil
 	case freeze:
 		m.frozen.Store(true)
 		return func() error {

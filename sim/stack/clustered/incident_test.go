@@ -127,11 +127,8 @@ func (r *storageRun) beginOutage(ctx context.Context, o outage) (mend func() err
 		m.process.Store(nil)
 		return start, m.Crash(true, machine.StreamsLost)
 	case failWrites:
-		m.writeErrno.Store(uintptr(o.errno))
-		return func() error {
-			m.writeErrno.Store(0)
-			return nil
-		}, nil
+		m.disk.errno.Store(uintptr(o.errno))
+		return m.disk.mend, nil
 	case keepUp:
 		return func() error { return nil }, nil
 	}

@@ -25,7 +25,7 @@ const (
 )
 
 // writeErrors lists the errors with which a write can fail.
-var writeErrors = []syscall.Errno{syscall.ENOSPC}
+var writeErrors = []syscall.Errno{syscall.ENOSPC, syscall.EIO, syscall.EROFS}
 
 // outageLengths are the durations of single outages. A node loses its routes during the long ones.
 var outageLengths = []time.Duration{2 * time.Second, 8 * time.Second, longFault, longFault, 30 * time.Second}
@@ -121,7 +121,7 @@ func (storagePlan) drawOutage(rng *rand.Rand, node int, from ...action) outage {
 func (p storagePlan) drawSingle(rng *rand.Rand) incident {
 	node, from := rng.IntN(p.nodes), []action{crash, shutDown, powerOff, freeze, freeze, isolate, isolate}
 	if node < coreSize {
-		from = append(from, failWrites, failWrites)
+		from = append(from, failWrites, failWrites, failWrites, stallDisk, stallDisk, stallDisk)
 	}
 	return incident{
 		outages: []outage{p.drawOutage(rng, node, from...)},
@@ -134,7 +134,7 @@ func (p storagePlan) drawOverlap(rng *rand.Rand) incident {
 	in := incident{length: pick(rng, lengths[:3])}
 	for _, node := range rng.Perm(coreSize)[:pick(rng, []int{2, 3, 3})] {
 		in.outages = append(in.outages,
-			p.drawOutage(rng, node, crash, crash, crash, powerOff, powerOff, powerOff, shutDown, freeze, isolate))
+			p.drawOutage(rng, node, crash, crash, crash, powerOff, powerOff, powerOff, shutDown, freeze, isolate, stallDisk))
 	}
 	return in
 }
@@ -206,7 +206,8 @@ func (p storagePlan) judge(in *incident) {
 		if isErased {
 			erased++
 		}
-		if isErased || o.action == powerOff || o.action == failWrites || o.damage != nil {
+		mayBeErased := p.inMemory && o.action == stallDisk // only if the other nodes can continue without it
+		if isErased || mayBeErased || o.action == powerOff || o.action == failWrites || o.damage != nil {
 			losses++
 			in.mayEndEpoch = in.mayEndEpoch || isDamaged && o.node != p.damaged
 		}
@@ -229,7 +230,7 @@ func (p storagePlan) storage() string {
 
 func (p storagePlan) layout() layout {
 	rules := fmt.Sprintf(quietRules, p.storage(), p.limit, p.historyBytes)
-	return layout{seed: p.seed, nodes: p.nodes, link: p.link, rules: rules, adapt: func(c *config.Config) {
+	return layout{seed: p.seed, nodes: p.nodes, link: p.link, rules: rules, isShrunk: true, adapt: func(c *config.Config) {
 		c.NATS.DataConnections = 1 // all channels share a lane, so that fewer of them cause digests
 		if !p.lingers {
 			c.NATS.InterestLinger = 0

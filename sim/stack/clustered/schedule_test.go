@@ -27,10 +27,11 @@ const (
 	cutLink    action = "cut-link"    // two nodes cannot reach each other
 	isolate    action = "isolate"     // a node cannot reach any other node
 	slowLinks  action = "slow-links"  // the links between a node and all others are impaired
+	stallDisk  action = "stall-disk"  // the node's writes wait until the fault ends
 	changeCore action = "change-core" // another node takes the place of a core node
 )
 
-// actions are chosen at random. A blackout is an additional step of every third seed, and so are slow links.
+// actions are chosen at random. Each seed has one more step, which is a blackout, slow links or a stalled disk.
 var actions = []action{crash, powerOff, freeze, cutLink, isolate, changeCore}
 
 // An impairment is what makes a link slow.
@@ -114,7 +115,23 @@ func newSchedule(seed uint64) schedule {
 	if seed%2 == 1 {
 		s.withoutSDK = slices.Sorted(slices.Values(rng.Perm(s.nodes)[1:]))
 	}
+	if seed%3 == 2 {
+		s.addStalledDisk(rng)
+	}
 	return s
+}
+
+// addStalledDisk inserts a stalled disk after a random step. Most of them concern a core node.
+func (s *schedule) addStalledDisk(rng *rand.Rand) {
+	after := rng.IntN(len(s.steps))
+	cores := s.steps[after].cores
+	s.steps = slices.Insert(s.steps, after+1, step{
+		action: stallDisk,
+		delay:  time.Duration(rng.IntN(1000)) * time.Millisecond,
+		length: pick(rng, []time.Duration{2 * time.Second, 4 * time.Second, 8 * time.Second, longFault, longFault}),
+		node:   pick(rng, []int{pick(rng, cores), rng.IntN(s.nodes)}),
+		cores:  cores,
+	})
 }
 
 // addSlowLinks inserts a period of slow links after a random step.
@@ -228,7 +245,7 @@ func TestDefaultSeedsCoverAllFaults(t *testing.T) {
 			covered[kind{s.action, s.isCore(s.node), s.length >= 8*time.Second}] = true
 		}
 	}
-	for _, k := range []kind{{slowLinks, false, true}, {slowLinks, true, true}} {
+	for _, k := range []kind{{slowLinks, false, true}, {slowLinks, true, true}, {stallDisk, true, false}, {stallDisk, true, true}} {
 		if !covered[k] {
 			t.Errorf("no default seed has the step %+v", k)
 		}

@@ -40,9 +40,6 @@ type storageRun struct {
 // play implements part.
 func (p storagePlan) play(t *testing.T, dir string) {
 	c, err := newCluster(p.layout(), dir)
-	if err == nil {
-		err = c.hookStores()
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
