@@ -378,8 +378,8 @@ func (w *peerWatch) Err() error {
 // Failed implements embedded.Failures.
 func (w *peerWatch) Failed() []string { return w.state.Load().Failed }
 
-// IsSuspended implements embedded.Failures.
-func (w *peerWatch) IsSuspended(name string) bool { return w.state.Load().Cores[name].IsSuspended }
+// HasNoStreams implements embedded.Failures.
+func (w *peerWatch) HasNoStreams(name string) bool { return w.state.Load().Cores[name].HasNoStreams }
 
 // FailedChanged implements embedded.Failures.
 func (w *peerWatch) FailedChanged() <-chan struct{} { return w.failedChanged }

@@ -29,10 +29,10 @@ type election struct {
 
 // Failures tells a Server which of the other servers have failed. Its methods must not block.
 type Failures interface {
-	// Failed returns the names of the servers with which a majority has lost contact, and of the suspended ones.
+	// Failed returns the names of the servers with which a majority has lost contact, or that have no streams.
 	Failed() []string
-	// IsSuspended reports whether a server has announced a call of Server.Suspend.
-	IsSuspended(name string) bool
+	// HasNoStreams reports whether a running server has announced that its disk has failed or stalled.
+	HasNoStreams(name string) bool
 	// FailedChanged returns a channel that receives a value after the result of Failed has changed.
 	FailedChanged() <-chan struct{}
 	// RoutesChanged is called when the server may have gained or lost a route.
@@ -117,7 +117,7 @@ func (l *elector) replaceLeaders(now time.Time) (isUrgent bool) {
 // requestElections requests an election in the groups that the named server leads. A message from the leader cancels the
 // request. It is repeated while the group has no leader, because NATS would wait for 4s to 9s again after a split vote.
 func (l *elector) requestElections(name string, now time.Time) {
-	failed, mayRespond := PeerID(name), l.server.Routes()[name] != 0 && !l.failures.IsSuspended(name)
+	failed, mayRespond := PeerID(name), l.server.Routes()[name] != 0 && !l.failures.HasNoStreams(name)
 	isHeard := func(p *server.Peer) bool { return p.ID == failed && p.Current } // within 3s; see streams.MayBeReplaced
 	isReachable := func(g server.RaftNode) bool { return mayRespond && slices.ContainsFunc(g.Peers(), isHeard) }
 	for _, g := range raftGroups(l.server.server) {

@@ -19,6 +19,9 @@ func (d *disk) recordFailure(err error) {
 	d.halt(explainFailure(err))
 }
 
+// awaitsRestart reports whether JetStream must restart before any of its replicas can be trusted.
+func (d *disk) awaitsRestart() bool { return d.mustRestart.Load() || d.suspension.isActive.Load() }
+
 // discardSuspectIndexes removes the indexes of all streams if a write has failed. The server then
 // rebuilds them from the messages, as it does after a crash. JetStream must not be running.
 func (e *Server) discardSuspectIndexes() {

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -25,12 +26,13 @@ const (
 
 var (
 	errUnreadable = errors.New("a stored message cannot be read")
+	errUnwritten  = errors.New("the replica has lost its latest messages through a failed write")
 	errOvertaken  = errors.New("the messages were removed while they were read")
 )
 
 // read responds to a query as a direct get would, but does not make the stream's writes wait.
 func (r Replica) read(q *streams.Query) (page streams.Page, err error) {
-	defer r.awaitTotals()
+	defer func() { err = cmp.Or(r.awaitTotals(), err) }()
 	q.Batch = min(max(q.Batch, 1), maxReadMessages)
 	if q.MaxBytes <= 0 || q.MaxBytes > maxReadBytes {
 		q.MaxBytes = maxReadBytes
@@ -166,16 +168,21 @@ func (r Replica) explain(err error) error {
 }
 
 // awaitTotals must follow a read. If a block is damaged, the server cuts it off while it is loaded, and the read
-// continues. The store's totals, which the verdict examines, reveal that only a moment later.
-func (r Replica) awaitTotals() {
+// continues. The store's totals, which the verdict examines, reveal that only a moment later. They never reveal that a
+// write has failed in the background, after which the block lacks its latest messages.
+func (r Replica) awaitTotals() error {
 	for range settleTries {
 		before := r.state().Bytes
 		_, inBlocks, _ := r.store.Utilization() // cannot fail
 		if inBlocks >= min(before, r.state().Bytes) {
-			return
+			return nil
 		}
 		time.Sleep(time.Millisecond)
 	}
+	if err := r.store.FlushAllPending(); err != nil && !isCorrupt(err) {
+		return fmt.Errorf("%w: %w", errUnwritten, err)
+	}
+	return nil
 }
 
 // Scan implements ends.Store.
@@ -202,9 +209,8 @@ func (r Replica) Scan(from uint64, visit func(subject string, seq uint64, nanos 
 	if !hasSkipped {
 		return nil
 	}
-	defer r.awaitTotals()
 	_, err := r.verifyFound(">", from, next, found, false)
-	return err
+	return cmp.Or(r.awaitTotals(), err)
 }
 
 // scrub reads every message, which verifies its checksum. It stops early if isCanceled returns true.

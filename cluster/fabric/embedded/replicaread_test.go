@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"sync"
 	"testing"
@@ -111,5 +112,36 @@ func TestInventoryRevealsAHoleBehindAnEqualCount(t *testing.T) {
 	holed.check(err)
 	if n := missing(holed, intact); replicaOf(holed).state().Msgs != 4 || n == nil || *n != 1 {
 		t.Errorf("got %v missing messages, want 1", n)
+	}
+}
+
+// A replicated stream writes in the background. If that fails, the server logs nothing and forgets the new message, although
+// that message has displaced an older one. The channel would seem to be below its limit, and to have had no later message.
+func TestReadAfterUnreportedWriteFailure(t *testing.T) {
+	p := startPowered(t, standaloneOptions(t))
+	c := blockedConfig(false, 1)
+	c.MaxMsgsPerSubject, c.PersistMode = 2, jetstream.AsyncPersistMode
+	must(p.js.CreateStream(t.Context(), c))
+	p.awaitTrust()
+	v, subject := p.witness.find(poweredStream), exampleSubjects(c.Subjects)[0]
+	store := func() { must(p.js.Publish(t.Context(), subject, []byte("x"))) }
+	store()
+	store()
+	p.check(v.replica.store.FlushAllPending())
+
+	block := fieldValue(v.replica.store, "lmb").Interface()
+	lock := fieldOf[sync.RWMutex](block, "mu")
+	lock.Lock()
+	p.check((*fieldOf[*os.File](block, "mfd")).Close())
+	lock.Unlock()
+	store()
+	testkit.Eventually(t, "the write has failed", func() bool {
+		defer readLock(block, "mu")()
+		return *fieldOf[error](block, "werr") != nil
+	})
+
+	page, err := v.replica.read(&streams.Query{Seq: 1, NextFor: subject, Batch: 10})
+	if v.noteError(err) == nil || v.IsServing() {
+		t.Errorf("got %d messages and %v from a replica that is still trusted", len(page.Messages), err)
 	}
 }

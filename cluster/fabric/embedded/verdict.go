@@ -78,7 +78,7 @@ func (v *verdict) IsServing() bool {
 	defer v.examining.Unlock()
 	now, err := v.compareCount(whileRunning)
 	switch {
-	case !v.replica.IsServing(): // after the count, because a copy or a stop reduces that too
+	case !v.replica.IsServing() || v.disk.awaitsRestart(): // after the count, because a copy or a stop reduces that too
 		v.withdraw(false)
 	case v.current() != streams.Trusted:
 	case err != nil:
@@ -161,10 +161,13 @@ func (v *verdict) condemn(why error) {
 	}
 }
 
-// noteError condemns the replica if the error of a read means damage. It returns err.
+// noteError acts on the error of a read if it means damage or a failed write. It returns err.
 func (v *verdict) noteError(err error) error {
-	if errors.Is(err, errUnreadable) && v.replica.isOpen() {
+	switch {
+	case errors.Is(err, errUnreadable) && v.replica.isOpen():
 		v.condemn(err)
+	case errors.Is(err, errUnwritten) && v.replica.isOpen():
+		v.disk.recordFailure(err)
 	}
 	return err
 }
@@ -196,7 +199,7 @@ func (v *verdict) generation() int {
 func (v *verdict) advance(generation int, to streams.Verdict) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.doubts != generation || v.state == streams.Damaged || v.disk.suspension.isActive.Load() {
+	if v.doubts != generation || v.state == streams.Damaged || v.disk.awaitsRestart() {
 		return false
 	}
 	if v.state = to; to == streams.Trusted {

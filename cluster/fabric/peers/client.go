@@ -72,7 +72,7 @@ func (t *Table) IsOverloadShared() bool {
 func (t *Table) findCores() map[string]Core {
 	each := func(yield func(string, Core) bool) {
 		for _, p := range t.peers {
-			core := Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway, IsSuspended: p.isSuspended()}
+			core := Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway, HasNoStreams: p.hasNoStreams()}
 			if p.linked && !p.last.IsClient && !yield(p.id.Node, core) {
 				return
 			}

@@ -71,7 +71,8 @@ type State struct {
 	Exchanging bool
 	// Broken lists the nodes to which the link is broken, in order.
 	Broken []string
-	// Failed lists the core nodes that neither this node nor the rest of a majority can hear, and the suspended ones.
+	// Failed lists the core nodes that neither this node nor the rest of a majority can hear, and those whose disks have
+	// failed or stalled.
 	Failed []string
 	// AtRiskUntil is in the future if a peer has just failed, and may have taken publications with it that this node
 	// lacks. It ignores what a running peer can still supply.
@@ -101,7 +102,7 @@ type State struct {
 
 // Core describes a peer whose server the node could use.
 type Core struct {
-	Accepting, TurnsAway, IsSuspended bool
+	Accepting, TurnsAway, HasNoStreams bool
 }
 
 // A Condition is what a node's latest heartbeat says about its ability to take over work.

@@ -414,7 +414,7 @@ func TestSuspendedNode(t *testing.T) {
 	m.run(2 * interval)
 	m.wantAccepting("n2", "n3")
 	n2 := m.tables["n2"]
-	if s := n2.State(); !slices.Equal(s.Failed, []string{"n1"}) || !s.Cores["n1"].IsSuspended || s.Broken != nil {
+	if s := n2.State(); !slices.Equal(s.Failed, []string{"n1"}) || !s.Cores["n1"].HasNoStreams || s.Broken != nil {
 		t.Errorf("got %+v, want that n1 has failed without a broken link", s)
 	}
 	want := map[string]Condition{"n1": {Disk: DiskSuspended}, "n3": {IsAccepting: true, Disk: DiskSlow}}

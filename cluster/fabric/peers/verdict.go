@@ -125,7 +125,7 @@ func (t *Table) findFailed() (nodes []string) {
 	}
 	for _, p := range t.peers {
 		isLost := p.everLinked && !p.heard && !t.isHeardByAnyCore(p.id.Node)
-		if !p.last.IsClient && (isLost || p.isSuspended()) {
+		if !p.last.IsClient && (isLost || p.hasNoStreams()) {
 			nodes = append(nodes, p.id.Node)
 		}
 	}
@@ -176,6 +176,10 @@ func (t *Table) findAwaited(now time.Time) bool {
 
 // isSuspended reports whether a running peer has announced that its disk has stalled.
 func (p *peer) isSuspended() bool { return p.heard && p.last.Disk == DiskSuspended }
+
+// hasNoStreams reports whether a running peer has announced that its JetStream is out of service. A full disk does not
+// count, because JetStream then runs at times to free space.
+func (p *peer) hasNoStreams() bool { return p.isSuspended() || p.heard && p.last.Disk == DiskFailed }
 
 // loseContact records that a peer is no longer heard.
 func (p *peer) loseContact() { p.heard, p.linked, p.echo = false, false, 0 }

@@ -1,8 +1,6 @@
 package messaging
 
 import (
-	"errors"
-	"syscall"
 	"time"
 
 	"hawser/cluster/fabric/diskprobe"
@@ -42,7 +40,7 @@ func (j *diskJudge) judge(now time.Time, disk diskprobe.State, isFull bool) (fau
 	if disk.IsSlow {
 		faults |= slowDisk
 	}
-	if isFull || errors.Is(disk.Err, syscall.ENOSPC) {
+	if isFull {
 		faults |= fullDisk
 	} else if disk.Err != nil {
 		faults |= failedDisk

@@ -182,9 +182,9 @@ func TestDiskJudge(t *testing.T) {
 	if got := check(time.Hour, diskprobe.State{IsSlow: true}); got != time.Hour {
 		t.Errorf("while the disk stays slow: out for %v, want the whole hour", got)
 	}
-	for err, want := range map[error]fault{syscall.EIO: failedDisk, syscall.ENOSPC: fullDisk} {
-		if got := new(diskJudge).judge(now, diskprobe.State{Err: err}, false); got != want {
-			t.Errorf("%v: got %s, want %s", err, faultNames[got], faultNames[want])
+	for isFull, want := range map[bool]fault{false: failedDisk, true: fullDisk} {
+		if got := new(diskJudge).judge(now, diskprobe.State{Err: syscall.ENOSPC}, isFull); got != want {
+			t.Errorf("after a failed write: got %s, want %s", faultNames[got], faultNames[want])
 		}
 	}
 }

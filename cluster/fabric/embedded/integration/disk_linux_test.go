@@ -356,7 +356,7 @@ func TestReplicaAfterFailedWrite(t *testing.T) {
 	ballast := fill(t, disk)
 	testkit.Within(t, time.Minute, "JetStream stops", func() bool {
 		write()
-		return core.ServerOf(nodes[0].Role()).IsHalted()
+		return core.ServerOf(nodes[0].Role()).Halted() != nil
 	})
 	empty(t, ballast)
 	for range 20 { // some of these updates replace the earlier records
