@@ -146,10 +146,16 @@ func TestStoppedReplicaIsReplaced(t *testing.T) {
 	all := startReplicatedWith(t, c)
 	all[0].fillBlocks()
 	awaitSameMessages(t, all, blockedMessages)
-	all[2].stop() // empties the cache
+	all[2].stop() // writes all blocks
 	all[2].start()
 	awaitAllTrusted(all)
-	group := all[2].witness.find(poweredStream).replica.group()
+	replica := all[2].witness.find(poweredStream).replica
+	group, first := replica.group(), fieldValue(replica.store, "blks").Index(0).Interface()
+	testkit.Eventually(t, "the first block has left the cache, where the review has put it", func() bool {
+		replica.Release(1, blockedMessages)
+		defer readLock(first, "mu")()
+		return fieldValue(first, "ecache").Addr().MethodByName("Value").Call(nil)[0].IsNil()
+	})
 	all[2].damageAt(1, damages["removed file"])
 	testkit.Eventually(t, "a message is stored", func() bool {
 		_, err := all[0].js.Publish(t.Context(), poweredStream+".a", nil, jetstream.WithMsgID("displacing"))
