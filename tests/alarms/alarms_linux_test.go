@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"hawser/proto/support/ticks"
-	"hawser/sim/testbed"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )

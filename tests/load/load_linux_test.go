@@ -17,8 +17,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/edge/client"
 	"hawser/cluster/fabric/streams"
+	"hawser/edge/client"
 	"hawser/proto/cause"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
