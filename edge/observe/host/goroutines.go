@@ -67,7 +67,8 @@ type GoroutineBudget struct {
 	leak     *conditions.Condition
 	recorder recorder
 
-	expected atomic.Int64
+	expected atomic.Int64 // at the last count, like excess
+	excess   atomic.Int64
 	trouble  atomic.Pointer[string] // description of the suspected goroutine leak, or nil if there is none
 
 	// Owned by Run.
@@ -108,7 +109,9 @@ func (b *GoroutineBudget) expectedCount() int64 {
 func (b *GoroutineBudget) count() (expected, excess int) {
 	needs := b.expectedCount()
 	expected = int(processExpected.Add(needs - b.expected.Swap(needs)))
-	return expected, runtime.NumGoroutine() - expected
+	excess = runtime.NumGoroutine() - expected
+	b.excess.Store(int64(excess))
+	return expected, excess
 }
 
 // check counts the goroutines and reports a leak if the count has stayed too high for
@@ -189,10 +192,9 @@ var (
 // Describe implements prometheus.Collector.
 func (b *GoroutineBudget) Describe(ch chan<- *prometheus.Desc) { ch <- expectedDesc; ch <- excessDesc }
 
-// Collect implements prometheus.Collector.
+// Collect implements prometheus.Collector. It reports the last count, because the NATS server does not answer while
+// its disk is stalled, and the scrape must then report the disk.
 func (b *GoroutineBudget) Collect(ch chan<- prometheus.Metric) {
-	needs := b.expectedCount()
-	others := processExpected.Load() - b.expected.Load() // goroutines of other nodes in this process, as in "hawser dev"
-	ch <- prometheus.MustNewConstMetric(expectedDesc, prometheus.GaugeValue, float64(needs))
-	ch <- prometheus.MustNewConstMetric(excessDesc, prometheus.GaugeValue, float64(int64(runtime.NumGoroutine())-needs-others))
+	ch <- prometheus.MustNewConstMetric(expectedDesc, prometheus.GaugeValue, float64(b.expected.Load()))
+	ch <- prometheus.MustNewConstMetric(excessDesc, prometheus.GaugeValue, float64(b.excess.Load()))
 }

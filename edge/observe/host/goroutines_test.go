@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
@@ -167,5 +169,25 @@ func TestReadHolders(t *testing.T) {
 	if err != nil || len(got) != 2 || got[0].String() != "7 from hawser/edge/x.Open (mostly in internal/poll.runtime_pollWait)" ||
 		got[1].String() != "5 from github.com/nats-io/nats-server/v2/server.(*stream).run (mostly in hawser/edge/x.(*loop).wait)" {
 		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestScrapeAsksNoOwner(t *testing.T) {
+	const clients = 7
+	asked := 0
+	b := NewGoroutineBudget(t.TempDir(), conditions.NewLog(slog.New(slog.DiscardHandler)), GoroutineOwner{Needs: func() int {
+		asked++ // an owner may wait for a stalled disk here
+		return clients
+	}})
+	defer func() { processExpected.Add(-b.expected.Load()) }()
+	b.count()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(b)
+	families, err := registry.Gather() // sorted by name
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := families[1].GetMetric()[0].GetGauge().GetValue(); got != baseGoroutines+clients || asked != 1 {
+		t.Errorf("%s is %v after %d questions, want %d after 1", families[1].GetName(), got, asked, baseGoroutines+clients)
 	}
 }
