@@ -96,6 +96,7 @@ type service struct {
 	open    opener
 	cfg     config.Config // configuration at startup
 	log     *slog.Logger
+	logged  *logQueue      // the output of log
 	level   *slog.LevelVar // current log level; updated on reload
 
 	loading sync.Mutex // held while sources is in use after startup
@@ -110,7 +111,8 @@ type service struct {
 func newService(p command.Process, s *command.Sources, cfg config.Config, open opener) *service {
 	level := &slog.LevelVar{}
 	level.Set(cfg.Node.Level())
-	return &service{process: p, sources: s, open: open, cfg: cfg, level: level, log: newLogger(p.Stderr, cfg, level)}
+	logged := newLogQueue(p.Stderr, newLogger(p.Stderr, cfg, slog.LevelWarn))
+	return &service{process: p, sources: s, open: open, cfg: cfg, level: level, log: newLogger(logged, cfg, level), logged: logged}
 }
 
 func newLogger(w io.Writer, cfg config.Config, level slog.Leveler) *slog.Logger {
@@ -140,6 +142,7 @@ const (
 // SIGINT starts a drain, and a second one stops the server immediately. SIGHUP reloads the
 // configuration, and SIGUSR2 starts an upgrade.
 func (s *service) run(ctx context.Context, started func(server) bool) error {
+	defer s.logged.flush()
 	warnings := s.sources.Warnings(s.cfg)
 	for _, warning := range warnings {
 		s.log.Warn("configuration", "warning", warning)
