@@ -37,9 +37,9 @@ const (
 var probation = backoff.Policy{First: 500 * time.Millisecond, Max: time.Minute}
 
 // faults are the errors with which a disk or its file system refuses a write. ENXIO and ENODEV mean that the device
-// is gone, and ESTALE that a network file system has lost the file.
+// is gone, ESTALE that a network file system has lost the file, and EPERM that the file is immutable.
 var faults = []error{
-	syscall.EIO, syscall.EROFS, syscall.ENOSPC, syscall.EDQUOT, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE,
+	syscall.EIO, syscall.EROFS, syscall.ENOSPC, syscall.EDQUOT, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE, syscall.EPERM,
 }
 
 // IsFault reports whether an error of a write or a sync is the fault of the disk.
