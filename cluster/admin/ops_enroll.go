@@ -80,6 +80,9 @@ func (s *Server) enroll(c *call) (any, error) {
 	}
 	out.Voter = token.GetVoter()
 	for _, n := range c.view.State.GetNodes() {
+		if ring.HasDeparted(n) { // the machine may have its address; see forgetPredecessors
+			continue
+		}
 		out.Members = append(out.Members, api.EnrollmentMember{ID: n.GetId(), Up: ring.IsUp(n),
 			AdminURL: n.GetAdminUrl(), PeerAddr: n.GetPeerAddr(), NATSRoute: openRouteOf(n)})
 	}
@@ -90,6 +93,9 @@ func (s *Server) enroll(c *call) (any, error) {
 func (s *Server) checkNewcomer(view *ring.View, input api.Enroll) error {
 	var versions []string
 	for _, n := range view.State.GetNodes() {
+		if n.GetId() == input.Node && ring.HasDeparted(n) { // an autoscaling group reuses names
+			continue
+		}
 		if strings.EqualFold(n.GetId(), input.Node) { // names that differ only in case are easily confused
 			return api.Errorf(api.ReasonConflict, "the cluster already has a node named %s, at %s; choose another name with --name. If this machine replaces that node, first run hawser node remove %[1]s", n.GetId(), n.GetPeerAddr())
 		}

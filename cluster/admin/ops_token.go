@@ -211,6 +211,9 @@ func (s *Server) join(c *call) (any, error) {
 	if err := c.enableCoreForJoin(&input, cmd); err != nil {
 		return nil, err
 	}
+	if err := c.forgetPredecessors(input.Node); err != nil {
+		return nil, err
+	}
 	outcome, err := c.submitCommand(cmd)
 	if err != nil {
 		return nil, err
@@ -236,6 +239,21 @@ func (s *Server) join(c *call) (any, error) {
 		Voters:      c.voterAddresses(members),
 		DryRun:      outcome.DryRun,
 	}, nil
+}
+
+// forgetPredecessors removes the departed client nodes whose address a joining node now has, because an autoscaling
+// group reuses addresses.
+func (c *call) forgetPredecessors(joining api.JoinNode) error {
+	for _, n := range c.view.State.GetNodes() {
+		if !ring.HasDeparted(n) || n.GetPeerAddr() != joining.PeerAddr || n.GetId() == joining.ID {
+			continue
+		}
+		remove := &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: n.GetId()}}
+		if err := c.prepare(&clusterv1.Command{CommandSet: 1, IfModifyIndex: n.GetModifyIndex(), Body: remove}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // admitJoin authorizes a join and returns the join token that was used. The token is nil

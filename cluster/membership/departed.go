@@ -23,7 +23,7 @@ const (
 func nextToForget(s *clusterv1.State, now time.Time, uptime time.Duration) *clusterv1.Node {
 	departed := slices.DeleteFunc(slices.Clone(s.GetNodes()), func(n *clusterv1.Node) bool {
 		isAwaited := slices.Contains(s.GetCore().GetPreferred(), n.GetId())
-		return !n.GetNatsClient() || n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT || isAwaited
+		return !ring.HasDeparted(n) || isAwaited
 	})
 	if len(departed) == 0 || uptime < minDeparture || s.GetFrozen() || !ring.HasCoreNodes(s) {
 		return nil

@@ -27,6 +27,11 @@ const (
 // mesh, every node is a core node.
 func IsCore(n *clusterv1.Node) bool { return n.GetNatsRoute() != "" && !n.GetNatsClient() }
 
+// HasDeparted reports whether n is a client node that has been shut down.
+func HasDeparted(n *clusterv1.Node) bool {
+	return n.GetNatsClient() && n.GetState() == clusterv1.NodeState_NODE_STATE_LEFT
+}
+
 // CoreNodes returns the records of the core nodes, sorted by ID.
 func CoreNodes(s *clusterv1.State) (cores []*clusterv1.Node) {
 	for _, n := range s.GetNodes() {

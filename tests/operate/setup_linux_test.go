@@ -126,6 +126,29 @@ func TestInitAndJoin(t *testing.T) {
 		t.Errorf("the history on the new machine is %s", history)
 	}
 	n2.run("token", "check", strings.TrimSpace(n4.run("token", "gen", "--tenant=demo", "--user=ann")))
+
+	// An autoscaling group gives the address and the name of a client node that has left to new machines.
+	old := n4
+	for _, next := range []struct {
+		name         string
+		keepsAddress bool
+		want         string
+	}{{"n4", false, "n1 n2 n3 n4"}, {"n5", true, "n1 n2 n3 n5"}} {
+		_ = old.Stop(t.Context())
+		testkit.Eventually(t, "the client node has left", func() bool { return strings.Contains(n3.run("node", "ls"), " left ") })
+		in, m := parseJoinLine(t, n3.run("token", "join")), newSetupMachine(t, next.name)
+		if next.keepsAddress {
+			m.address = old.address
+		}
+		if _, stderr, code := m.setUp(t, "join", in.URL, in.Token.String()); code != 0 {
+			t.Fatalf("join of %s in place of a node that has left: exit code %d: %s", next.name, code, stderr)
+		}
+		m.serve()
+		if got := n3.describeCluster(); !strings.HasPrefix(got, next.want) {
+			t.Fatalf("the cluster has %q, want %q", got, next.want)
+		}
+		old = m
+	}
 }
 
 // interruptedService calls a function after the node has been started.
