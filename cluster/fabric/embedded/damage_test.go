@@ -3,10 +3,12 @@ package embedded
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -151,6 +153,32 @@ func TestDamageOfTheOnlyReplicaEndsEpoch(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// Without a check, nats-server would index every number up to the damaged one.
+func TestStraySequenceNumberEndsEpoch(t *testing.T) {
+	p, c := startBlocked(t, false), blockedConfig(false, 1)
+	c.Duplicates = 100 * time.Millisecond // the server itself loads the messages in this window when it starts
+	filledAt := time.Now()
+	must(p.js.UpdateStream(t.Context(), c))
+	p.stop()
+	testkit.Eventually(t, "the window has passed", func() bool { return time.Since(filledAt) > c.Duplicates })
+	p.damage(func(b []byte, at int) []byte {
+		const recordHead = 22 // ends with the subject's length, and is followed by the subject
+		record := bytes.LastIndex(b[:at], []byte(poweredStream+".a")) - recordHead
+		b[record+7] ^= 2 // adds 33 million, which is small enough for a failure of this test
+		return b
+	})
+	p.start()
+	p.awaitTrust()
+	v := p.witness.find(poweredStream)
+	if err := (JudgedReplica{v.replica, v}).scrub(func() bool { return false }); !errors.Is(err, errStraySequence) {
+		t.Fatalf("the scan returns %v, want %v", err, errStraySequence)
+	}
+	testkit.Eventually(t, "the epoch ends", func() bool { return p.epoch() != "" })
+	if seqs := p.read(); len(seqs) < blockedMessages/2 || len(seqs) == blockedMessages {
+		t.Errorf("got the messages %v, want the remaining ones", seqs)
 	}
 }
 

@@ -214,7 +214,7 @@ func (r Replica) Scan(from uint64, visit func(subject string, seq uint64, nanos 
 }
 
 // scrub reads every message, which verifies its checksum. It stops early if isCanceled returns true.
-func (r Replica) scrub(isCanceled func() bool) error {
+func (r JudgedReplica) scrub(isCanceled func() bool) error {
 	const step = 4 << 20 // bytes; at most one block
 	_, last, _ := r.Bounds()
 	for from, isStopped := uint64(1), true; isStopped && from <= last && !isCanceled(); {

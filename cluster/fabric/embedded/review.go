@@ -188,9 +188,9 @@ func (r *review) examineOwn(ctx context.Context) (streams.Verdict, error) {
 		case <-ctx.Done():
 			return "", ctx.Err()
 		}
-		err := v.replica.scrub(func() bool { return ctx.Err() != nil })
+		err := JudgedReplica{v.replica, v}.scrub(func() bool { return ctx.Err() != nil })
 		<-r.witness.scrubs
-		if err = errors.Join(v.noteError(err), ctx.Err()); err != nil {
+		if err = errors.Join(err, ctx.Err()); err != nil {
 			return "", err
 		}
 		r.isScrubbed = true

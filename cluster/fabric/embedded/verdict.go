@@ -26,6 +26,7 @@ type verdict struct {
 	replica Replica
 	counts  *savedCounts
 	disk    *disk
+	blocks  *blockCheck
 	// hasInvalidRecord is true if the server has cut off a file while opening it, and no interrupted write explains that.
 	hasInvalidRecord bool
 	kick             chan struct{} // wakes replicaLoop; capacity 1, never closed
@@ -54,8 +55,9 @@ type verdict struct {
 	wantedAt   int64 // the latest election for which a query has asked for that comparison
 }
 
-func newVerdict(r Replica, counts *savedCounts, d *disk) *verdict {
+func newVerdict(r Replica, counts *savedCounts, d *disk, blocksDir string) *verdict {
 	v := &verdict{replica: r, counts: counts, disk: d, kick: make(chan struct{}, 1), state: streams.Unproven, since: time.Now()}
+	v.blocks = &blockCheck{dir: blocksDir}
 	var isTruncated bool
 	v.reported, isTruncated = r.reportedLosses() // a stale index also reports the files that limits have removed
 	v.hasInvalidRecord = isTruncated && !r.mayBeTorn()
@@ -251,5 +253,14 @@ func (r JudgedReplica) IsServing() bool { return r.verdict.IsServing() }
 
 // Scan is like Replica.Scan, but an unreadable message also makes the replica damaged.
 func (r JudgedReplica) Scan(from uint64, visit func(subject string, seq uint64, nanos int64, bytes int) bool) error {
-	return r.verdict.noteError(r.Replica.Scan(from, visit))
+	blocks := r.verdict.blocks
+	damage := blocks.reach(r.Replica, from)
+	if damage != nil {
+		return r.verdict.noteError(damage)
+	}
+	err := r.Replica.Scan(from, func(subject string, seq uint64, nanos int64, bytes int) bool {
+		damage = blocks.reach(r.Replica, seq+1)
+		return damage == nil && visit(subject, seq, nanos, bytes)
+	})
+	return r.verdict.noteError(errors.Join(damage, err))
 }

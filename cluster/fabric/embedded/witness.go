@@ -193,7 +193,7 @@ func (e *Server) witnessLoop(ctx context.Context) {
 		var added []*verdict
 		for name, r := range replicas {
 			if next[name] == nil && strings.HasPrefix(name, streams.Prefix(e.cfg.Prefix)) {
-				next[name] = newVerdict(r, w.marker.counts, &e.disk)
+				next[name] = newVerdict(r, w.marker.counts, &e.disk, e.store.streamBlocksDir(name))
 				added = append(added, next[name])
 			}
 		}
