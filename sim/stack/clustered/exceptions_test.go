@@ -28,5 +28,6 @@ func (r *run) exceptCoreFailure(s step) {
 
 // exceptRewind applies the exception to P1 for a Pusher client that reconnects to a node that has fallen behind.
 func (r *run) exceptRewind(s step) (end func()) {
-	return r.ledger.Except(ledger.Exception{Rewind: s.action == isolate || s.action == cutLink || s.action == slowLinks})
+	hidesCore := s.action == powerOff && s.isCore(s.node) // its client nodes notice that only after seconds
+	return r.ledger.Except(ledger.Exception{Rewind: hidesCore || s.action == isolate || s.action == cutLink || s.action == slowLinks})
 }
