@@ -2,7 +2,6 @@ package ordered
 
 import (
 	"cmp"
-	"time"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
@@ -66,7 +65,10 @@ func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 		l.handleRewind(c)
 	case a.Trimmed && !a.Short && len(a.Pubs) > 0 && a.Pubs[0].Seq <= c.clientSeq:
 		l.skipTrimmed(c, a)
-	case !a.Recovered || staysShort:
+	case staysShort:
+		l.forgetBuffered(c) // they would start the same repair again
+		l.skipGap(c)
+	case !a.Recovered:
 		l.skipGap(c)
 	case a.Short: // the replica lags far behind, for example after a restart
 		c.shortReads++
@@ -166,19 +168,13 @@ func (l *tracker) handleEpochChange(s *history.Stream) {
 	if a == nil {
 		return
 	}
-	epoch, created := s.Current()
+	epoch, _ := s.Current()
 	for _, c := range a.channels {
 		isCurrent := c.hasPosition && c.epoch == epoch
 		if c.state == stateIdle || isCurrent {
 			continue
 		}
-		for _, p := range l.takeBuffered(c) {
-			stored, err := time.Parse(time.RFC3339Nano, p.Time)
-			if err == nil && !stored.Before(created) {
-				l.bufferMessage(c, p) // the message comes from the new stream
-			}
-		}
-		c.target = 0
+		l.forgetBuffered(c)
 		if c.hasPosition {
 			c.state = stateSkipping
 		}

@@ -3,11 +3,13 @@ package ordered
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -126,6 +128,43 @@ func TestOneOutdatedCheckIsNoRewind(t *testing.T) {
 	})
 	if n := r.snapshot("h.room").lost; n != 0 {
 		t.Errorf("got %d losses, want none", n)
+	}
+}
+
+// A power loss ends the epoch but keeps the stream, so its creation time does not identify the lost messages.
+func TestBufferedMessageThatTheStreamLacksIsOneLoss(t *testing.T) {
+	for name, giveUp := range map[string]func(*tracker, *channel){
+		"the epoch ends": func(_ *tracker, c *channel) { c.stream.MarkRewound() },
+		"a lookup finds another epoch": func(l *tracker, c *channel) {
+			c.epoch = "earlier"
+			l.skipGap(c)
+		},
+		"the reads stay short": func(l *tracker, c *channel) {
+			c.shortReads = maxShortReads
+			l.handleMissing(c, history.FetchResult{Recovered: true, Short: true})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, nil)
+			r.follow("h.room")
+			r.say("h.room", "1")
+			r.wait("h.room", "1")
+			r.onChannel("h.room", func(l *tracker, c *channel) {
+				c.state = stateRepairing
+				c.nextRequest()
+				l.bufferMessage(c, streams.Message{Seq: 2000, Prev: 1999, Time: time.Now().Format(time.RFC3339Nano)})
+				giveUp(l, c)
+			})
+			natstest.Eventually(t, "the loss is told", func() bool { return r.snapshot("h.room").lost > 0 })
+			r.say("h.room", "2")
+			natstest.Eventually(t, "the channel is live", func() (isLive bool) {
+				r.onChannel("h.room", func(_ *tracker, c *channel) { isLive = c.state == stateLive && c.chain.last == 2 })
+				return isLive
+			})
+			if n := r.snapshot("h.room").lost; n != 1 {
+				t.Errorf("got %d losses, want 1", n)
+			}
+		})
 	}
 }
 

@@ -279,6 +279,15 @@ func (l *tracker) takeBuffered(c *channel) []streams.Message {
 	return c.held.takeAll()
 }
 
+// forgetBuffered discards the buffered messages, because the stream may have lost them. A live message does not name
+// its epoch. The next check finds the messages that the stream still has.
+func (l *tracker) forgetBuffered(c *channel) {
+	if len(l.takeBuffered(c)) > 0 {
+		c.recheck = true
+	}
+	c.target = 0
+}
+
 // resumeDelivery makes the channel live and processes its buffered messages. It discards
 // buffered messages between chain.last and chain.through, because the preceding read showed
 // that those messages are no longer in the stream.
@@ -389,6 +398,9 @@ func (l *tracker) startAt(c *channel, a history.End) {
 func (l *tracker) resetChain(c *channel, a history.End) {
 	if a.Epoch != c.epoch {
 		c.clientSeq = 0
+		if c.hasPosition {
+			l.forgetBuffered(c)
+		}
 	}
 	c.chain = chain{last: a.Seq, lastTime: a.Time, through: max(a.Seq, a.UpTo)}
 	c.epoch, c.stalePositions, c.isAhead = a.Epoch, 0, false
