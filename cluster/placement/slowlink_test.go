@@ -33,7 +33,7 @@ func TestProgressExtendsDeadline(t *testing.T) {
 					_, _ = io.CopyN(io.Discard, follower, perSecond) // the writer's result shows a failure
 				}
 			})
-			s, began := &stream{Conn: leader}, time.Now()
+			s, began := &stream{Conn: leader, owner: new(streams)}, time.Now()
 			if err := s.SetDeadline(began.Add(DefaultTransportTimeout)); err != nil {
 				t.Fatal(err)
 			}

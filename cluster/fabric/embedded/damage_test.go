@@ -160,10 +160,10 @@ func TestDamageOfTheOnlyReplicaEndsEpoch(t *testing.T) {
 func TestStraySequenceNumberEndsEpoch(t *testing.T) {
 	p, c := startBlocked(t, false), blockedConfig(false, 1)
 	c.Duplicates = 100 * time.Millisecond // the server itself loads the messages in this window when it starts
-	filledAt := time.Now()
+	windowEnd := time.Now().Add(c.Duplicates)
 	must(p.js.UpdateStream(t.Context(), c))
 	p.stop()
-	testkit.Eventually(t, "the window has passed", func() bool { return time.Since(filledAt) > c.Duplicates })
+	testkit.Eventually(t, "the window has passed", func() bool { return time.Now().After(windowEnd) })
 	p.damage(func(b []byte, at int) []byte {
 		const recordHead = 22 // ends with the subject's length, and is followed by the subject
 		record := bytes.LastIndex(b[:at], []byte(poweredStream+".a")) - recordHead
@@ -176,9 +176,8 @@ func TestStraySequenceNumberEndsEpoch(t *testing.T) {
 	if err := (JudgedReplica{v.replica, v}).scrub(func() bool { return false }); !errors.Is(err, errStraySequence) {
 		t.Fatalf("the scan returns %v, want %v", err, errStraySequence)
 	}
-	testkit.Eventually(t, "the epoch ends", func() bool { return p.epoch() != "" })
-	if seqs := p.read(); len(seqs) < blockedMessages/2 || len(seqs) == blockedMessages {
-		t.Errorf("got the messages %v, want the remaining ones", seqs)
+	if seqs := p.read(); p.epoch() == "" || len(seqs) < blockedMessages/2 || len(seqs) == blockedMessages {
+		t.Errorf("got the messages %v in the epoch %q, want the remaining ones in a new epoch", seqs, p.epoch())
 	}
 }
 
