@@ -125,7 +125,9 @@ func (r *record) mayChangeEpoch(c *cursor, epoch string) bool {
 
 // countMissed returns how many messages the channel may have after the cursor's position.
 func (c *cursor) countMissed() (count int) {
-	const storedWithin = 30 * time.Second // after the end of a call that has failed
+	// A call that has failed can wait in a route's socket. TCP doubles its pauses, so it sends the write again within
+	// twice the longest outage.
+	const storedWithin = time.Minute
 	for _, w := range c.channel.writes {
 		mayFollow := w.index >= c.next && w.index >= c.floor || w.ended.IsZero() || c.moved.Sub(w.ended) < storedWithin
 		if !c.received[w.index] && (c.isOwed(w) || !w.isConfirmed && mayFollow) {
