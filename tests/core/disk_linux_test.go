@@ -20,9 +20,9 @@ import (
 
 // mountDisk gives a directory its own file system until the test ends.
 func mountDisk(t *testing.T, dir string) {
-	const script = `truncate -s 1G "$1" && mkfs.ext4 -q "$1" && command -v fsfreeze && mount -o loop "$1" "$0" && rmdir "$0/lost+found"`
+	const script = `truncate -s 1G "$1" && mkfs.ext4 -q "$1" && mount -o loop "$1" "$0" && rmdir "$0/lost+found"`
 	if out, err := exec.Command("sh", "-c", script, dir, filepath.Join(t.TempDir(), "image")).CombinedOutput(); err != nil {
-		t.Skipf("a disk that can stall takes root, a loop device, mkfs.ext4 and fsfreeze: %v: %s", err, out)
+		t.Fatalf("cannot mount a file system at %s: %v: %s", dir, err, out)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
@@ -57,8 +57,9 @@ func stallDisk(t *testing.T, dir string) (thaw func()) {
 
 // TestStalledDiskStaysLocal stalls the disk of the first node, which leads Raft and has led every stream from the start.
 func TestStalledDiskStaysLocal(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a disk that can stall takes root")
+	const probe = `test -w /dev/loop-control && command -v mkfs.ext4 && command -v fsfreeze`
+	if os.Geteuid() != 0 || exec.Command("sh", "-c", probe).Run() != nil {
+		t.Skip("this test requires root, loop devices, mkfs.ext4 and fsfreeze")
 	}
 	t.Parallel()
 	testkit.ExpectNodes(t, 4)

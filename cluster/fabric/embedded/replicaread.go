@@ -26,7 +26,7 @@ const (
 
 var (
 	errUnreadable = errors.New("a stored message cannot be read")
-	errUnwritten  = errors.New("the replica has lost its latest messages through a failed write")
+	errUnwritten  = errors.New("the replica is missing its latest messages because a write failed")
 	errOvertaken  = errors.New("the messages were removed while they were read")
 )
 

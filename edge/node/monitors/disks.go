@@ -38,7 +38,7 @@ var (
 type diskStats struct {
 	// 1 while the disk that contains node.data_dir fails its writes or has stalled, and until the node uses it again.
 	IsBroken bool `metric:"hawser_node_disk_broken"`
-	// Number of times that the disk that contains node.data_dir has failed a write or has stalled.
+	// Number of times that the disk that contains node.data_dir has returned a write error or has stalled.
 	Faults uint64 `metric:"hawser_node_disk_faults_total"`
 }
 
@@ -85,7 +85,7 @@ func (d *Disks) fault() error {
 	case state.IsStalled:
 		return errStalled
 	case state.Err != nil && !isMerelyFull:
-		return fmt.Errorf("the disk that contains node.data_dir has failed a write (%w)", state.Err)
+		return fmt.Errorf("the disk that contains node.data_dir has returned a write error (%w)", state.Err)
 	case d.fabric.IsSuspended():
 		return errWasStalled
 	}

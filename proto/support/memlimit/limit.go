@@ -19,7 +19,7 @@ var appliedLimit atomic.Uint64
 // and returns the new limit. The rest is left for the program's code and for the kernel. Apply leaves the limit
 // alone and returns None if neither size is known, or if environ sets GOMEMLIMIT, even to "off".
 //
-// Apply also sets NodeBytes to the lowest of the machine's memory, 90% of the cgroup limit and GOMEMLIMIT.
+// Apply also sets NodeBytes to the smallest of three values: the machine's memory, GOMEMLIMIT, and 90% of the cgroup limit.
 // If GOMEMLIMIT is set, the cgroup limit counts in full.
 //
 // Apply does not change the environment, so a binary that replaces this one reads the sizes again.

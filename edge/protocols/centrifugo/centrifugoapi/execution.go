@@ -79,7 +79,7 @@ var errNotStarted = api.NewError(504,
 	"the call timed out before this operation started, so the operation was not performed")
 
 // runAll starts the commands in order. A command that does not publish waits for all earlier
-// commands, so that it observes their effects. If runAll returns an error, it has started no command.
+// commands, so that it observes their effects. If runAll returns an error, no command has been started.
 func (x *execution) runAll(commands []command) ([]outcome, error) {
 	finishReads, err := x.call.ReserveReads(expectPages(commands))
 	if err != nil {
