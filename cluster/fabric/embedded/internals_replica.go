@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"reflect"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -138,17 +139,36 @@ func (r Replica) DroppedUntil() (nanos int64) {
 	return 0
 }
 
-// reportedLosses returns the number of messages that the server has found missing from its files. isTruncated is true if
-// it has only cut off files without an index, and therefore cannot name the messages.
-func (r Replica) reportedLosses() (messages int, isTruncated bool) {
+// losses counts the messages that the server has found missing from its files.
+type losses struct {
+	all int
+	// retained omits those that limits had already removed. The server also reports the messages of a block that it has
+	// removed as a whole during a read (see purgeMsgBlock).
+	retained int
+	// isTruncated is true if the server has only cut off files without an index, and therefore cannot name the messages.
+	isTruncated bool
+}
+
+func (r Replica) reportedLosses() losses {
 	if r.store.Type() != server.FileStorage {
-		return 0, false
+		return losses{}
 	}
 	defer readLock(r.store, "mu")()
-	if lost := *fieldOf[*server.LostStreamData](r.store, "ld"); lost != nil {
-		return len(lost.Msgs), len(lost.Msgs) == 0
+	lost, blocks := *fieldOf[*server.LostStreamData](r.store, "ld"), fieldValue(r.store, "blks")
+	if lost == nil || blocks.Len() == 0 {
+		return losses{}
 	}
-	return 0, false
+	oldest := blocks.Index(0).Interface()
+	defer readLock(oldest, "mu")()
+	removed := 0
+	if *fieldOf[uint64](oldest, "rbytes") > 0 { // a block that is cut off ends before its lost messages, unless its file is missing
+		removed, _ = slices.BinarySearch(lost.Msgs, lastSeqOf(oldest)+1)
+	}
+	return losses{all: len(lost.Msgs), retained: len(lost.Msgs) - removed, isTruncated: len(lost.Msgs) == 0}
+}
+
+func lastSeqOf(block any) uint64 {
+	return atomic.LoadUint64(fieldOf[uint64](fieldValue(block, "last").Addr().Interface(), "seq"))
 }
 
 // mayBeTorn reports whether the server has cut off only a write that a killed process had begun. The kernel
@@ -200,10 +220,7 @@ func (r Replica) Release(from, before uint64) {
 	}
 	defer readLock(r.store, "mu")()
 	blocks := fieldValue(r.store, "blks")
-	endOf := func(i int) uint64 {
-		last := fieldValue(blocks.Index(i).Interface(), "last").Addr().Interface()
-		return atomic.LoadUint64(fieldOf[uint64](last, "seq"))
-	}
+	endOf := func(i int) uint64 { return lastSeqOf(blocks.Index(i).Interface()) }
 	first := sort.Search(blocks.Len(), func(i int) bool { return endOf(i) >= from })
 	for i := first; i < blocks.Len() && endOf(i) < before; i++ {
 		expireBlock(blocks.Index(i).Interface(), "llts", "lsts")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -71,4 +72,39 @@ func (p *poweredServer) keepReading() (stop func()) {
 		}
 	})
 	return func() { cancel(); reading.Wait() }
+}
+
+// TestPurgedBlockIsNoLoss reports the messages of a block that limits have removed, as the server does if a load has
+// already selected that block. No public call can pause a load at that point.
+func TestPurgedBlockIsNoLoss(t *testing.T) {
+	t.Parallel()
+	p := startBlocked(t, false)
+	v := p.witness.find(poweredStream)
+	report := func(seqs ...uint64) {
+		lock := fieldOf[sync.RWMutex](v.replica.store, "mu")
+		lock.Lock()
+		defer lock.Unlock()
+		*fieldOf[*server.LostStreamData](v.replica.store, "ld") = &server.LostStreamData{Msgs: seqs}
+	}
+	must(p.js.Publish(t.Context(), poweredStream+".a", make([]byte, 60<<10)))
+	if report(1, 2, 3); !v.IsServing() {
+		t.Errorf("got the verdict %s (%v), want a trusted replica", v.current(), v.describeDamage())
+	}
+	if report(1, 2, 3, blockedMessages); v.IsServing() && p.epoch() == "" {
+		t.Error("got a trusted replica in the old epoch after the loss of a retained message")
+	}
+}
+
+func TestRemovedFirstFileIsALoss(t *testing.T) {
+	t.Parallel()
+	p := startBlocked(t, false)
+	v := p.witness.find(poweredStream)
+	p.damageAt(1, damages["removed file"])
+	testkit.Eventually(t, "the server notices the missing file", func() bool {
+		v.replica.Release(0, blockedMessages)
+		return !v.replica.has(1) && v.replica.state().FirstSeq > 1
+	})
+	if v.IsServing() && p.epoch() == "" {
+		t.Error("got a trusted replica in the old epoch, want a damaged one")
+	}
 }

@@ -38,7 +38,7 @@ type verdict struct {
 	// Guarded by examining, which is held during calls of the store.
 	examining   sync.Mutex
 	created     time.Time // of the stream; set before the replica is first trusted
-	reported    int       // the result of Replica.reportedLosses that has been accounted for
+	reported    losses    // that have been accounted for
 	limitSeenAt time.Time // when a new limit per channel was first seen; zero if there is none
 
 	// Guarded by mu, which the server's log takes. It is therefore never held during a call of the server.
@@ -58,9 +58,8 @@ type verdict struct {
 func newVerdict(r Replica, counts *savedCounts, d *disk, blocksDir string) *verdict {
 	v := &verdict{replica: r, counts: counts, disk: d, kick: make(chan struct{}, 1), state: streams.Unproven, since: time.Now()}
 	v.blocks = &blockCheck{dir: blocksDir}
-	var isTruncated bool
-	v.reported, isTruncated = r.reportedLosses() // a stale index also reports the files that limits have removed
-	v.hasInvalidRecord = isTruncated && !r.mayBeTorn()
+	v.reported = r.reportedLosses() // a stale index also reports the files that limits have removed
+	v.hasInvalidRecord = v.reported.isTruncated && !r.mayBeTorn()
 	return v
 }
 
@@ -104,14 +103,15 @@ func (v *verdict) compareCount(between span) (count, error) {
 		Subjects: state.NumSubjects,
 		Limit:    cfg.MaxMsgsPer,
 	}
-	reported, isTruncated := v.replica.reportedLosses()
-	if isTruncated && between == acrossRestart {
+	reported := v.replica.reportedLosses()
+	if reported.isTruncated && between == acrossRestart {
 		between = acrossTruncation
 	}
 	before, found := v.counts.get(v.replica.name)
-	if reported > v.reported {
-		return now, fmt.Errorf("NATS has found %d messages missing from its files", reported-v.reported)
+	if reported.all > v.reported.all && reported.retained > v.reported.retained {
+		return now, fmt.Errorf("NATS has found %d messages missing from its files", reported.all-v.reported.all)
 	}
+	v.reported = reported
 	if found && now.hasLostSince(before, &cfg, between) {
 		return now, fmt.Errorf("%w: it had %v, and has %v", errShrunk, before, now)
 	}
