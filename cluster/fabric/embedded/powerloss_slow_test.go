@@ -109,3 +109,16 @@ func TestReplicaAheadOfItsLeaderIsReplaced(t *testing.T) {
 		t.Errorf("got the epochs %q and %q, want one new epoch", epoch, got)
 	}
 }
+
+// The leader stays, so the loss has followed its election. Only the absent replica could prove that no message is lost.
+func TestLossBesideAnAbsentReplicaIsAccountedFor(t *testing.T) {
+	t.Parallel()
+	all := startReplicatedBlocks(t)
+	all[2].stop()
+	all[1].losePower()
+	all[1].start()
+	awaitRepairs(t, all[:2])
+	if seqs := all[1].read(); len(seqs) != blockedMessages || all[0].epoch() == "" {
+		t.Errorf("got the messages %v in the epoch %q, want all in a new epoch", seqs, all[0].epoch())
+	}
+}

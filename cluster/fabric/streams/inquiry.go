@@ -18,6 +18,10 @@ import (
 // InquiryPatience is how long an epoch waits for the replicas that could save it.
 const InquiryPatience = 5 * time.Second
 
+// proofPatience is how long a server waits for an absent replica if its own loss may have followed the election. The
+// stream is usable meanwhile, but that server's replica is not.
+const proofPatience = 30 * time.Second
+
 var inquiryBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // An Inquiry starts a new epoch if one stream may have lost its latest confirmed messages. A
@@ -110,6 +114,9 @@ func (q *Inquiry) runRound(
 		q.readsDirectly.Store(count.leader.HasNoVerdict())
 	} else { // a server forgets its loss after its inquiry, so it needs a proof
 		q.isPassed = outcome == keepEpoch && count.isProven(isPatient)
+		if !q.isPassed && count.harmless > 0 && time.Since(q.began) >= proofPatience {
+			outcome = renewEpoch
+		}
 	}
 	if outcome != renewEpoch {
 		return info, nil
