@@ -352,3 +352,25 @@ func TestRestartedJetStreamAnswersOnlyAsAMember(t *testing.T) {
 		t.Errorf("got %d subscriptions to the API, want 1", len(own))
 	}
 }
+
+// A follower that has not been compared with the leader could not save the epoch after the damaged replica has gone.
+func TestDamagedReplicaWaitsForTheComparison(t *testing.T) {
+	t.Parallel()
+	all := startReplicatedBlocks(t)
+	late := all[2].witness.find(poweredStream)
+	late.mu.Lock()
+	late.comparedAt, late.wantedAt = 0, 0 // as if it had missed the election
+	late.mu.Unlock()
+	all[1].witness.find(poweredStream).condemn(errUnreadable)
+	testkit.Eventually(t, "the replica is discarded", func() bool { return all[1].TrustStats().Repairs > 0 })
+	late.mu.Lock()
+	isCompared := late.comparedAt != 0
+	late.mu.Unlock()
+	if !isCompared {
+		t.Error("the replica was discarded before the other follower had been compared with the leader")
+	}
+	awaitRepairs(t, all)
+	if epoch := all[0].epoch(); epoch != "" {
+		t.Errorf("got the new epoch %q, want none", epoch)
+	}
+}

@@ -27,7 +27,12 @@ var repairBackoff = backoff.Policy{First: 2 * time.Second, Max: 5 * time.Minute}
 // repair replaces a damaged replica from the others. If no other replica has the messages, it ends the epoch.
 func (r *review) repair(ctx context.Context, info *jetstream.StreamInfo) error {
 	name, group := info.Config.Name, r.verdict.replica.group()
-	peers := r.askPeers(ctx, info, nil)
+	var peers []streams.Witness
+	if r.isLeader(info) {
+		peers = r.askPeers(ctx, info, nil)
+	} else {
+		peers = r.askWitnesses(ctx, info)
+	}
 	if ctx.Err() != nil || r.disk.suspect.Load() || !r.verdict.replica.isOpen() {
 		return errRepairing
 	}
@@ -59,13 +64,20 @@ func (r *review) repair(ctx context.Context, info *jetstream.StreamInfo) error {
 	return r.restartWithout(ctx, filepath.Join(r.store.streamBlocksDir(name), indexName))
 }
 
+// askWitnesses returns the reports that the inquiry would get after this replica had been discarded. A follower that may
+// have missed the election is then no longer trusted until it has been compared with the leader.
+func (r *review) askWitnesses(ctx context.Context, info *jetstream.StreamInfo) []streams.Witness {
+	query := streams.ReplicaQuery{Stream: info.Config.Name, Term: streams.LeadershipOf(info).ElectedAt(), HasLoss: true}
+	return slices.Collect(streams.AskReplicas(ctx, r.witness.connection, r.cfg.Prefix, info, query, r.server.Name()))
+}
+
 // canSpareMemory reports whether the replicated streams in memory survive a restart of this server's JetStream.
 func (r *review) canSpareMemory(ctx context.Context) bool {
 	for name, v := range r.witness.all() {
 		if v == r.verdict || v.replica.store.Type() != server.MemoryStorage || v.replica.group() == nil || v.current() != streams.Trusted {
 			continue
 		}
-		if info, err := r.witness.fetchInfo(ctx, name); err != nil || !hasQuorumWithout(r.server.Name(), r.askPeers(ctx, info, nil)) {
+		if info, err := r.witness.fetchInfo(ctx, name); err != nil || !hasQuorumWithout(r.server.Name(), r.askWitnesses(ctx, info)) {
 			return false
 		}
 	}
