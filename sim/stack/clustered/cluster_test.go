@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/admin/checkup"
+	"hawser/cluster/rollout"
 	"hawser/edge/client/app"
 	"hawser/edge/node"
 	"hawser/edge/node/config"
@@ -228,6 +230,28 @@ func (c *cluster) checkHealth(ctx context.Context, nodes []*member, cores []int)
 	for _, m := range nodes {
 		if err := testbed.CheckRing(ctx, c.admin(m), ids); err != nil {
 			return fmt.Errorf("%s: %w", m.id, err)
+		}
+	}
+	return nil
+}
+
+// checkReplicas returns nil if every node reports that its replicas are up to date and trusted.
+func (c *cluster) checkReplicas(ctx context.Context) error {
+	for _, m := range c.nodes {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.Host.IP()+adminPort+rollout.Path, nil)
+		if err != nil {
+			return err
+		}
+		response, err := c.ops.RoundTrip(request)
+		if err != nil {
+			return err
+		}
+		body, err := io.ReadAll(response.Body)
+		if err := errors.Join(err, response.Body.Close()); err != nil {
+			return err
+		}
+		if response.StatusCode != http.StatusOK {
+			return fmt.Errorf("the replicas of %s are not up to date: %s", m.id, body)
 		}
 	}
 	return nil

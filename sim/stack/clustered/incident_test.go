@@ -48,7 +48,7 @@ func (r *storageRun) performIncident(ctx context.Context, in incident) error {
 	return nil
 }
 
-// restart performs outages that end their processes, and waits for the recovery.
+// restart performs an outage that ends its process, and waits until the cluster can spare the next node.
 func (r *storageRun) restart(ctx context.Context, o outage) error {
 	mend, err := r.beginOutages(ctx, []outage{o})
 	if err != nil {
@@ -57,7 +57,10 @@ func (r *storageRun) restart(ctx context.Context, o outage) error {
 	if err := mend[0](); err != nil {
 		return err
 	}
-	return r.awaitRecovery(ctx)
+	if err := r.awaitRecovery(ctx); err != nil {
+		return err
+	}
+	return eventually(ctx, r.checkReplicas)
 }
 
 // saveStores copies the stores of an incident's nodes, and lets the copies age.

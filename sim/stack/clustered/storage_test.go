@@ -99,6 +99,9 @@ func (r *storageRun) performAndCheck(ctx context.Context, in incident, rng *rand
 	if err := eventually(ctx, r.checkNoFinding); err != nil {
 		return err
 	}
+	if err := eventually(ctx, r.checkReplicas); err != nil {
+		return err
+	}
 	r.record.permitLoss(false)
 	return r.record.verdict()
 }
