@@ -10,6 +10,7 @@ type census struct {
 	needsComparison bool // see ReplicaReport.IsComparing
 
 	intact, suspect, silent, comparing int
+	uncompared                         int // the replicas that are intact unless their comparison with the leader fails
 	harmless                           int // the replicas whose loss followed the election
 	assumed                            int // the intact replicas on servers that no node embeds
 	isLeaderIntact                     bool
@@ -32,7 +33,7 @@ func (c *census) add(w Witness) {
 	case r.IsStarting && !isAccountedFor:
 		c.silent++
 	case r.IsComparing && !w.HasNoVerdict() && !isAccountedFor:
-		// The replica may have missed the election, and may have messages that the leader lacks.
+		c.uncompared++ // the replica may have missed the election, and may have messages that the leader lacks
 	default:
 		c.intact++
 		c.isLeaderIntact = c.isLeaderIntact || w.IsLeader
@@ -69,6 +70,13 @@ func (c *census) isConclusive() bool {
 	worst := *c
 	worst.suspect++
 	return worst.isProven(true) && !c.needsComparison && c.leader != nil
+}
+
+// isProofLate reports whether the leader is intact, and the running replicas that have yet to report could prove the epoch.
+func (c *census) isProofLate() bool {
+	best := *c
+	best.intact += c.silent + c.uncompared
+	return c.isLeaderIntact && best.isProven(false)
 }
 
 // An outcome is the result of one round of an inquiry.

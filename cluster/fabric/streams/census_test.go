@@ -2,6 +2,7 @@ package streams
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -21,6 +22,7 @@ func TestOutcomes(t *testing.T) {
 		silent    = Witness{IsInContact: true, Err: context.DeadlineExceeded}
 		down      = Witness{Err: nats.ErrNoResponders}
 	)
+	awaited := []string{"a replica has missed the election", "a report is delayed"}
 	for _, c := range []struct {
 		name           string
 		replicas       []Witness // starting with the leader
@@ -34,6 +36,8 @@ func TestOutcomes(t *testing.T) {
 		{"two of five", []Witness{intact, intact, intact, lost, lost}, false, keepEpoch, keepEpoch},
 		{"another replica is down", []Witness{intact, lost, down}, false, askAgain, renewEpoch},
 		{"a replica has missed the election", []Witness{intact, lost, late}, false, askAgain, renewEpoch},
+		{"a report is delayed", []Witness{intact, lost, silent}, false, askAgain, renewEpoch},
+		{"the leader has lost writes", []Witness{lost, intact, late}, false, askAgain, renewEpoch},
 		{"two replicas are starting", []Witness{intact, starting, starting}, false, askAgain, keepEpoch},
 		{"a loss after the election", []Witness{intact, harmless, silent}, false, askAgain, keepEpoch},
 		{"two losses after the election", []Witness{intact, harmless, harmless}, false, keepEpoch, keepEpoch},
@@ -51,6 +55,9 @@ func TestOutcomes(t *testing.T) {
 		for i, w := range c.replicas {
 			w.IsLeader = i == 0
 			count.add(w)
+		}
+		if isLate := count.outcome(false) == renewEpoch && count.isProofLate(); isLate != slices.Contains(awaited, c.name) {
+			t.Errorf("%s: got a late proof %v, want %v", c.name, isLate, !isLate)
 		}
 		if first, finally := count.outcome(true), count.outcome(false); first != c.first || finally != c.finally {
 			t.Errorf("%s: got the outcomes %d and %d, want %d and %d", c.name, first, finally, c.first, c.finally)

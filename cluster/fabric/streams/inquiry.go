@@ -18,8 +18,8 @@ import (
 // InquiryPatience is how long an epoch waits for the replicas that could save it.
 const InquiryPatience = 5 * time.Second
 
-// proofPatience is how long a server waits for an absent replica if its own loss may have followed the election. The
-// stream is usable meanwhile, but that server's replica is not.
+// proofPatience replaces InquiryPatience if an intact leader is in contact with such a replica, whose report may be
+// waiting behind a copy. It is also how long a server waits for a proof if its own loss may have followed the election.
 const proofPatience = 30 * time.Second
 
 var inquiryBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}
@@ -107,14 +107,17 @@ func (q *Inquiry) runRound(
 	if !hasSameRecord || LeadershipOf(info) != q.term || !info.Created.Equal(q.created) {
 		return info, nil
 	}
-	outcome := count.outcome(isPatient)
+	outcome, isOverdue := count.outcome(isPatient), time.Since(q.began) >= proofPatience
+	if outcome == renewEpoch && count.isProofLate() && !isOverdue {
+		outcome = askAgain
+	}
 	if q.IsReader {
 		mayLackRoute := count.leader.isForeign() && time.Since(q.began) < reportTimeout
 		q.isPassed = outcome == keepEpoch && count.leader.IsTrusted() && !mayLackRoute
 		q.readsDirectly.Store(count.leader.HasNoVerdict())
 	} else { // a server forgets its loss after its inquiry, so it needs a proof
 		q.isPassed = outcome == keepEpoch && count.isProven(isPatient)
-		if !q.isPassed && count.harmless > 0 && time.Since(q.began) >= proofPatience {
+		if !q.isPassed && count.harmless > 0 && isOverdue {
 			outcome = renewEpoch
 		}
 	}
