@@ -267,7 +267,7 @@ func (f *Fabric) ownReplicas(live string) map[string]history.Replica {
 func asHistoryReplicas(replicas map[string]embedded.JudgedReplica) map[string]history.Replica {
 	all := map[string]history.Replica{}
 	for name, r := range replicas {
-		all[name] = r
+		all[name] = history.LocatingReplica(r)
 	}
 	return all
 }

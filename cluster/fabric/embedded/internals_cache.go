@@ -29,22 +29,31 @@ type loadedBlock struct {
 	bytes  uint64
 }
 
-// cacheLoop limits the memory of the blocks that the server has loaded.
+// cacheLoop limits the memory of the blocks that the server has loaded, and of their lists of subjects.
 func (e *Server) cacheLoop(ctx context.Context) {
-	limit := uint64(memlimit.LoadedBlocks.Bytes())
+	limit, listLimit := uint64(memlimit.LoadedBlocks.Bytes()), uint64(memlimit.SubjectLists.Bytes())
+	var listedAt time.Time
 	for tick := calmCacheTick; ticks.Sleep(ctx, ticks.Within(tick)); {
-		tick = calmCacheTick
-		if e.running.Load() && trimBlocks(e.server, limit) > limit/2 {
+		if tick = calmCacheTick; !e.running.Load() {
+			continue
+		}
+		replicas := listReplicas(e.server)
+		loaded := trimBlocks(replicas, limit)
+		if loaded > limit/2 {
 			tick = busyCacheTick
+		}
+		if age := time.Since(listedAt); age >= listTick || loaded > 0 && age >= calmCacheTick {
+			listedAt = time.Now()
+			trimLists(replicas, listLimit, listedAt)
 		}
 	}
 }
 
 // trimBlocks makes the server drop the blocks beyond the limit that it has not read for longest. It returns the
 // size of the loaded blocks before that.
-func trimBlocks(s *server.Server, limit uint64) (bytes uint64) {
+func trimBlocks(replicas map[string]Replica, limit uint64) (bytes uint64) {
 	var loaded []loadedBlock
-	for _, r := range listReplicas(s) {
+	for _, r := range replicas {
 		loaded = r.appendLoaded(loaded)
 	}
 	slices.SortFunc(loaded, func(a, b loadedBlock) int { return cmp.Compare(b.readAt, a.readAt) })

@@ -139,6 +139,14 @@ func (r Replica) DroppedUntil() (nanos int64) {
 	return 0
 }
 
+// Limit implements ends.Store.
+func (r Replica) Limit() int {
+	if limit := r.config().MaxMsgsPer; limit > 0 {
+		return int(limit)
+	}
+	return math.MaxInt
+}
+
 // losses counts the messages that the server has found missing from its files.
 type losses struct {
 	all int

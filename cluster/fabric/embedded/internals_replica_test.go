@@ -101,17 +101,17 @@ func TestLoadedBlocksAreLimited(t *testing.T) {
 		return bytes
 	}
 	all := readAll()
-	if trimBlocks(e.server, all); all <= 2*limit || readAll() != 0 {
+	if trimBlocks(listReplicas(e.server), all); all <= 2*limit || readAll() != 0 {
 		t.Fatalf("got %d bytes of blocks, want more than %d that stay loaded", all, 2*limit)
 	}
 	testkit.Eventually(t, "only the blocks beyond the limit are loaded again", func() bool {
-		trimBlocks(e.server, limit)
+		trimBlocks(listReplicas(e.server), limit)
 		again := readAll()
 		return again >= all-limit && again < all
 	})
 }
 
-func TestScannedBlocksAreReleased(t *testing.T) {
+func TestListsOfSubjectsFollowTheirLimit(t *testing.T) {
 	const messages = 40
 	e, js := startCold(t, messages)
 	r := ReplicasOf(e.server, testLive)["S"]
@@ -128,6 +128,19 @@ func TestScannedBlocksAreReleased(t *testing.T) {
 	}
 	if err := r.Scan(1, func(string, uint64, int64, int) bool { return true }); err != nil || listed() < 3 {
 		t.Fatalf("got %v and the subjects of %d blocks, want at least 3", err, listed())
+	}
+	all := map[string]Replica{"S": r}
+	size := trimLists(all, 1<<30, time.Now())
+	for step := range 10 { // the server would drop an unused list after two minutes
+		if got := trimLists(all, 2*size, time.Now().Add(time.Duration(step)*time.Minute/2)); got != size || size == 0 {
+			t.Fatalf("got lists of %d bytes, want the %d that fit into half of the limit", got, size)
+		}
+	}
+	before := listed()
+	trimLists(all, size-1, time.Now())
+	testkit.Eventually(t, "the list beyond the limit is dropped", func() bool { return listed() == before-1 })
+	if got := trimLists(all, size, time.Now().Add(time.Hour)); got != 0 {
+		t.Errorf("got %d bytes of lists that have expired", got)
 	}
 	r.Release(0, messages)
 	testkit.Eventually(t, "only the last block has its subjects", func() bool { return listed() == 1 })

@@ -91,7 +91,7 @@ func (r *replicaReads) respond(m *nats.Msg) {
 	if !bus.IsInbox(m.Reply) || json.Unmarshal(m.Data, &q) != nil {
 		return
 	}
-	page, err := v.replica.read(&q)
+	page, err := v.read(&q)
 	if v.noteError(err) != nil || !v.IsServing() {
 		_ = m.Respond(nil) // without a response, the query is repeated too
 		return

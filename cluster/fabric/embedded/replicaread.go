@@ -33,10 +33,7 @@ var (
 // read responds to a query as a direct get would, but does not make the stream's writes wait.
 func (r Replica) read(q *streams.Query) (page streams.Page, err error) {
 	defer func() { err = cmp.Or(r.awaitTotals(), err) }()
-	q.Batch = min(max(q.Batch, 1), maxReadMessages)
-	if q.MaxBytes <= 0 || q.MaxBytes > maxReadBytes {
-		q.MaxBytes = maxReadBytes
-	}
+	limitQuery(q)
 	if len(q.MultiLast) > 0 {
 		return r.readLast(q)
 	}
@@ -49,6 +46,13 @@ func (r Replica) read(q *streams.Query) (page streams.Page, err error) {
 		}
 	}
 	return page, err
+}
+
+func limitQuery(q *streams.Query) {
+	q.Batch = min(max(q.Batch, 1), maxReadMessages)
+	if q.MaxBytes <= 0 || q.MaxBytes > maxReadBytes {
+		q.MaxBytes = maxReadBytes
+	}
 }
 
 // readLast reads the last message of each subject, atomically.

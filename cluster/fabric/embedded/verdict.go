@@ -33,7 +33,8 @@ type verdict struct {
 
 	hasStarted atomic.Bool // the review has found out whether the replica started without its messages
 	// reads is the subscription to the replica's reads, or nil. replicaLoop may be waiting for the disk when it must end.
-	reads atomic.Pointer[nats.Subscription]
+	reads  atomic.Pointer[nats.Subscription]
+	locate atomic.Pointer[streams.Locator] // see JudgedReplica.UseTable
 
 	// Guarded by examining, which is held during calls of the store.
 	examining   sync.Mutex

@@ -168,6 +168,8 @@ func (s timedStore) Bounds() (first, last uint64, lastNanos int64) {
 
 func (timedStore) DroppedUntil() int64 { return 0 }
 
+func (timedStore) Limit() int { return 1 }
+
 func (s timedStore) Scan(from uint64, visit func(string, uint64, int64, int) bool) error {
 	for seq := from; seq <= uint64(len(s)); seq++ {
 		if ms := s[seq-1]; ms > 0 && !visit(strconv.Itoa(ms), seq, atMillis(ms).UnixNano(), 0) {

@@ -176,6 +176,10 @@ func (f *fetch) readPage() {
 	if f.unlimited {
 		request.MaxBytes = 0
 	}
+	// No result includes the message at which a page starts, but a request may want to compare its time.
+	request.IsAnchored = f.nextPageSeq() > 0 && (len(f.messages) > 0 || !slices.ContainsFunc(f.round, func(q *FetchRequest) bool {
+		return q.Since == f.from && q.SinceTime != ""
+	}))
 	f.reader.queueGet(f.stream, request, f.handleResponse)
 }
 

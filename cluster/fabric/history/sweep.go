@@ -22,6 +22,9 @@ const (
 	sweepPage             = 1000
 	maxSweepMessages      = 100_000  // channels that are more than this many messages behind are read individually
 	maxSweepBytes         = 32 << 20 // if a sweep exceeds this many bytes, its channels are read individually
+	// sweptPerChannel limits a sweep on embedded servers, which read one channel without searching. A sweep is then
+	// only a way to need fewer requests, so it must not read much more than its channels have missed.
+	sweptPerChannel = 16
 )
 
 // A sweep completes the fetches of many channels by reading their stream once, starting at
@@ -116,7 +119,7 @@ func (w *sweep) handleResponse(a streams.Response) {
 	switch {
 	case a.Err != nil:
 		w.retryPage()
-	case !w.started && int(a.Pending) > maxSweepMessages && len(w.members) > 1:
+	case !w.started && int(a.Pending) > w.limit() && len(w.members) > 1:
 		w.readFrom((len(w.members) + 1) / 2)
 	case len(page) == 0 && a.Pending > 0:
 		w.readIndividually() // a message is larger than a page
@@ -124,6 +127,14 @@ func (w *sweep) handleResponse(a streams.Response) {
 		w.distributePage(page)
 		w.advance(a.Pending > 0)
 	}
+}
+
+// limit returns how many messages may follow the first page.
+func (w *sweep) limit() int {
+	if w.reader.isEmbedded {
+		return min(sweptPerChannel*len(w.members), maxSweepMessages)
+	}
+	return maxSweepMessages
 }
 
 // distributePage passes each message in a page to the fetch for that message's channel.

@@ -13,6 +13,7 @@ import (
 
 	"hawser/cluster/fabric/history/ends"
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/backoff"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
@@ -38,8 +39,13 @@ type Replica interface {
 	ends.Store
 	// IsServing reports whether the replica is trusted.
 	IsServing() bool
-	// Release frees the memory that reading a range of sequence numbers has taken.
-	Release(from, before uint64)
+}
+
+// A LocatingReplica can use its table to read channels.
+type LocatingReplica interface {
+	Replica
+	// UseTable is called with nil when the table is no longer usable.
+	UseTable(streams.Locator)
 }
 
 // TableStats describes this node's tables of ends.
@@ -113,9 +119,13 @@ type servedTable struct {
 	kick    chan struct{} // wakes serveLoop; capacity 1, never closed
 	stop    context.CancelFunc
 
-	// Owned by serveLoop.
-	table   *ends.Table
-	counted int // the table's part of tables.channels
+	counted int // the table's part of tables.channels; owned by serveLoop
+
+	// Guarded by mu while the replica uses the table, and otherwise owned by serveLoop.
+	mu       sync.Mutex
+	table    *ends.Table
+	isUsable bool
+	failure  error // of a catch-up, until serve has returned it
 }
 
 // serveLoop builds and serves the table. It pauses while the replica is not trusted, and starts again after any other error.
@@ -172,9 +182,8 @@ func (t *servedTable) loadStep(ctx context.Context) (isCurrent bool, err error) 
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
-	began, from := time.Now(), t.table.Through()
+	began := time.Now()
 	isCurrent, err = t.table.CatchUp()
-	t.replica.Release(from, t.table.Through())
 	if !isCurrent {
 		ticks.Sleep(ctx, time.Since(began))
 	}
@@ -189,51 +198,91 @@ func (t *servedTable) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for err == nil {
-		t.count(t.table.Channels())
+	defer t.lend(ctx)()
+	for err = t.respond(ctx, nil); err == nil; {
 		select {
 		case <-ctx.Done():
 			err = ctx.Err()
 		case <-t.kick:
-			err = t.catchUp(ctx)
+			err = t.respond(ctx, nil)
 		case m := <-requests:
-			waiting := len(requests) // one catch-up serves all requests that arrived before it
-			err = t.catchUp(ctx)
-			t.respond(m, err == nil)
-			for range waiting {
-				t.respond(<-requests, err == nil)
-			}
+			err = t.respond(ctx, appendWaiting([]*nats.Msg{m}, requests))
 		}
 	}
 	_ = subscription.Unsubscribe() // fails only if the link is closed
-	for range len(requests) {
-		t.respond(<-requests, false)
+	for _, m := range appendWaiting(nil, requests) {
+		reply(m, nil)
 	}
 	return err
 }
 
-func (t *servedTable) catchUp(ctx context.Context) error {
-	for ctx.Err() == nil {
-		isCurrent, err := t.table.CatchUp()
-		if err == nil && !t.replica.IsServing() {
-			err = errNotServing
-		}
-		if isCurrent || err != nil {
-			return err
-		}
+func appendWaiting(all []*nats.Msg, requests chan *nats.Msg) []*nats.Msg {
+	for range len(requests) {
+		all = append(all, <-requests)
 	}
-	return ctx.Err()
+	return all
 }
 
-func (t *servedTable) respond(m *nats.Msg, isUsable bool) {
-	if !bus.IsInbox(m.Reply) {
-		return
+// lend lets the replica use the table until the returned function is called.
+func (t *servedTable) lend(ctx context.Context) (takeBack func()) {
+	setUsable := func(isUsable bool) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.isUsable, t.failure = isUsable, nil
 	}
-	var response []byte
-	if isUsable {
-		response = t.table.Respond(m.Data, min(digestPageBytes, int(t.tables.history.Link.Connection.MaxPayload())))
+	setUsable(true)
+	replica, canLocate := t.replica.(LocatingReplica)
+	if !canLocate {
+		return func() { setUsable(false) }
 	}
-	_ = m.Respond(response) // without a response, the request is repeated
+	replica.UseTable(func(subject string, count, at, from uint64, limit int) ([]uint64, uint64, bool) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if !t.isUsable || t.catchUp(ctx) != nil {
+			return nil, 0, false
+		}
+		return t.table.Locate(subject, count, at, from, limit)
+	})
+	return func() {
+		replica.UseTable(nil)
+		setUsable(false)
+	}
+}
+
+// catchUp makes the table current. It requires mu.
+func (t *servedTable) catchUp(ctx context.Context) error {
+	for isCurrent := false; !isCurrent && t.failure == nil; {
+		if isCurrent, t.failure = t.table.CatchUp(); t.failure == nil {
+			t.failure = ctx.Err()
+		}
+	}
+	return t.failure
+}
+
+// respond serves all requests with one catch-up, which begins after they have arrived.
+func (t *servedTable) respond(ctx context.Context, requests []*nats.Msg) error {
+	maxBytes := min(digestPageBytes, int(t.tables.history.Link.Connection.MaxPayload()))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err := t.catchUp(ctx)
+	if err == nil && !t.replica.IsServing() {
+		err = errNotServing
+	}
+	t.count(t.table.Channels())
+	for _, m := range requests {
+		var response []byte
+		if err == nil {
+			response = t.table.Respond(m.Data, maxBytes)
+		}
+		reply(m, response)
+	}
+	return err
+}
+
+func reply(m *nats.Msg, response []byte) {
+	if bus.IsInbox(m.Reply) {
+		_ = m.Respond(response) // without a response, the request is repeated
+	}
 }
 
 func (t *servedTable) count(channels int) {

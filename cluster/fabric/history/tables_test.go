@@ -16,7 +16,7 @@ type coldReplica struct{ t *testing.T }
 func (coldReplica) Bounds() (first, last uint64, lastNanos int64) { return 1, 10, 0 }
 func (coldReplica) DroppedUntil() int64                           { return 0 }
 func (coldReplica) IsServing() bool                               { return true }
-func (coldReplica) Release(uint64, uint64)                        {}
+func (coldReplica) Limit() int                                    { return 1 }
 
 func (r coldReplica) Scan(from uint64, visit func(string, uint64, int64, int) bool) error {
 	ticks.Sleep(r.t.Context(), time.Second)

@@ -229,19 +229,18 @@ func (r *rig) readDigest(from history.Cursor) *history.Digest {
 // A watchedReplica lets a test decide whether a replica serves reads.
 type watchedReplica struct {
 	history.Replica
-	isServing, isReleased *atomic.Bool
+	isServing *atomic.Bool
 }
 
-func (r watchedReplica) IsServing() bool        { return r.isServing.Load() }
-func (r watchedReplica) Release(uint64, uint64) { r.isReleased.Store(true) }
+func (r watchedReplica) IsServing() bool { return r.isServing.Load() }
 
 func TestTableRespondsOnlyWhileItsReplicaDoes(t *testing.T) {
 	t.Parallel()
-	s, isServing, isReleased := startServer(t), new(atomic.Bool), new(atomic.Bool)
+	s, isServing := startServer(t), new(atomic.Bool)
 	r := openNode(t, bus.Access{NodeID: "n1", URL: s.ClientURL()}, func(live string) map[string]history.Replica {
 		all := asCore(s)(live)
 		for name, replica := range all {
-			all[name] = watchedReplica{replica, isServing, isReleased}
+			all[name] = watchedReplica{replica, isServing}
 		}
 		return all
 	}, nil)
@@ -257,8 +256,5 @@ func TestTableRespondsOnlyWhileItsReplicaDoes(t *testing.T) {
 		if got := r.history.Reader.StoredLookups.Load() == before; got != hasTable {
 			t.Errorf("%s: got a response from the table: %v, want %v", name, got, hasTable)
 		}
-	}
-	if !isReleased.Load() {
-		t.Error("the table has not released the blocks that it has read")
 	}
 }

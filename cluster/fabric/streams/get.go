@@ -66,7 +66,13 @@ type Query struct {
 	MultiLast []string   `json:"multi_last,omitempty"`
 	Batch     int        `json:"batch,omitempty"`
 	MaxBytes  int        `json:"max_bytes,omitempty"` // 0 means no limit; the first message is always returned
+	// IsAnchored states that the message at Seq is needed only to show that it exists. The response may then omit its
+	// time and its contents. NATS ignores this field.
+	IsAnchored bool `json:"anchored,omitempty"`
 }
+
+// A Locator is Table.Locate of package history/ends, for a table that has just become current.
+type Locator func(subject string, count, at, from uint64, limit int) (seqs []uint64, later uint64, ok bool)
 
 // Response contains either the complete response to a Query or an error.
 type Response struct {

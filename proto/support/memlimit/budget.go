@@ -23,6 +23,7 @@ const (
 	RunningCalls                     // API calls that are running
 	CallResponses                    // responses to API reads
 	LoadedBlocks                     // blocks that the embedded NATS server has read from its streams
+	SubjectLists                     // that server's lists of the subjects in each block of history
 )
 
 const (
@@ -63,6 +64,7 @@ var budgets = [...]struct {
 	RunningCalls:       {1024, 0, proportional},
 	CallResponses:      {1024, 16, proportional},
 	LoadedBlocks:       {512, 32, proportional},
+	SubjectLists:       {1024, 32, proportional},
 }
 
 // nodeBytes is the size that Apply has found, or 0.

@@ -7,6 +7,8 @@
 // A table answers two requests, whose formats are in wire.go. A lookup names channels. A request for
 // changes names a sequence number, and receives the channels that have had a message since.
 //
+// [Table.Locate] also tells the replica where a channel's messages are, so that a read need not search for them.
+//
 // The package has no goroutine, clock or connection. Package history serves the tables. See
 // "Tables of ends" in ../DESIGN.md.
 package ends

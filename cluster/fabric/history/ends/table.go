@@ -35,6 +35,8 @@ type Store interface {
 	Bounds() (first, last uint64, lastNanos int64)
 	// DroppedUntil returns the timestamp of the newest message that the limit on bytes or on age may have removed recently.
 	DroppedUntil() (nanos int64)
+	// Limit returns the number of messages that the store keeps for each subject.
+	Limit() int
 	// Scan visits the messages from a sequence number on, until visit returns false. The subject is valid
 	// only during the call.
 	Scan(from uint64, visit func(subject string, seq uint64, nanos int64, bytes int) bool) error
@@ -52,7 +54,7 @@ const minGarbage = 1024
 // ErrRewound means that the store has lost messages that the table has read. The table must be replaced.
 var ErrRewound = errors.New("the replica has lost its latest messages")
 
-// A Table lists the last message of each channel. It is not safe for concurrent use.
+// A Table lists the last message of each channel, and the sequence numbers of the earlier ones. It is not safe for concurrent use.
 type Table struct {
 	store Store
 
@@ -70,6 +72,7 @@ type Table struct {
 type entry struct {
 	key Key // zero if the channel has a later entry
 	End
+	earlier *earlier // nil if the table knows no earlier message of the channel
 }
 
 // NewTable returns a table that has read nothing.
@@ -102,14 +105,14 @@ func (t *Table) CatchUp() (isCurrent bool, err error) {
 func (t *Table) read() error {
 	var messages, size int
 	var hasHole, isRewound, isStopped bool
-	unread, since := t.through+1, t.newest.Nanos
+	unread, since, limit := t.through+1, t.newest.Nanos, t.store.Limit()
 	err := t.store.Scan(max(t.newest.Seq, 1), func(subject string, seq uint64, nanos int64, bytes int) bool {
 		if seq <= t.through {
 			isRewound = End{seq, nanos} != t.newest
 			return !isRewound
 		}
 		hasHole = hasHole || seq > t.through+1
-		t.add(KeyOf(subject), End{seq, nanos})
+		t.add(KeyOf(subject), End{seq, nanos}, limit)
 		messages, size = messages+1, size+bytes
 		isStopped = seq >= t.goal || messages == stepMessages || size >= stepBytes
 		return !isStopped
@@ -130,12 +133,15 @@ func (t *Table) read() error {
 	return err
 }
 
-func (t *Table) add(key Key, end End) {
+func (t *Table) add(key Key, end End, limit int) {
+	next := entry{key: key, End: end}
 	if i, known := t.places[key]; known {
-		t.entries[i].key = Key{}
+		previous := &t.entries[i]
+		next.earlier = previous.earlier.with(previous.Seq, end.Seq, t.first, max(limit, 1)-1)
+		previous.key, previous.earlier = Key{}, nil
 	}
 	t.places[key] = uint32(len(t.entries))
-	t.entries = append(t.entries, entry{key, end})
+	t.entries = append(t.entries, next)
 	t.through, t.newest = end.Seq, end
 }
 
@@ -152,6 +158,7 @@ func (t *Table) trim(isCurrent bool) {
 			}
 			if isCurrent {
 				delete(t.places, e.key)
+				t.entries[t.head].earlier = nil
 				t.head++
 			}
 		}

@@ -43,6 +43,8 @@ func (s *fakeStore) add(subject string) {
 
 func (s *fakeStore) DroppedUntil() int64 { return s.dropped.Nanos }
 
+func (s *fakeStore) Limit() int { return s.perSubject }
+
 func (s *fakeStore) interleave() {
 	if s.meanwhile != nil {
 		s.meanwhile()
