@@ -25,7 +25,8 @@ const (
 	returnDelay = 20 * time.Second
 	// maxCoreOutage is how long a client stays with a server that responds although its node is silent.
 	maxCoreOutage = 10 * time.Second
-	// waitPerChannel makes a client with many channels wait longer before it switches, because that costs more.
+	// waitPerChannel makes a client with many channels wait longer before it switches, because that costs more. Channels
+	// with history do not count, because no server learns of them.
 	waitPerChannel = 50 * time.Microsecond
 	// maxFailoverBackoff limits the additional wait after earlier failovers. Together with maxCoreOutage, it is less
 	// than the minute after which the node would move its sessions away.
@@ -369,7 +370,7 @@ func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now tim
 	if w.failingAt.IsZero() {
 		w.failingAt = now
 	}
-	patience := w.patience(isLinked, w.cfg.Interests.Current())
+	patience := w.patience(isLinked, w.cfg.Interests.WithoutHistory())
 	if now.Sub(w.failingAt) < patience || now.Before(w.retryAt) || !w.endpoint.Control.IsConnected() {
 		return
 	}

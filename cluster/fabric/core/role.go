@@ -491,5 +491,9 @@ func (m *Manager) connectTunnel(purpose uplink.Purpose) (net.Conn, error) {
 	if purpose == uplink.ForBackend {
 		return server.DialAsBackend(m.ctx)
 	}
-	return server.InProcessConn()
+	conn, err := server.InProcessConn()
+	if err != nil {
+		return nil, err
+	}
+	return uplink.Filter(conn, m.endpoint.Subjects.Live), nil
 }

@@ -62,7 +62,7 @@ func (w *coreWatch) leaveSlowCore(ctx context.Context, now time.Time) {
 		w.slowSince = now
 	}
 	s := w.cfg.Peers.State()
-	cost := time.Duration(w.cfg.Interests.Current()) * waitPerChannel
+	cost := time.Duration(w.cfg.Interests.WithoutHistory()) * waitPerChannel
 	patience := min(slowMoveTimeout+cost, maxCoreOutage)
 	remaining, target := patience-now.Sub(w.slowSince), w.findOpenCore(s)
 	// The heartbeats of the other core nodes arrive through the slow one. Without them, no move can succeed.

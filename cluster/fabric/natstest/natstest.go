@@ -44,7 +44,7 @@ func Take[T any](t testing.TB, what string, c <-chan T) T {
 
 // Connect returns a plain NATS connection, such as a backend would use. It is closed when
 // the test ends.
-func Connect(t *testing.T, url string) *nats.Conn {
+func Connect(t testing.TB, url string) *nats.Conn {
 	t.Helper()
 	connection, err := nats.Connect(url, nats.Timeout(Patience), nats.MaxReconnects(-1),
 		nats.ReconnectWait(10*time.Millisecond))
@@ -56,7 +56,7 @@ func Connect(t *testing.T, url string) *nats.Conn {
 }
 
 // Flush waits until the server has received everything that was sent on connection.
-func Flush(t *testing.T, connection *nats.Conn) {
+func Flush(t testing.TB, connection *nats.Conn) {
 	t.Helper()
 	if err := connection.Flush(); err != nil {
 		t.Fatalf("cannot flush NATS connection: %v", err)

@@ -11,6 +11,7 @@
 //     received all that was published before the request.
 //   - An [Uplink] holds a node's Conns and keeps them on the same core node.
 //   - A [Host] serves the tunnels on a core node.
+//   - A [Filter] holds a tunnel's subscriptions to channels with history, in place of the server.
 //
 // # Moves
 //

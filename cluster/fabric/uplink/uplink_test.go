@@ -56,7 +56,7 @@ func startCores(t *testing.T) map[string]*core {
 			if c.isRefusing.Load() {
 				return nil, ErrRefused
 			}
-			return c.server.InProcessConn()
+			return filteredServer{c.server}.InProcessConn()
 		})
 		t.Cleanup(c.host.Close)
 		cores[name] = c
@@ -184,7 +184,9 @@ func TestMoveLosesNothing(t *testing.T) {
 		backends[name] = natstest.Connect(t, cores[name].server.ClientURL())
 		streams["in."+name] = new(stream)
 		streams["out."+name] = new(stream)
+		streams["live."+name] = new(stream)
 		streams["in."+name].subscribe(t, nc, "in."+name)
+		streams["live."+name].subscribe(t, nc, "live."+name)
 		streams["out."+name].subscribe(t, backends[name], "out."+name)
 	}
 	c.settle()
@@ -195,6 +197,7 @@ func TestMoveLosesNothing(t *testing.T) {
 	defer stop()
 	for name, backend := range backends {
 		running.Go(func() { streams["in."+name].publish(ctx, t, backend, "in."+name) })
+		running.Go(func() { streams["live."+name].publish(ctx, t, backend, "live."+name) })
 		running.Go(func() { streams["out."+name].publish(ctx, t, nc, "out."+name) })
 	}
 	running.Go(func() {

@@ -137,6 +137,7 @@ type idleEntry struct {
 type InterestCount struct {
 	Max     int64
 	current atomic.Int64
+	stored  atomic.Int64 // the part of current that is for channels with history
 	Refused atomic.Uint64
 }
 
@@ -219,6 +220,9 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 		}
 		it = &interest{subject: subject, channel: c}
 		n.interests[subject] = it
+		if c != nil {
+			n.count.stored.Add(1)
+		}
 		n.startTracking(it)
 		n.unsent = append(n.unsent, it)
 	}
@@ -509,6 +513,7 @@ func (n *Lane) removeInterest(it *interest) {
 	delete(n.interests, it.subject)
 	n.count.current.Add(-1)
 	if it.channel != nil {
+		n.count.stored.Add(-1)
 		n.Post(it.channel.Untrack)
 	}
 	if _, slow := n.slow[it.sub]; slow {
@@ -624,5 +629,5 @@ func (c *InterestCount) tryReserve() bool {
 	return false
 }
 
-// Current returns the number of channel subscriptions.
-func (c *InterestCount) Current() int64 { return c.current.Load() }
+// WithoutHistory returns the number of subscriptions to channels without history.
+func (c *InterestCount) WithoutHistory() int64 { return max(c.current.Load()-c.stored.Load(), 0) }
