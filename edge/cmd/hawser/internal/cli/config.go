@@ -3,12 +3,14 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/operate"
 	"hawser/edge/node/config"
+	"hawser/proto/support/memlimit"
 )
 
 func newConfig(p command.Process) *cobra.Command {
@@ -45,7 +47,7 @@ func newConfigCheck(p command.Process) *cobra.Command {
 			if err := cfg.CheckFiles(); err != nil {
 				return command.Usage(err)
 			}
-			for _, warning := range s.Warnings(cfg) {
+			for _, warning := range append(s.Warnings(cfg), cfg.MemoryWarnings(memlimit.Size(os.DirFS("/")))...) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "hawser: warning:", warning)
 			}
 			if cfg.Source == config.Awaited { // a running node reports this only if its cluster turns out to have none
