@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 
 	"hawser/proto/latency"
@@ -31,6 +32,8 @@ type Machine struct {
 	Arch string `json:"arch"`
 	CPUs int    `json:"cpus"`
 	Go   string `json:"go"`
+	// Build tells how this binary was built, such as "without cgo, with PGO", which is true of a release.
+	Build string `json:"build,omitempty"`
 }
 
 // Run holds the measurements from one case of a scenario, such as "burst 16", on one
@@ -61,7 +64,7 @@ type Ratio struct {
 
 func newReport(o options) *Report {
 	return &Report{
-		Machine:  Machine{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Go: runtime.Version()},
+		Machine:  Machine{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Go: runtime.Version(), Build: describeBuild()},
 		Protocol: o.codec().Subprotocol(),
 		Payload:  o.payload,
 	}
@@ -149,7 +152,8 @@ func (r *Report) write(w io.Writer, format string) error {
 // writeTable prints one table per scenario. Each table has a row for each measurement and a
 // column for each combination of test case and server.
 func (r *Report) writeTable(w io.Writer) error {
-	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s", r.Machine.OS, r.Machine.Arch, r.Machine.CPUs, r.Machine.Go, r.Protocol)
+	m := r.Machine
+	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s", m.OS, m.Arch, m.CPUs, strings.TrimSpace(m.Go+" "+m.Build), r.Protocol)
 	if r.Payload > 0 {
 		fmt.Fprintf(w, ", payload %d bytes", r.Payload)
 	}

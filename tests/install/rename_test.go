@@ -40,7 +40,7 @@ func TestRename(t *testing.T) {
 	r := renameCopy(t)
 	bin := t.TempDir()
 	r.env = r.environ(append(goEnviron(t, publicModule), "GOBIN="+bin)...)
-	r.sh(t, bin, r.command(t, "start/quickstart.md", "go install "))
+	r.sh(t, bin, r.command(t, "start/quickstart.md", "CGO_ENABLED=0 go install "))
 	hawser := filepath.Join(bin, "hawser")
 	if got := strings.Fields(r.sh(t, bin, "./hawser version")); len(got) < 2 || got[1] != r.tag {
 		t.Errorf("hawser version: got %q, want %s", got, r.tag)

@@ -18,7 +18,7 @@ func TestRelaxTimers(t *testing.T) {
 		{kernelSlack, nodeSlack},
 	} {
 		_, _, errno := syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(c.before), 0)
-		if err := RelaxTimers(); err != nil {
+		if err := RelaxTimers(); err != nil && (err != errCgo || errno != syscall.ENOTSUP) {
 			t.Fatal(err)
 		}
 		if errno == syscall.ENOTSUP {

@@ -44,7 +44,17 @@ func New(p command.Process) []*cobra.Command {
 }
 
 // openNode adapts node.New to the opener type.
-func openNode(cfg config.Config, log *slog.Logger) (server, error) { return node.New(cfg, log) }
+func openNode(cfg config.Config, log *slog.Logger) (server, error) {
+	relaxTimers.Do(func() {
+		if err := host.RelaxTimers(); err != nil {
+			log.Info("cannot raise the timer slack, so the node uses more CPU time", "err", err)
+		}
+	})
+	return node.New(cfg, log)
+}
+
+// relaxTimers is used once per process, which may run several nodes.
+var relaxTimers sync.Once
 
 func newServe(p command.Process, open opener) *cobra.Command {
 	s := &command.Sources{Base: config.Default(), Environ: p.Environ}
@@ -149,9 +159,6 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	}
 	if err := host.DisableCoreDumps(); err != nil {
 		s.log.Warn("cannot disable core dumps, so a crash may write keys to the disk", "err", err)
-	}
-	if err := host.RelaxTimers(); err != nil {
-		s.log.Debug("cannot raise the timer slack, so the node uses more CPU time", "err", err)
 	}
 	if limit := memlimit.Apply(os.DirFS("/"), s.process.Environ); limit != memlimit.None {
 		s.log.Debug("derived the Go memory limit from the machine or the cgroup", "bytes", limit)
