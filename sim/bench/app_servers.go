@@ -110,7 +110,7 @@ func (a *appRun) startCentrifugo(ctx context.Context, _ *Run) error {
 	for i := range clusterNodes {
 		id, edge, internal := "node-"+strconv.Itoa(i+1), at[2*i], at[2*i+1]
 		file := filepath.Join(dir, id+".json")
-		text, err := json.Marshal(centrifugoAppConfig(secure.centrifugoListeners(edge, internal), redis, secret))
+		text, err := json.Marshal(centrifugoAppConfig(secure.centrifugoListeners(edge, internal), redis, secret, a.filling.retained()))
 		if err := errors.Join(err, os.WriteFile(file, text, 0o600)); err != nil {
 			return err
 		}
@@ -134,9 +134,10 @@ func writeSecrets(dir, secret string) error {
 }
 
 // centrifugoAppConfig returns the configuration of one node. The Redis engine is its broker, history and presence.
-func centrifugoAppConfig(listeners, redis map[string]any, secret string) map[string]any {
+func centrifugoAppConfig(listeners, redis map[string]any, secret string, retained int) map[string]any {
 	type section map[string]any
 	personal := channelOptions{history: "memory"}.centrifugoRule()
+	personal["history_size"] = retained
 	personal["name"], personal["allow_user_limited_channels"] = "user", true
 	room := section{
 		"name":                          "room",

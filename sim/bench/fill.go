@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -19,10 +20,9 @@ import (
 )
 
 const (
-	fillerBytes       = 32 << 10
-	fillersPerChannel = 100       // both products retain 256 publications for each channel
-	fillBatchBytes    = 512 << 10 // a batch ends when its payloads have reached this size
-	fillBatches       = 4         // the number of requests in progress
+	maxRetained    = 1_000_000 // the limit of history_messages
+	fillBatchBytes = 512 << 10 // a batch ends when its payloads have reached this size
+	fillBatches    = 4         // the number of requests in progress
 	// coolingTime exceeds the 10 seconds for which NATS caches a block of messages after its last use.
 	coolingTime = 12 * time.Second
 )
@@ -30,12 +30,13 @@ const (
 // fillBackoff is the delay before a batch that has failed is sent again.
 var fillBackoff = backoff.Policy{First: publishRetry, Max: 8 * time.Second}
 
-// filling is the history that a benchmark stores before its clients connect. Each channel has one message, and
-// large filler messages on other channels lie evenly between them. The ledger does not know these messages,
-// because a client's first subscription starts after them.
+// filling is the history that a benchmark stores before its clients connect. The last messages of the
+// channels lie evenly in the stream, so that the channels are of every age. Each filler between them belongs to a channel
+// whose last message is still to come. The ledger does not know these messages, because a client's first subscription
+// starts after them.
 type filling struct {
-	channels     []string // in the order of their messages
-	payloadBytes int      // of a channel's message
+	channels     []string // in the order of their last messages
+	payloadBytes int
 	fillers      int
 }
 
@@ -46,28 +47,37 @@ func newFilling(size bytesize.Size, payloadBytes int, channels []string) *fillin
 		channels[i], channels[j] = channels[j], channels[i]
 	})
 	f := &filling{channels: channels, payloadBytes: payloadBytes}
-	f.fillers = int((max(0, size-f.size()) + fillerBytes - 1) / fillerBytes)
+	f.fillers = max(0, (int(size)+payloadBytes-1)/payloadBytes-len(channels))
 	return f
 }
 
+func (f *filling) messages() int { return len(f.channels) + f.fillers }
+
 // size returns the size of all payloads.
-func (f *filling) size() bytesize.Size {
-	return bytesize.Size(len(f.channels)*f.payloadBytes + f.fillers*fillerBytes)
+func (f *filling) size() bytesize.Size { return bytesize.Size(f.messages() * f.payloadBytes) }
+
+// retained returns a limit per channel that holds the filling. It is twice what the busiest channel can expect, and at
+// least the usual limit. It accepts a nil receiver.
+func (f *filling) retained() int {
+	if f == nil {
+		return maxStored
+	}
+	channels := float64(len(f.channels))
+	return min(max(int(2*float64(f.fillers)/channels*(math.Log(channels)+1)), maxStored), maxRetained)
 }
 
-// batches returns the publications in the order of the stream. The fillers' channels begin with prefix.
-func (f *filling) batches(prefix string) iter.Seq[[]*appv1.PublishRequest] {
+// batches returns the publications in the order of the stream.
+func (f *filling) batches() iter.Seq[[]*appv1.PublishRequest] {
 	return func(yield func([]*appv1.PublishRequest) bool) {
-		small, large := randomJSON(f.payloadBytes), randomJSON(fillerBytes)
+		data, rng := randomJSON(f.payloadBytes), rand.New(rand.NewPCG(3, 3))
 		var batch []*appv1.PublishRequest
-		total, fillers, bytes := len(f.channels)+f.fillers, 0, 0
+		total, rest, bytes := f.messages(), f.channels, 0
 		for i := range total {
-			r := &appv1.PublishRequest{Tenant: scaleTenant, IdempotencyKey: "fill-" + strconv.Itoa(i)}
-			if fillers < (i+1)*f.fillers/total {
-				r.Channel, r.Data = prefix+"filler-"+strconv.Itoa(fillers/fillersPerChannel), large
-				fillers++
+			r := &appv1.PublishRequest{Tenant: scaleTenant, IdempotencyKey: "fill-" + strconv.Itoa(i), Data: data}
+			if ended := len(f.channels) - len(rest); ended < (i+1)*len(f.channels)/total {
+				r.Channel, rest = rest[0], rest[1:]
 			} else {
-				r.Channel, r.Data = f.channels[i-fillers], small
+				r.Channel = rest[rng.IntN(len(rest))]
 			}
 			batch, bytes = append(batch, r), bytes+len(r.Data)
 			if len(batch) == apiBatch || bytes >= fillBatchBytes || i == total-1 {
@@ -123,8 +133,7 @@ func (f *filling) publish(ctx context.Context, plan populationPlan) error {
 	defer traffic.close()
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(fillBatches)
-	prefix, _ := plan.prefixes()
-	for batch := range f.batches(prefix) {
+	for batch := range f.batches() {
 		group.Go(func() error { return traffic.storeAll(ctx, batch) })
 		if ctx.Err() != nil {
 			break

@@ -71,7 +71,8 @@ func (o fillOptions) describeLimit() string {
 // raiseLimits sets the channel rules to the given ones, followed by a history rule that can hold the filling.
 // It leaves history_channels alone, because that limit does not apply to backends.
 func (f *filling) raiseLimits(settings testbed.Settings, earlierRules string) {
-	limit := f.size() + bytesize.Size(len(f.channels)+f.fillers)*recordBytes + trafficBytes
-	settings["channels"] = fmt.Sprintf("[%s, {%s, history_bytes: %v}]", earlierRules, historyRule, limit)
+	limit := f.size() + bytesize.Size(f.messages())*recordBytes + trafficBytes
+	settings["channels"] = fmt.Sprintf("[%s, {%s, history_bytes: %v, history_messages: %d}]",
+		earlierRules, historyRule, limit, f.retained())
 	settings["nats.max_store"] = config.Default().NATS.MaxStore + limit + limit/4 // the quarter is for the index
 }

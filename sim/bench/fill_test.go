@@ -9,21 +9,21 @@ import (
 	"hawser/sim/testbed"
 )
 
-// TestFillingSpreadsTheChannels verifies that each tenth of the stream holds a tenth of the channels, and that
+// TestFillingSpreadsTheChannels verifies that each tenth of the stream holds the ends of a tenth of the channels, and that
 // consecutive subscriptions rarely need the same tenth.
 func TestFillingSpreadsTheChannels(t *testing.T) {
 	channels := populationPlan{Clients: 1000, Channels: 2}.historyChannels()
-	for _, size := range []bytesize.Size{1, 16 * bytesize.MiB, bytesize.GiB} {
+	for _, size := range []bytesize.Size{1, bytesize.MiB, 32 * bytesize.MiB} {
 		f := newFilling(size, 128, slices.Clone(channels))
 		tenthOf, messages, written := map[string]int{}, map[string]int{}, bytesize.Size(0)
-		for batch := range f.batches("user.") {
+		for batch := range f.batches() {
 			before := written
 			for _, r := range batch {
 				tenthOf[r.Channel] = int(10 * written / f.size())
 				messages[r.Channel]++
 				written += bytesize.Size(len(r.Data))
-				if messages[r.Channel] > fillersPerChannel {
-					t.Fatalf("%v: %s has more than %d messages", size, r.Channel, fillersPerChannel)
+				if messages[r.Channel] > f.retained() || len(r.Data) != 128 {
+					t.Fatalf("%v: %s has more than %d messages, or one of %d bytes", size, r.Channel, f.retained(), len(r.Data))
 				}
 			}
 			if len(batch) > apiBatch || written-before > bytesize.MiB {
@@ -35,8 +35,8 @@ func TestFillingSpreadsTheChannels(t *testing.T) {
 		}
 		counts, neighbors := make([]int, 10), 0
 		for i, channel := range channels {
-			if messages[channel] != 1 {
-				t.Fatalf("%v: %s has %d messages, want 1", size, channel, messages[channel])
+			if messages[channel] == 0 || len(messages) != len(channels) {
+				t.Fatalf("%v: %s has no message, or %d channels have some", size, channel, len(messages))
 			}
 			counts[tenthOf[channel]]++
 			if i > 0 && tenthOf[channel] == tenthOf[channels[i-1]] {

@@ -84,7 +84,7 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f.IntVar(&o.conns, "conns", 5000, "total number of clients")
 	f.Float64Var(&o.centrifugoShare, "centrifugo-share", 0,
 		"share of the clients that use the Centrifugo protocol, from 0 to 1")
-	f.IntVar(&o.channels, "channels", 0, "number of additional idle channels with history for each client")
+	f.IntVar(&o.channels, "channels", 0, "number of additional channels with history for each client")
 	f.IntVar(&o.roomSize, "room-size", 100, "number of clients that share a room")
 	f.IntVar(&o.workerConns, "worker-conns", 16_000, "maximum number of clients in one worker process")
 	f.Float64Var(&o.publishRate, "publish-rate", 200, "total publications per second to personal channels")

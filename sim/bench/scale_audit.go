@@ -3,8 +3,10 @@ package bench
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,15 +19,22 @@ import (
 type audit struct {
 	// Immutable.
 	population     *population
+	client         ledger.Client
 	personal, room *ledger.Account
 	isCentrifugo   bool // the client uses the Centrifugo protocol
 
 	// Guarded by loop.mu.
-	session  string
-	position *clientv1.Position // in the personal channel; nil before the first subscription
-	online   time.Time          // when the client last connected, not counting moves
-	degraded time.Time          // when the current "degraded" notice began; zero if there is none
-	expected []expectation      // the personal publications that have begun but not arrived
+	session   string
+	histories []history     // the personal channel, followed by the additional ones
+	online    time.Time     // when the client last connected, not counting moves
+	degraded  time.Time     // when the current "degraded" notice began; zero if there is none
+	expected  []expectation // the personal publications that have begun but not arrived
+}
+
+// history is a client's record of one channel with history.
+type history struct {
+	position *clientv1.Position // nil before the first subscription
+	account  *ledger.Account    // an additional channel has none before its first publication
 }
 
 // expectation is a publication on its way to a client.
@@ -36,8 +45,8 @@ type expectation struct {
 
 // subscriptions is the state of one connection of an audited client.
 type subscriptions struct {
-	confirmed int    // number of subscriptions that the server has confirmed
-	seq       uint64 // the connection's own offset in the personal channel
+	confirmed int      // number of subscriptions that the server has confirmed
+	seqs      []uint64 // the connection's own offset in each of audit.histories
 	degraded  bool
 
 	askedMembers time.Time // when the client first requested the member list of its room
@@ -60,17 +69,61 @@ func (a *audit) signToken() (string, error) {
 }
 
 // beginSubscriptions returns the subscriptions of a new connection. Like an SDK, the connection
-// recovers the personal channel from the client's position.
-func (a *audit) beginSubscriptions(p *peer) []*clientv1.Subscribe {
-	p.visit.subscriptions.seq = a.position.GetSeq()
-	all := []*clientv1.Subscribe{
-		{Channel: p.channel, Since: a.position},
-		{Channel: a.room.Feed().Name, Presence: a.population.plan.App != nil},
+// recovers each channel with history from the client's position.
+func (a *audit) beginSubscriptions(p *peer) (all []*clientv1.Subscribe) {
+	seqs := make([]uint64, len(a.histories))
+	for i, h := range a.histories {
+		seqs[i], all = h.position.GetSeq(), append(all, &clientv1.Subscribe{Channel: historyChannel(p.channel, i), Since: h.position})
 	}
-	for i := range a.population.plan.Channels {
-		all = append(all, &clientv1.Subscribe{Channel: idleChannel(p.channel, i)})
+	p.visit.subscriptions.seqs = seqs
+	return append(all, &clientv1.Subscribe{Channel: a.room.Feed().Name, Presence: a.population.plan.App != nil})
+}
+
+// historyChannel returns the name of an element of audit.histories.
+func historyChannel(personal string, index int) string {
+	if index == 0 {
+		return personal
 	}
-	return all
+	return idleChannel(personal, index-1)
+}
+
+// findHistory is the inverse of historyChannel.
+func (a *audit) findHistory(personal, channel string) (index int, found bool) {
+	rest, found := strings.CutPrefix(channel, personal)
+	if !found || rest == "" {
+		return 0, found
+	}
+	number, err := strconv.Atoi(rest[1:])
+	return number + 1, rest[0] == '.' && err == nil && number >= 0 && number+1 < len(a.histories)
+}
+
+// pickFeed returns the feed of one of the client's channels with history, all of which are equally likely.
+func (r *roamer) pickFeed() *ledger.Feed {
+	r.loop.mu.Lock()
+	defer r.loop.mu.Unlock()
+	a := r.audit
+	index := rand.IntN(len(a.histories))
+	h := &a.histories[index]
+	if h.account == nil {
+		feed := a.population.ledger.AddFeed(ledger.Feed{Name: historyChannel(r.channel, index), Class: ledger.History})
+		h.account = feed.Open(a.client)
+		if h.position != nil {
+			h.account.Subscribed()
+		}
+		if r.active == nil {
+			h.account.Interrupted()
+		}
+	}
+	return h.account.Feed()
+}
+
+func (a *audit) eachAccount(record func(*ledger.Account)) {
+	for _, h := range a.histories {
+		if h.account != nil {
+			record(h.account)
+		}
+	}
+	record(a.room)
 }
 
 // handleMessage records a message in hawser's protocol.
@@ -99,9 +152,9 @@ func (a *audit) handleMessage(p *peer, m *clientv1.ServerMessage) {
 // handleSubscribed processes the response to a subscription, or a pushed position.
 func (a *audit) handleSubscribed(p *peer, s *clientv1.Subscribed, isResponse bool) {
 	own := &p.visit.subscriptions
-	if s.Channel == p.channel {
-		a.updatePosition(s, own.seq)
-		own.seq = s.Position.GetSeq()
+	if i, found := a.findHistory(p.channel, s.Channel); found {
+		a.updatePosition(&a.histories[i], s, own.seqs[i])
+		own.seqs[i] = s.Position.GetSeq()
 	}
 	switch {
 	case !isResponse:
@@ -115,19 +168,21 @@ func (a *audit) handleSubscribed(p *peer, s *clientv1.Subscribed, isResponse boo
 	}
 }
 
-// updatePosition applies the position of the personal channel that a connection at the given offset has received.
-func (a *audit) updatePosition(s *clientv1.Subscribed, from uint64) {
+// updatePosition applies the position that a connection at the given offset has received.
+func (a *audit) updatePosition(h *history, s *clientv1.Subscribed, from uint64) {
 	// During a move, the old connection may already have delivered the publications up to the position.
-	isKnown := a.position != nil && s.Position.GetIncarnation() == a.position.Incarnation &&
-		from <= s.Position.GetSeq() && s.Position.GetSeq() <= a.position.Seq
+	isKnown := h.position != nil && s.Position.GetIncarnation() == h.position.Incarnation &&
+		from <= s.Position.GetSeq() && s.Position.GetSeq() <= h.position.Seq
 	if isKnown {
 		return
 	}
-	if a.position != nil && !s.Recovered {
-		a.personal.Gap()
+	if h.position != nil && !s.Recovered {
+		if h.account != nil {
+			h.account.Gap()
+		}
 		a.population.count(func(c *scaleCounts) { c.Gaps++ })
 	}
-	a.position = s.Position
+	h.position = s.Position
 }
 
 // activate makes a connection whose subscriptions are confirmed the client's current connection.
@@ -137,8 +192,7 @@ func (a *audit) activate(p *peer) {
 	} else {
 		a.online = time.Now()
 	}
-	a.personal.Subscribed()
-	a.room.Subscribed()
+	a.eachAccount((*ledger.Account).Subscribed)
 	a.setDegraded(p.visit.subscriptions.degraded)
 	p.phase = ready
 	p.loop.recordJoined(p)
@@ -152,27 +206,31 @@ func (a *audit) activate(p *peer) {
 func (a *audit) handlePublication(p *peer, m *clientv1.Publication) {
 	p.loop.tally.received++
 	own, active := &p.visit.subscriptions, p.visit.client.active
-	switch m.Channel {
-	case a.room.Feed().Name:
+	switch i, hasHistory := a.findHistory(p.channel, m.Channel); {
+	case m.Channel == a.room.Feed().Name:
 		if active == p || active == nil {
 			a.room.Received(m.Data)
 		}
 		if active == p && a.population.plan.App != nil {
 			a.recordRoomDelay(m.Data)
 		}
-	case p.channel:
-		isNewOnConnection := m.Seq > own.seq
-		own.seq = m.Seq
-		if isNewOnConnection && m.Seq <= a.position.GetSeq() {
+	case hasHistory:
+		h, isNewOnConnection := &a.histories[i], m.Seq > own.seqs[i]
+		own.seqs[i] = m.Seq
+		if isNewOnConnection && m.Seq <= h.position.GetSeq() {
 			return
 		}
-		a.position = &clientv1.Position{Incarnation: a.position.GetIncarnation(), Seq: m.Seq}
-		a.personal.Received(m.Data)
+		h.position = &clientv1.Position{Incarnation: h.position.GetIncarnation(), Seq: m.Seq}
+		if h.account == nil {
+			a.population.ledger.Report("P1", "%s has received a publication from before its subscription", m.Channel)
+			return
+		}
+		h.account.Received(m.Data)
 		a.recordDelay(m.Data, active != nil)
 	}
 }
 
-// expect records that the first attempt to publish on the client's personal channel begins now.
+// expect records that the first attempt to publish on one of the client's channels with history begins now.
 func (r *roamer) expect(data []byte) {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
@@ -218,7 +276,6 @@ func (a *audit) recordInterruption() {
 	if a == nil {
 		return
 	}
-	a.personal.Interrupted()
-	a.room.Interrupted()
+	a.eachAccount((*ledger.Account).Interrupted)
 	a.setDegraded(false)
 }

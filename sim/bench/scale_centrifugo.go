@@ -36,8 +36,8 @@ func (a *audit) handleCentrifugoReply(p *peer, reply *protocol.Reply) error {
 
 func (a *audit) handleCentrifugoSubscribed(p *peer, id uint32, result *protocol.SubscribeResult) {
 	s := new(clientv1.Subscribed)
-	if id == firstSubscribeID { // a reply names no channel, so its ID identifies the personal channel
-		s.Channel, s.Recovered = p.channel, result.Recovered
+	if i := int(id) - firstSubscribeID; i >= 0 && i < len(a.histories) { // a reply names no channel
+		s.Channel, s.Recovered = historyChannel(p.channel, i), result.Recovered
 		s.Position = &clientv1.Position{Incarnation: result.Epoch, Seq: result.Offset}
 	}
 	a.handleSubscribed(p, s, true)

@@ -182,10 +182,13 @@ func (p *population) openAccounts() {
 		client.loop.mu.Lock()
 		client.audit = &audit{
 			population:   p,
+			client:       owner,
+			histories:    make([]history, 1+p.plan.Channels),
 			personal:     personal.Open(owner),
 			room:         room.Open(owner),
 			isCentrifugo: isCentrifugo,
 		}
+		client.audit.histories[0].account = client.audit.personal
 		client.loop.mu.Unlock()
 	}
 }

@@ -142,8 +142,12 @@ func (t *scaleTraffic) claimFeed(feeds []*scaleFeed) *scaleFeed {
 	return nil
 }
 
-// publish sends a feed's next number. It repeats a publication with history until a node confirms it.
+// publish sends the next number of a room, or of any channel with history of a personal feed's owner.
+// It repeats a publication with history until a node confirms it.
 func (t *scaleTraffic) publish(ctx context.Context, f *scaleFeed) {
+	if f.owner != nil {
+		f = &scaleFeed{Feed: f.owner.pickFeed(), owner: f.owner}
+	}
 	n := f.Begin()
 	request := &appv1.PublishRequest{Tenant: scaleTenant, Channel: f.Name, Data: f.Payload(n)}
 	if t.app != nil {

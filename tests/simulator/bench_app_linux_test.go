@@ -40,7 +40,7 @@ func TestBenchAppOnCentrifugo(t *testing.T) {
 func checkBenchApp(t *testing.T, products []string, flags ...string) {
 	t.Helper()
 	args := []string{"bench", "app", "--conns=60", "--room-size=10", "--publish-rate=50", "--room-rate=10",
-		"--duration=2s", "--after-crash=3s", "--fill=20MiB", "--core-memory=512MiB", "--output=json",
+		"--duration=2s", "--after-crash=3s", "--fill=2MiB", "--core-memory=512MiB", "--output=json",
 		"--idle=1s", "--sweep=20,1000000", "--saturate", "--step=1s"}
 	command := exec.CommandContext(t.Context(), harness.HawserBinary(t), append(args, flags...)...)
 	defer testkit.CountNodes(t, 3)()

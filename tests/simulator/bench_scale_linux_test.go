@@ -22,7 +22,7 @@ func TestBenchScale(t *testing.T) {
 		"--conns=60",
 		"--worker-conns=30",
 		"--channels=2",
-		"--fill=20MiB",
+		"--fill=2MiB",
 		"--core-memory=512MiB",
 		"--room-size=10",
 		"--publish-rate=20",
