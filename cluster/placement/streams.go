@@ -30,7 +30,7 @@ type Layer interface {
 // Limits for incoming connections.
 const (
 	greetTimeout = 5 * time.Second // time allowed for sending the connection header (greeting)
-	maxGreeting  = 64              // maximum number of connections that have not sent their header yet
+	maxGreeting  = 64              // maximum number of connections that have not sent their header yet, or request the status
 	maxAccepted  = 16              // maximum number of connections waiting for raft to accept them
 )
 
@@ -66,6 +66,8 @@ type streams struct {
 
 	// While isSuspended is true, nothing is sent, and no connection is opened. See Group.SetSuspended.
 	isSuspended atomic.Bool
+
+	statusConns sync.Map // an idle connection by node ID; see readStatusLine
 
 	mu   sync.Mutex
 	open map[net.Conn]struct{} // guarded by mu; nil once closed
