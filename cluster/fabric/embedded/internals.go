@@ -102,9 +102,23 @@ func checkFields(t reflect.Type, owner string, mismatch error) error {
 // fieldValue returns a field of the struct that owner points to, as if the field were exported. The
 // struct must have passed checkFields.
 func fieldValue(owner any, name string) reflect.Value {
-	field := reflect.ValueOf(owner).Elem().FieldByName(name)
+	key := fieldKey{reflect.TypeOf(owner), name}
+	index, isKnown := fieldIndexes.Load(key)
+	if !isKnown {
+		field, _ := key.owner.Elem().FieldByName(name)
+		index, _ = fieldIndexes.LoadOrStore(key, field.Index)
+	}
+	field := reflect.ValueOf(owner).Elem().FieldByIndex(index.([]int))
 	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
 }
+
+type fieldKey struct {
+	owner reflect.Type
+	name  string
+}
+
+// fieldIndexes spares fieldValue the search among a hundred fields.
+var fieldIndexes sync.Map
 
 // fieldOf is like fieldValue, but returns a pointer to the field.
 func fieldOf[T any](owner any, name string) *T {

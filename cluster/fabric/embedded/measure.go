@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -18,27 +19,33 @@ const (
 	// settleTime is how long after a change a stream's files are still measured each time, because
 	// the server writes and removes them in the background.
 	settleTime = time.Second
-	// idleMeasureEvery is the interval between measurements of the files of an unchanged stream. They
-	// can still shrink, for example when the server shortens the Raft log.
-	idleMeasureEvery = 5 * time.Second
+	// The files of an unchanged stream can still shrink, for example when the server shortens the Raft log. The interval
+	// between their measurements is a quarter of the time since the last change, within these limits.
+	idleMeasureEvery, maxMeasureEvery = 5 * time.Second, time.Minute
 )
 
-// fileStreams returns the streams that the server stores on disk, sorted by name.
-func fileStreams(s *server.Server) ([]server.StreamDetail, error) {
-	account, err := s.JszAccount(&server.JSzOptions{
-		Account:    server.DEFAULT_GLOBAL_ACCOUNT,
-		Streams:    true,
-		Config:     true,
-		RaftGroups: true,
-	})
-	if err != nil {
-		return nil, err
+// A fileStream describes a stream that the server stores on disk.
+type fileStream struct {
+	server.StreamDetail
+	replica Replica
+}
+
+// fileStreams returns the streams sorted by name. Server.JszAccount would cost several times as much.
+func fileStreams(s *server.Server) (all []fileStream) {
+	replicas := listReplicas(s)
+	all = make([]fileStream, 0, len(replicas))
+	for _, name := range slices.Sorted(maps.Keys(replicas)) {
+		r := replicas[name]
+		if r.store.Type() != server.FileStorage {
+			continue
+		}
+		detail := server.StreamDetail{Name: name, Config: new(r.config()), State: r.state()}
+		if group := r.group(); group != nil {
+			detail.RaftGroup = group.Group()
+		}
+		all = append(all, fileStream{detail, r})
 	}
-	all := slices.DeleteFunc(account.Streams, func(s server.StreamDetail) bool {
-		return s.Config.Storage != server.FileStorage
-	})
-	slices.SortFunc(all, func(a, b server.StreamDetail) int { return strings.Compare(a.Name, b.Name) })
-	return all, nil
+	return all
 }
 
 // A meter measures one stream. The zero value is ready to use.
@@ -54,7 +61,7 @@ func (m *meter) measure(st *store, s *server.StreamDetail, isCompacting bool, no
 	if state := [3]uint64{s.State.FirstSeq, s.State.LastSeq, s.State.Bytes}; state != m.state || isCompacting {
 		m.state, m.changedAt = state, now
 	}
-	if now.Sub(m.changedAt) < settleTime || now.Sub(m.measuredAt) >= idleMeasureEvery {
+	if idle := now.Sub(m.changedAt); idle < settleTime || now.Sub(m.measuredAt) >= min(max(idle/4, idleMeasureEvery), maxMeasureEvery) {
 		err = m.measureFiles(st, s, now)
 	}
 	return Footprint{

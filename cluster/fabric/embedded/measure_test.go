@@ -59,7 +59,9 @@ func TestMeterReadsFilesAfterChanges(t *testing.T) {
 		{"a write in the background", diskEvery, 1, false, 4},
 		{"a stream that is idle again", settleTime, 1, false, 4},
 		{"a stream that has long been idle", idleMeasureEvery, 1, false, 6},
-		{"a compaction", diskEvery, 1, true, 7},
+		{"a stream that has been idle for an hour", time.Hour, 1, false, 7},
+		{"such a stream a little later", maxMeasureEvery / 2, 1, false, 7},
+		{"a compaction", diskEvery, 1, true, 9},
 	} {
 		if err := os.WriteFile(filepath.Join(dir, "1"+blockSuffix), make([]byte, i+1), 0o600); err != nil {
 			t.Fatal(err)

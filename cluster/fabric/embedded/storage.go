@@ -33,7 +33,7 @@ type storageWatch struct {
 
 // watchedStream is the state of StorageLoop for one stream.
 type watchedStream struct {
-	created   time.Time // distinguishes the stream from an earlier one with the same name
+	replica   Replica // distinguishes the stream from an earlier one with the same name
 	meter     meter
 	budget    budget
 	footprint Footprint
@@ -69,22 +69,19 @@ func (e *Server) checkStorage(w *storageWatch, now time.Time) bool {
 		w.streams = nil // each stream starts with a new budget
 		return false
 	}
-	all, err := fileStreams(e.server)
+	all := fileStreams(e.server)
 	if !e.listsAllStreams() {
 		return false
 	}
-	w.last.Err = err
-	if err != nil {
-		return true
-	}
+	w.last.Err = nil
 	space, _ := SpaceOf(e.store.dir) // the zero value is never low
 	streams, footprints := make(map[string]*watchedStream, len(all)), make([]Footprint, len(all))
 	for i := range all {
 		s := w.streams[all[i].Name]
-		if s == nil || !s.created.Equal(all[i].Created) {
-			s = &watchedStream{created: all[i].Created}
+		if s == nil || s.replica != all[i].replica {
+			s = &watchedStream{replica: all[i].replica}
 		}
-		w.last.Err = cmp.Or(w.last.Err, e.measureStream(s, &all[i], space, now))
+		w.last.Err = cmp.Or(w.last.Err, e.measureStream(s, &all[i].StreamDetail, space, now))
 		s.footprint.Owner = w.ownerOf(all[i].Name)
 		streams[all[i].Name], footprints[i] = s, s.footprint
 	}

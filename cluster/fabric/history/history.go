@@ -278,7 +278,7 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 		}
 		found, age := state.Replicas, s.timeSinceCheck()
 		state.Replicas = found.WithLiveness(isUp)
-		if state.Err == nil && state.Replicas.IsWorse(found, age) {
+		if state.Err == nil && (state.Replicas.IsWorse(found, age) || age >= streams.BrokenCheck && found.HasReturned(isUp)) {
 			s.wake()
 		}
 		all = append(all, state)

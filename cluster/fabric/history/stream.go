@@ -404,6 +404,9 @@ func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Du
 		if s.isSwitching() {
 			return switchCheck
 		}
+		if s.own != nil && view.replicas.HasAbsent() {
+			return streams.CheckEvery // there may be hundreds, and States notices when the server returns
+		}
 		return view.replicas.NextCheck()
 	}
 	wait := s.retry

@@ -124,6 +124,19 @@ func (c ReplicaSet) IsWorse(found ReplicaSet, age time.Duration) bool {
 	return c.Missing() > found.Missing() && age >= BrokenCheck
 }
 
+// HasAbsent reports whether a replica is down or silent. NATS does not list the replica of a crashed server as down.
+func (c ReplicaSet) HasAbsent() bool { return slices.ContainsFunc(c.Replicas, Replica.isAbsent) }
+
+func (r Replica) isAbsent() bool { return !r.Up || r.isSilent }
+
+// HasReturned reports whether the server of an absent replica is running again.
+func (c ReplicaSet) HasReturned(isUp func(server string) (up, known bool)) bool {
+	return slices.ContainsFunc(c.Replicas, func(r Replica) bool {
+		up, known := isUp(r.Server)
+		return r.isAbsent() && up && known
+	})
+}
+
 const (
 	// BrokenCheck is the interval between checks of a stream that is missing a replica.
 	BrokenCheck = 5 * time.Second
@@ -137,7 +150,7 @@ func (c ReplicaSet) NextCheck() time.Duration {
 	switch {
 	case c.Missing() == 0 && len(c.Replicas) == c.Want:
 		return CheckEvery
-	case len(c.Replicas) < c.Want || slices.ContainsFunc(c.Replicas, func(r Replica) bool { return !r.Up }):
+	case len(c.Replicas) < c.Want || c.HasAbsent():
 		return BrokenCheck
 	}
 	return behindCheck

@@ -141,3 +141,19 @@ func TestSilentReplicaOnExternalServer(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentReplicaIsCheckedRarely(t *testing.T) {
+	c := ReplicaSet{Want: 2, Replicas: []Replica{{Up: true, Current: true}, {Up: true, isSilent: true}}}
+	if got := c.NextCheck(); got != BrokenCheck {
+		t.Errorf("got the next check in %v, want %v", got, BrokenCheck)
+	}
+}
+
+func TestHasReturned(t *testing.T) {
+	found := ReplicaSet{Replicas: []Replica{{Server: "n1", Up: true}, {Server: "n2"}}}
+	for _, c := range []struct{ up, known, want bool }{{true, true, true}, {false, true, false}, {true, false, false}} {
+		if got := found.HasReturned(func(server string) (bool, bool) { return c.up || server == "n1", c.known }); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
