@@ -97,7 +97,7 @@ func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f.StringVar(&o.profiles, "cpu-profiles", "",
 		"write CPU profiles of the hawser nodes to this `directory`; profiling adds to their CPU time")
 	o.fill.addFlags(cmd)
-	cmd.Flags().Lookup("fill").Usage = "amount of history to store in addition to --stored, such as 2GiB"
+	cmd.Flags().Lookup("fill").Usage = "amount of history to store in addition to --stored, such as 256MiB"
 	return cmd
 }
 

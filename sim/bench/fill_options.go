@@ -36,7 +36,7 @@ func (sizeFlag) Type() string { return "size" }
 
 func (o *fillOptions) addFlags(cmd *cobra.Command) {
 	cmd.Flags().Var(sizeFlag{&o.size}, "fill",
-		"amount of history to store before the clients connect, such as 2GiB; if 0, the channels start empty")
+		"amount of history to store before the clients connect, such as 256MiB; if 0, the channels start empty")
 	cmd.Flags().Var(sizeFlag{&o.coreMemory}, "core-memory",
 		"GOMEMLIMIT of each core node, such as 1GiB; if 0, the benchmark sets no limit")
 }

@@ -68,8 +68,8 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 		Example: "  hawser bench scale\n" +
 			"  hawser bench scale --nodes 32 --conns 320000\n" +
 			"  hawser bench scale --nodes 32 --conns 320000 --centrifugo-share 0.3334\n" +
-			"  hawser bench scale --nodes 8 --conns 3000 --channels 99 --fill 2GiB --core-memory 1GiB\n" +
-			"  hawser bench scale --nodes 32 --conns 12700 --channels 99",
+			"  hawser bench scale --nodes 8 --conns 3000 --channels 99 --fill 256MiB --core-memory 1GiB\n" +
+			"  hawser bench scale --nodes 32 --conns 12700 --channels 99 --fill 150MiB --window 16",
 		Args: cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
 			o.options = *shared

@@ -37,7 +37,7 @@
 //   - diskLoop stops JetStream while the disk is full or has failed, and restarts it after a suspension or
 //     to repair a replica.
 //   - syncLoop writes the changed files of the store to the disk.
-//   - cacheLoop limits the memory of the blocks that the server has loaded.
+//   - cacheLoop limits the memory of the blocks that the server has loaded, and of their lists of subjects.
 //   - witnessLoop runs a replicaLoop for each replica, which reviews the replica and serves its reads.
 //     It also runs announceLoop and forgetLoop, which deal with a power loss, and waits for all of them.
 //   - companionLoop lets a sole server elect itself leader. It runs only in
