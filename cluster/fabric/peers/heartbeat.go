@@ -29,7 +29,8 @@ type Status struct {
 	// IsQuiet is true if the process has accepted no publication for several seconds. A core node confirms none
 	// until the others know that this has ended.
 	IsQuiet bool `json:"quiet,omitempty"`
-	// Links is the number of peers that the process is linked with, apart from clients.
+	// Links is the number of peers that the process is linked with, apart from clients. A core node that turns clients
+	// away counts one less, so that it stands aside if its slow network breaks a link. Release 0.6.0 compares this field too.
 	Links int `json:"links,omitempty"`
 	// Unlinked lists the nodes that are still running but have lost their link with the process.
 	Unlinked []string `json:"unlinked,omitempty"`

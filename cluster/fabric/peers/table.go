@@ -294,6 +294,9 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 
 func (t *Table) status(now time.Time) Status {
 	s := Status{ID: t.cfg.Self, Uptime: t.uptime(now), Accepting: t.state.Err == nil, Links: len(t.Linked())}
+	if t.around.TurnsAway && !t.around.IsClient {
+		s.Links--
+	}
 	s.IsClient, s.IsQuiet = t.around.IsClient, t.around.IsQuiet
 	for _, p := range t.peers {
 		if p.everLinked && !p.unlinkedAt.IsZero() && !p.last.IsClient {

@@ -35,6 +35,7 @@ type mesh struct {
 	moving string // a node whose move is unfinished
 	quiet  []string
 	disks  map[string]Disk
+	slow   string // the node that turns clients away
 
 	announcement []byte               // of every node
 	hasNoRoutes  bool                 // the nodes cannot see the routes, as with external NATS
@@ -167,6 +168,7 @@ func (m *mesh) run(d time.Duration) {
 				s.Breaks = m.breaks[name]
 			}
 			s.IsQuiet, s.IsMoving, s.Disk = slices.Contains(m.quiet, name), name == m.moving, m.disks[name]
+			s.TurnsAway = name == m.slow
 			if m.hasNoRoutes {
 				s.Routes = nil
 			}
@@ -405,6 +407,21 @@ func TestNodeWithMoreBrokenLinksStandsAside(t *testing.T) {
 	m.cut[pair("n1", "n4")], m.cut[pair("n1", "n5")] = true, true
 	m.run(10 * time.Second)
 	m.wantAccepting("n2", "n3", "n4", "n5")
+}
+
+func TestSlowNodeStandsAside(t *testing.T) {
+	m := newMesh(t, 3)
+	m.slow = "n2"
+	m.run(2 * interval)
+	m.cut[pair("n2", "n3")] = true
+	m.run(10 * time.Second)
+	m.wantAccepting("n1", "n3")
+	m.slow = "" // its probation ends while the link is still broken
+	m.run(10 * time.Second)
+	m.wantAccepting("n1", "n3")
+	clear(m.cut)
+	m.run(10 * time.Second)
+	m.wantAccepting("n1", "n2", "n3")
 }
 
 // A node whose disk has stalled keeps sending heartbeats, but counts as failed.
