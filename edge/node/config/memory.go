@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"strings"
 
 	"hawser/cluster/fabric/embedded"
 	"hawser/proto/support/memlimit"
@@ -17,16 +18,18 @@ func (c Config) MemoryWarnings(nodeBytes uint64) []string {
 		return nil
 	}
 	var history Size
+	var patterns []string
 	for _, class := range c.Classes() {
 		if class.IsHistory() && !class.IsInMemory() {
-			history += Size(class.MaxBytes())
+			history, patterns = history+Size(class.MaxBytes()), append(patterns, class.Pattern)
 		}
 	}
 	carried := Size(memlimit.SubjectLists.BytesFor(int64(nodeBytes))) / embedded.ListedSubjectBytes * usualRecordBytes
 	if history <= carried {
 		return nil
 	}
-	return []string{fmt.Sprintf("history_bytes: the rules retain %s, but a core node with this machine's memory of %s carries "+
-		"only about %s of %d-byte publications on many channels; beyond that, each publication on a quiet channel "+
-		"delays all writes; lower history_bytes or add memory", history, Size(nodeBytes)/MiB*MiB, carried/MiB*MiB, usualRecordBytes)}
+	memory := Size(nodeBytes) / MiB * MiB
+	return []string{fmt.Sprintf("history_bytes: the rules %s retain %s, which is more than this node's memory of %s (the lowest of "+
+		"the machine's, its cgroup's and GOMEMLIMIT); on a core node, small publications on quiet channels then delay all writes; "+
+		"keep the sum below half of a core node's memory", strings.Join(patterns, ", "), history, memory)}
 }

@@ -16,7 +16,7 @@ func TestHistoryMustFitTheMemory(t *testing.T) {
 	}{
 		"the default on 512 MB": {0, 460 << 20, "", ""},
 		"as much as the memory": {4 * GiB, 8 << 30, "", ""},
-		"more":                  {12 * GiB, 8 << 30, "", "the rules retain 24GiB, but a core node with this machine's memory of 8GiB carries only about 8777MiB"},
+		"more":                  {12 * GiB, 8 << 30, "", "the rules a.>, b.> retain 24GiB, which is more than this node's memory of 8GiB"},
 		"an unknown memory":     {12 * GiB, memlimit.None, "", ""},
 		"external NATS":         {12 * GiB, 8 << 30, "nats://a:4222", ""},
 	} {

@@ -38,7 +38,7 @@ func (s *setupFlags) add(cmd *cobra.Command, addressDefault string) {
 	f.StringVar(&s.address, "address", "", "IP `address` or host name at which other nodes reach this machine (default: "+addressDefault+")")
 	f.StringVar(&s.zone, "zone", "", "failure domain of this machine, such as its availability zone")
 	f.StringVar(&s.dir, "dir", "", "keep the configuration and the data in this `directory`, and do not use systemd")
-	f.StringArrayVar(&s.settings, "set", nil, "add a setting to node.env, in the form `KEY=VALUE` (repeatable)")
+	f.StringArrayVar(&s.settings, "set", nil, "add a setting to node.env, in the form `KEY=VALUE`, such as edge.max_connections=50000 (repeatable)")
 	f.DurationVar(&s.timeout, "timeout", setup.DefaultTimeout, "how long to wait for the node to become ready")
 	s.out.AddFlag(cmd)
 }
