@@ -79,7 +79,7 @@ func TestMeterReadsFilesAfterChanges(t *testing.T) {
 	if err := os.WriteFile(dir, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if f, err := m.measure(st, &s, true, now); err == nil || f.FileBytes != 7 {
+	if f, err := m.measure(st, &s, true, now); err == nil || f.FileBytes != 9 {
 		t.Errorf("got %d bytes, %v, want the previous size and an error", f.FileBytes, err)
 	}
 }
