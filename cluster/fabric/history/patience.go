@@ -1,7 +1,6 @@
 package history
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -17,8 +16,9 @@ const (
 	readPause = 100 * time.Millisecond
 )
 
-// hedgeBackoff is how long a request waits before each of its copies is sent. Only the request's timeout limits it.
-var hedgeBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: math.MaxInt64}
+// hedgeBackoff is how long a request waits before each of its copies is sent. Each copy may reach the frozen
+// replica again, so the limit is low enough for eleven copies within the request's timeout.
+var hedgeBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: 200 * time.Millisecond}
 
 // Repeat is called with the result of each attempt of a client's read, which began at the given time. If the stream is
 // replicated and has failed, it can be expected to elect a leader, or the node to change its NATS server. Repeat then
@@ -102,7 +102,7 @@ func (r *Reader) hedge(g *get, wait time.Duration) {
 			g.id, g.sent, r.inFlight[r.next] = r.next, r.Now(), g
 			_ = r.request(g) // otherwise the request times out
 		}
-		r.hedge(g, hedgeBackoff.Next(wait))
+		r.hedge(g, max(wait, hedgeBackoff.Next(wait)))
 	})
 }
 

@@ -98,3 +98,24 @@ func TestRequestIsHedged(t *testing.T) {
 		}
 	})
 }
+
+// TestCopiesOutlastBadLuck verifies that a request reaches a healthy replica even if ten copies reach a frozen one,
+// and that the copies for a slower stream are not sent more often than the first.
+func TestCopiesOutlastBadLuck(t *testing.T) {
+	for first, want := range map[time.Duration]int{hedgeBackoff.First: 11, 450 * time.Millisecond: 4} {
+		testkit.Bubble(t, func(t *testing.T) {
+			r, copies := startReader(t), make(chan uint64, 64)
+			r.Do(func() {
+				r.request = func(g *get) error {
+					copies <- g.id
+					return nil
+				}
+				r.hedge(&get{plain: []byte{}}, first)
+			})
+			ticks.Sleep(t.Context(), streams.ReadTimeout)
+			if len(copies) != want {
+				t.Errorf("got %d copies after a first wait of %v, want %d", len(copies), first, want)
+			}
+		})
+	}
+}
