@@ -58,6 +58,7 @@ func TestPersonalFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.loop.mu.Lock()
+	a.beginSubscriptions(p)
 	err = centrifugal{}.handleReply(p, reply)
 	r.loop.mu.Unlock()
 	if lost, repeated := a.population.countPersonalFaults(); err != nil || lost != 1 || repeated != 1 {

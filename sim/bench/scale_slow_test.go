@@ -85,6 +85,7 @@ func TestCentrifugoAudit(t *testing.T) {
 			Push: &protocol.Push{Channel: "c", Pub: &protocol.Publication{Offset: 10 * n, Data: feed.Payload(n)}},
 		}
 	}
+	a.beginSubscriptions(first)
 	says(first, personal(0), room)
 	r.used(first)
 	feed.BeginMany(4)

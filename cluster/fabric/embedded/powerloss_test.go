@@ -110,7 +110,8 @@ func (p *poweredServer) info(inquiry *streams.Inquiry) (info *jetstream.StreamIn
 		ReplicaCount: 1,
 		Inquiry:      inquiry,
 	}
-	testkit.Eventually(p.t, "the stream responds", func() bool {
+	// An inquiry may itself wait 30 s for a late proof.
+	testkit.Within(p.t, time.Minute, "the stream responds", func() bool {
 		ctx, cancel := context.WithTimeout(p.t.Context(), streams.CheckTimeout)
 		defer cancel()
 		info, _ = keeper.Reconcile(ctx, time.Now())
