@@ -25,13 +25,12 @@ import (
 // the same port numbers.
 type fronted struct {
 	*harness.Cluster
-	nats   *harness.NATSServer
 	config string // the nodes' configuration, for hawser front
 }
 
 func startFronted(t *testing.T, args ...string) *fronted {
 	t.Helper()
-	f := &fronted{nats: harness.StartNATS(t)}
+	f := new(fronted)
 	var ports []string
 	for range 2 {
 		_, port, err := net.SplitHostPort(harness.FreePort(t))
@@ -42,7 +41,6 @@ func startFronted(t *testing.T, args ...string) *fronted {
 	}
 	f.Cluster = harness.StartCluster(t, harness.ClusterSetup{
 		Nodes: 3,
-		URL:   f.nats.URL(),
 		Args: append(slices.Concat(harness.GentleDrain, args), "--edge.balancer_timeout=75s",
 			"--cluster.public_url=ws://"+harness.FrontAddress),
 		Own: func(n *harness.Node) []string {
@@ -171,7 +169,7 @@ func TestBalancers(t *testing.T) {
 		c.Front = f.dial()
 		crowds[name] = c.Gather(harness.Scaled(t, 1000), channels)
 	}
-	p := harness.StartPublisher(t, c.nats.URL(), channels, 2*time.Second)
+	p := harness.StartPublisher(t, c.NATSURL(), channels, 2*time.Second)
 	awaitNews := func() {
 		t.Helper()
 		for _, w := range crowds {

@@ -183,11 +183,9 @@ func threePorts(t *testing.T) (all []string) {
 // TestXDS verifies that the xDS clients of every node promptly receive the changes that the
 // voters commit.
 func TestXDS(t *testing.T) {
-	nats := harness.StartNATS(t)
 	asked := map[*harness.Node]string{}
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
-		URL:    nats.URL(),
 		Errors: harness.EvictionErrors,
 		Own: func(n *harness.Node) []string {
 			held, err := freeport.Hold(n.Host)

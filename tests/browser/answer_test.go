@@ -64,9 +64,8 @@ func startAnswerCluster(t *testing.T) *answerCluster {
 func startSiteCluster(t *testing.T, settings string, pages http.Handler) *answerCluster {
 	site := httptest.NewServer(pages)
 	t.Cleanup(site.Close)
-	at := harness.FreeAddresses(t, 6)
-	routes := map[string]string{"n1": at[0], "n2": at[1], "n3": at[2]}
-	c := &answerCluster{site: site.URL, apis: map[string]string{"n1": at[3], "n2": at[4], "n3": at[5]}}
+	at := harness.FreeAddresses(t, 3)
+	c := &answerCluster{site: site.URL, apis: map[string]string{"n1": at[0], "n2": at[1], "n3": at[2]}}
 	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
 		Config: settings,
@@ -76,12 +75,7 @@ func startSiteCluster(t *testing.T, settings string, pages http.Handler) *answer
 			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
 		},
 		Own: func(n *harness.Node) []string {
-			return []string{
-				"--nats.cluster_name=tests",
-				"--nats.cluster_listen=" + routes[n.ID],
-				"--nats.routes=nats://" + strings.Join(at[:3], ",nats://"),
-				"--applications.listen=" + c.apis[n.ID],
-			}
+			return []string{"--applications.listen=" + c.apis[n.ID]}
 		},
 	})
 	c.routeAPI(c.Nodes[0])

@@ -27,21 +27,13 @@ channels:
   - {pattern: "room.>", subscribe: allow, publish: allow, publish_to: channel, class: history, history_messages: 20000}
 `
 
-func natsArgs(n *harness.Node) []string {
-	return []string{"--nats.listen=" + n.Host + ":4222", "--nats.cluster_listen=" + n.Host + ":6222"}
-}
-
-func natsURL(n *harness.Node) string { return "nats://" + n.Host + ":4222" }
-
 // startCluster returns a cluster with the core nodes n1 to n3, and the clients n4 and n5.
 func startCluster(t *testing.T, errors ...string) *harness.Cluster {
 	return startClusterWith(t, config, errors...)
 }
 
 func startClusterWith(t *testing.T, config string, errors ...string) *harness.Cluster {
-	testkit.ExpectNodes(t, 5)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: config, Own: natsArgs, Errors: errors})
-	c.Add(2)
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 5, Config: config, Errors: errors})
 	awaitCores(c, "n1", "n2", "n3")
 	return c
 }
@@ -178,7 +170,7 @@ type storedTraffic struct {
 func startStoredTraffic(c *harness.Cluster, through *harness.Node) storedTraffic {
 	channels := harness.ChannelNames(2)
 	crowd := c.Gather(10, channels)
-	return storedTraffic{crowd, harness.StartPublisher(c.T, natsURL(through), channels, 40*time.Millisecond)}
+	return storedTraffic{crowd, harness.StartPublisher(c.T, through.NATS, channels, 40*time.Millisecond)}
 }
 
 func (s storedTraffic) check() {

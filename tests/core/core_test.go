@@ -93,7 +93,7 @@ func TestLostCoreNode(t *testing.T) {
 func TestChangingRoles(t *testing.T) {
 	t.Parallel()
 	testkit.ExpectNodes(t, 4)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: config, Own: natsArgs})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: config})
 	c.Add(1)
 	n1, n4 := c.Node("n1"), c.Node("n4")
 	stored := startStoredTraffic(c, n4)
@@ -125,9 +125,9 @@ func TestConvertingAFullMesh(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 5, Config: config, Own: func(n *harness.Node) []string {
 		if first == nil {
 			first = n
-			return natsArgs(n)
+			return nil
 		}
-		return append(natsArgs(n), "--nats.routes=nats://"+first.Host+":6222")
+		return []string{"--nats.routes=nats://" + first.Route}
 	}})
 	all := []string{"n1", "n2", "n3", "n4", "n5"}
 	awaitCores(c, all...)

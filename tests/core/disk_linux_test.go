@@ -68,7 +68,7 @@ func TestStalledDiskStaysLocal(t *testing.T) {
 			if n.ID == "n1" {
 				mountDisk(t, n.Dir)
 			}
-			return natsArgs(n)
+			return nil
 		}})
 	c.Add(1)
 	awaitCores(c, "n1", "n2", "n3")

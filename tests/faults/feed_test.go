@@ -13,11 +13,10 @@ import (
 // from the first available source: NATS, the peer port or its own disk.
 func TestFeed(t *testing.T) {
 	t.Parallel()
-	nats := harness.StartNATS(t)
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  2,
 		Voters: 1,
-		URL:    nats.URL(),
+		NATS:   harness.ExternalNATS, // the test stops NATS without stopping a node
 		Errors: harness.EvictionErrors,
 		Own: func(n *harness.Node) []string {
 			if n.ID == "n1" {
@@ -43,7 +42,7 @@ func TestFeed(t *testing.T) {
 	weigh(70)
 	follows("the ring comes by NATS", 70)
 
-	nats.Kill()
+	c.External.Kill()
 	weigh(60)
 	follows("the ring comes from the voter's peer port", 60)
 

@@ -95,19 +95,10 @@ func TestSameNameAgain(t *testing.T) {
 // TestRemoveLeaderOfTwo moves a cluster with embedded NATS to another machine.
 func TestRemoveLeaderOfTwo(t *testing.T) {
 	t.Parallel()
-	routes := harness.FreeAddresses(t, 2) // at startup, JetStream waits for one server per route
-	listen := map[string]string{"n1": routes[0], "n2": routes[1]}
 	c := &insiders{
 		Cluster: harness.StartCluster(t, harness.ClusterSetup{
 			Nodes:  2,
-			Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
-			Own: func(n *harness.Node) []string {
-				return []string{
-					"--nats.cluster_name=tests",
-					"--nats.cluster_listen=" + listen[n.ID],
-					"--nats.routes=nats://" + strings.Join(routes, ",nats://"),
-				}
-			},
+			Errors: crashErrors,
 		}),
 	}
 	old, next := c.Nodes[0], c.Nodes[1]

@@ -15,19 +15,19 @@ import (
 	"hawser/tests/harness"
 )
 
-// TestNodeLoss kills one of five nodes and then the leader. It verifies that no session is
+// TestNodeLoss kills a client node and then the leader, which is a core node. It verifies that no session is
 // placed on a dead node, and that the node's clients resume their sessions without missing
 // a publication. The keys of the other nodes must not move.
 func TestNodeLoss(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 5, Voters: 5, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 5, Errors: crashErrors})
 	harness.NeedFiles(t, 10_000)
 	channels := harness.ChannelNames(10)
 	w := c.Gather(harness.Scaled(t, 500), channels)
-	p := harness.StartPublisher(t, c.NATS.URL(), channels, time.Second)
+	p := harness.StartPublisher(t, c.NATSURL(), channels, time.Second)
 	w.AwaitNews(p)
 	leader := c.Leader()
-	for _, lost := range []*harness.Node{harness.Without(c.Nodes, leader)[0], leader} {
+	for _, lost := range []*harness.Node{harness.Without(c.Nodes, c.Cores()...)[0], leader} {
 		loseNode(c, lost, w, p)
 	}
 	p.Stop()

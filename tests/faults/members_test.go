@@ -21,6 +21,9 @@ import (
 // machine runs several nodes.
 const healTime = 3 * time.Minute
 
+// crashErrors lists the ERROR log messages that are expected when core nodes fail.
+var crashErrors = append([]string{"nats server", "nats error"}, harness.EvictionErrors...)
+
 // insiders is a cluster with embedded NATS servers to which tests add nodes and from which
 // they remove nodes.
 type insiders struct {
@@ -29,7 +32,7 @@ type insiders struct {
 
 func startInsiders(t *testing.T, nodes int) *insiders {
 	t.Helper()
-	return &insiders{harness.StartEmbeddedCluster(t, nodes, "")}
+	return &insiders{harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Errors: crashErrors})}
 }
 
 // join adds one node. It works even if other members are down.
@@ -125,7 +128,7 @@ func TestReplaceEachNode(t *testing.T) {
 		c.remove(old, api.RemoveNode{Force: true})
 		c.awaitSpare(1)
 	}
-	c.Restart(c.Live()[0]) // all of the nodes in its nats.routes are gone
+	c.Restart(c.Live()[0]) // all of the nodes that created the cluster are gone
 	c.awaitSpare(1)
 	c.loses(c.Leader())
 }

@@ -16,23 +16,35 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestOutages verifies that a cluster of five nodes survives a NATS outage, a frozen node
+// TestOutages verifies that a cluster of five nodes with external NATS survives a NATS outage, a frozen node
 // and the loss of its quorum. All scenarios share one cluster and one set of clients under
 // steady traffic.
 func TestOutages(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 5, Voters: 5, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  5,
+		Voters: 5,
+		NATS:   harness.ExternalNATS,
+		Errors: harness.EvictionErrors,
+	})
+	playOutages(c, outage{"NATS", loseNATS}, outage{"hang", hangNode}, outage{"quorum", loseQuorum})
+}
+
+// outage causes a fault and repairs it.
+type outage struct {
+	name string
+	run  func(*harness.Cluster, *harness.Crowd, *harness.Publisher)
+}
+
+// playOutages runs the outages under traffic. Every client must keep its session and receive the whole history.
+func playOutages(c *harness.Cluster, outages ...outage) {
+	t := c.T
 	harness.NeedFiles(t, 10_000)
 	channels := harness.ChannelNames(10)
 	w := c.Gather(harness.Scaled(t, 300), channels)
-	p := harness.StartPublisher(t, c.NATS.URL(), channels, time.Second)
+	p := harness.StartPublisher(t, c.NATSURL(), channels, time.Second)
 	w.AwaitNews(p)
-	for _, outage := range []struct {
-		name string
-		run  func(*harness.Cluster, *harness.Crowd, *harness.Publisher)
-	}{
-		{"NATS", loseNATS}, {"hang", hangNode}, {"quorum", loseQuorum},
-	} {
+	for _, outage := range outages {
 		w.ResetEvents()
 		began := time.Now()
 		outage.run(c, w, p)
@@ -56,7 +68,7 @@ func TestOutages(t *testing.T) {
 // returns.
 func loseNATS(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	before := c.Nodes[0].MustView()
-	c.NATS.Kill()
+	c.External.Kill()
 	for _, n := range c.Live() {
 		testkit.Eventually(c.T, n.ID+": /readyz is red", func() bool { return !n.Ready() })
 	}
@@ -67,7 +79,7 @@ func loseNATS(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher) {
 	if n := w.Count((*harness.Listener).Disturbed); n > 0 {
 		c.T.Errorf("%d clients saw a disconnect while NATS was away, want none", n)
 	}
-	c.NATS.Restart()
+	c.External.Restart()
 	for _, n := range c.Live() {
 		testkit.Eventually(c.T, n.ID+": /readyz is green again", n.Ready)
 	}

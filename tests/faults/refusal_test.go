@@ -68,8 +68,10 @@ func refuseNode(c *harness.Cluster, t *testing.T, why string, args ...string) {
 	h := harness.Launch(t, harness.Setup{
 		Config: harness.ClusterConfig,
 		Errors: refusalErrors,
-		Args: append([]string{"--nats.url=" + c.NATS.URL(),
-			"--cluster.join=http://" + c.Nodes[0].Process.Admin}, args...),
+		Args: append([]string{
+			"--nats.cluster_listen=" + harness.FreeAddresses(t, 1)[0],
+			"--cluster.join=http://" + c.Nodes[0].Process.Admin,
+		}, args...),
 	})
 	h.AwaitServing()
 	var said string

@@ -30,7 +30,7 @@ func TestWebhooksAreExact(t *testing.T) {
 	config := harness.ClusterConfig +
 		fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n",
 			server.URL, webhook.NewSecret())
-	c := harness.StartEmbeddedCluster(t, 3, config)
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: config, Errors: crashErrors})
 	testkit.Eventually(t, "the webhook begins", func() bool {
 		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool {
 			return n.Log.Find(harness.WebhookBegins) != nil

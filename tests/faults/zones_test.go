@@ -17,24 +17,18 @@ import (
 	"hawser/tests/testkit"
 )
 
-// startZones starts three nodes with NATS inside. Each letter of zones is the zone of one node,
+// startZones starts three nodes. Each letter of zones is the zone of one node,
 // including nodes that are added later.
 func startZones(t *testing.T, zones, config string) *harness.Cluster {
 	t.Helper()
-	at := harness.FreeAddresses(t, len(zones))
 	return harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
 		Config: config,
 		Args:   []string{harness.NoRelays},
-		Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
+		Errors: crashErrors,
 		Own: func(n *harness.Node) []string {
 			i := int(n.ID[1] - '1')
-			return []string{
-				"--cluster.zone=" + zones[i:i+1],
-				"--nats.cluster_name=tests",
-				"--nats.cluster_listen=" + at[i],
-				"--nats.routes=nats://" + strings.Join(at[:3], ",nats://"),
-			}
+			return []string{"--cluster.zone=" + zones[i:i+1]}
 		},
 	})
 }
@@ -73,8 +67,7 @@ func TestZoneLoss(t *testing.T) {
 	})
 	channels := harness.ChannelNames(2)
 	w := c.Gather(10, channels)
-	p := harness.StartPublisher(t, c.Nodes[0].NATS+","+c.Nodes[1].NATS+","+c.Nodes[2].NATS,
-		channels, 100*time.Millisecond)
+	p := harness.StartPublisher(t, c.NATSURL(), channels, 100*time.Millisecond)
 	w.AwaitNews(p)
 
 	c.Add(2)
@@ -158,8 +151,7 @@ func TestHistoryOutageKeepsNodesReady(t *testing.T) {
 // TestNodeWithoutHistoryRepelsClients gives one node a JetStream domain that does not exist.
 func TestNodeWithoutHistoryRepelsClients(t *testing.T) {
 	t.Parallel()
-	url := harness.StartNATS(t).URL()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, URL: url, Own: func(n *harness.Node) []string {
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, NATS: harness.ExternalNATS, Own: func(n *harness.Node) []string {
 		if n.ID == "n2" {
 			return []string{"--nats.jetstream_domain=elsewhere"}
 		}

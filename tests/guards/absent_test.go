@@ -197,8 +197,6 @@ func startAbsentWorld(t *testing.T, nodes int) (*world, *harness.Cluster) {
 		Errors: harness.EvictionErrors,
 		Own: func(n *harness.Node) []string {
 			return []string{
-				"--nats.listen=" + n.Host + ":4222",
-				"--nats.cluster_listen=" + n.Host + ":6222",
 				"--applications.listen=" + n.Host + ":8060",
 				"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
 			}

@@ -19,13 +19,7 @@ import (
 
 // startCoreSite starts three core nodes, followed by client nodes.
 func startCoreSite(t *testing.T, clients int) *site {
-	s := startSiteWith(t, 3, "file", func(_ int, n *harness.Node) []string {
-		return []string{
-			"--nats.listen=" + n.Host + ":4222",
-			"--nats.cluster_listen=" + n.Host + ":6222",
-			"--node.supervised",
-		}
-	})
+	s := startSite(t, 3, "file", "--node.supervised")
 	s.Add(clients)
 	out := s.runCommand(func() {}, "cluster", "core", "n1", "n2", "n3")
 	if !strings.Contains(out, fmt.Sprint("client nodes  ", clients)) {

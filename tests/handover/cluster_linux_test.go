@@ -132,22 +132,8 @@ type site struct {
 	programs map[string]*node
 }
 
-func startSite(t *testing.T, nodes int, storage string) *site {
-	routes := harness.FreeAddresses(t, nodes)
-	return startSiteWith(t, nodes, storage, func(index int, _ *harness.Node) []string {
-		if nodes == 1 {
-			return nil
-		}
-		return []string{
-			"--nats.cluster_name=tests",
-			"--nats.cluster_listen=" + routes[index],
-			"--nats.routes=nats://" + strings.Join(routes, ",nats://"),
-		}
-	})
-}
-
-// startSiteWith starts a site in which ownArgs returns the extra arguments of each node.
-func startSiteWith(t *testing.T, nodes int, storage string, ownArgs func(index int, n *harness.Node) []string) *site {
+// startSite starts a site whose nodes have the given extra arguments.
+func startSite(t *testing.T, nodes int, storage string, args ...string) *site {
 	s := &site{witness: &witness{ids: map[string]bool{}, counts: map[string]int{}}, programs: map[string]*node{}}
 	receiver := httptest.NewServer(s.witness)
 	t.Cleanup(receiver.Close)
@@ -155,14 +141,13 @@ func startSiteWith(t *testing.T, nodes int, storage string, ownArgs func(index i
 		Nodes:  nodes,
 		Errors: slices.Concat(harness.EvictionErrors, []string{"nats server", "nats error"}),
 		Config: fmt.Sprintf(clusterConfig, receiver.URL, webhook.NewSecret(), storage, sha256.Sum256([]byte(apiKey))),
-		Args:   []string{"--edge.ebpf=off"},
+		Args:   append([]string{"--edge.ebpf=off"}, args...),
 		Binary: func(n *harness.Node) string {
 			p := &node{t: t, program: filepath.Join(t.TempDir(), "hawser")}
 			p.install(harness.HawserBinary(t))
 			s.programs[n.ID] = p
 			return p.program
 		},
-		Own: func(n *harness.Node) []string { return ownArgs(len(s.programs), n) },
 	})
 	testkit.Within(t, harness.DrainTime, "the streams are replicated and the webhook has begun", func() bool {
 		c, err := s.Admin().Cluster(t.Context())

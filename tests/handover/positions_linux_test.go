@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"hawser/cluster/admin/api"
@@ -21,12 +20,16 @@ func TestPositionSurvivesReleases(t *testing.T) {
 	_, old := harness.Previous.Build(t)
 	present := harness.HawserBinary(t)
 	for name, shape := range map[string]struct {
-		nodes       int
-		isClustered bool
-	}{"standalone": {1, false}, "one node": {1, true}, "three nodes": {3, true}} {
+		nodes int
+		kind  harness.NATSKind
+	}{
+		"standalone":  {1, harness.ManualNATS},
+		"one node":    {1, harness.DefaultNATS},
+		"three nodes": {3, harness.DefaultNATS},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, programs := startRelease(t, old, shape.nodes, shape.isClustered)
+			c, programs := startRelease(t, old, shape.nodes, shape.kind)
 			room := harness.StartTranscript(t, c.Nodes[0].Process, "room.1")
 			check := func(step string) {
 				t.Helper()
@@ -68,21 +71,13 @@ func TestPositionSurvivesReleases(t *testing.T) {
 }
 
 // startRelease starts nodes with embedded NATS. Their programs are links, which a restart keeps.
-func startRelease(t *testing.T, binary string, nodes int, isClustered bool) (*harness.Cluster, map[string]*node) {
-	routes, programs := harness.FreeAddresses(t, nodes), map[string]*node{}
+func startRelease(t *testing.T, binary string, nodes int, kind harness.NATSKind) (*harness.Cluster, map[string]*node) {
+	programs := map[string]*node{}
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  nodes,
 		Errors: slices.Concat(harness.EvictionErrors, []string{"nats server", "nats error"}),
 		Args:   []string{"--edge.ebpf=off", harness.NoRelays},
-		Own: func(n *harness.Node) (args []string) {
-			if isClustered {
-				args = []string{"--nats.cluster_listen=" + routes[n.ID[1]-'1']}
-			}
-			if nodes > 1 {
-				args = append(args, "--nats.cluster_name=tests", "--nats.routes=nats://"+strings.Join(routes, ",nats://"))
-			}
-			return args
-		},
+		NATS:   kind,
 		Binary: func(n *harness.Node) string {
 			if programs[n.ID] == nil {
 				programs[n.ID] = &node{t: t, program: filepath.Join(t.TempDir(), "hawser")}

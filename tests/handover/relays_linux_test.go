@@ -20,7 +20,7 @@ import (
 // startPair starts the nodes n1 and n2 with TLS.
 func startPair(t *testing.T, binary string, args ...string) (*harness.Cluster, map[string]*node) {
 	files, nodes := peertest.NewCA(t).Files(t, "edge"), map[string]*node{}
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors,
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Errors: harness.EvictionErrors,
 		Config: strings.Replace(baseConfig, "true}", "true, resume_secret: "+harness.Secret+"}", 1) +
 			"edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, accept_rate: 0}\n",
 		Args: append(append(slowPings(), args...), "--edge.ebpf=off", "--edge.tls_cert_file="+files.Cert,

@@ -22,7 +22,7 @@ import (
 // receives a channel's first messages only when the subscriber's node has paused.
 func TestQuietRepublishingStream(t *testing.T) {
 	s := startCoreSite(t, 1)
-	backend, err := nats.Connect("nats://" + s.Nodes[0].Host + ":4222")
+	backend, err := nats.Connect(s.Nodes[0].NATS)
 	must(t, err)
 	defer backend.Close()
 	api, err := jetstream.New(backend)

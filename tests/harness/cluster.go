@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/url"
 	"os"
 	"slices"
 	"strconv"
@@ -22,7 +23,6 @@ import (
 // except those that match the pattern "fire.>".
 const ClusterConfig = `
 auth: {allow_anonymous: true, resume_secret: "` + Secret + `"}
-edge: {accept_rate: 0}
 channels:
   - {pattern: "fire.>", subscribe: allow, publish: allow, publish_to: channel}
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history}
@@ -45,26 +45,39 @@ const DrainTime = testbed.StepTimeout
 // Cluster is a group of nodes behind a load balancer. The nodes are killed when the test
 // ends, and their logs are checked like those of any Process.
 type Cluster struct {
-	T      *testing.T
-	NATS   *NATSServer
-	Front  *testbed.Balancer
-	config ClusterSetup
-	Secret string // token that nodes need in order to join the cluster
-	Nodes  []*Node
-	Guard  func(net.Conn) net.Conn // if set, wraps the connection of each client that Gather creates
+	T         *testing.T
+	External  *NATSServer // nil unless the setup asks for ExternalNATS
+	Front     *testbed.Balancer
+	config    ClusterSetup
+	embedding *embedding // nil unless the cluster uses DefaultNATS
+	Secret    string     // token that nodes need in order to join the cluster
+	Nodes     []*Node
+	Guard     func(net.Conn) net.Conn // if set, wraps the connection of each client that Gather creates
 }
 
-// ClusterSetup configures a Cluster.
+// NATSKind selects the NATS servers of a Cluster.
+type NATSKind int
+
+const (
+	// DefaultNATS is embedded NATS with the settings of "hawser cluster init". The first three nodes are
+	// core nodes, and later nodes are client nodes.
+	DefaultNATS NATSKind = iota
+	// ExternalNATS is one server in a separate process.
+	ExternalNATS
+	// ManualNATS leaves all NATS settings to the test. Without any, a node embeds a standalone server.
+	ManualNATS
+)
+
+// ClusterSetup configures a Cluster. Set NATS or URL only if that kind of NATS is the subject of the test.
 type ClusterSetup struct {
 	Nodes  int
 	Voters int      // number of Raft voters; the default is 3
 	Args   []string // extra arguments for every node
 	Errors []string // ERROR log messages that the test expects
 	Config string   // contents of hawser.yml for every node; the default is ClusterConfig
-	URL    string   // NATS URL; if empty, a new NATS server is started
-	// Own returns extra arguments for node n. If Own is set, the harness does not start a
-	// separate NATS server, so the nodes embed NATS unless their arguments specify
-	// otherwise.
+	NATS   NATSKind
+	URL    string // if set, the nodes use these external NATS servers, which the test runs
+	// Own, if set, returns extra arguments for node n.
 	Own func(n *Node) []string
 	// Binary, if set, returns the path of the program for node n. It is called after Own.
 	Binary func(n *Node) string
@@ -79,11 +92,12 @@ type Node struct {
 	Dir      string
 	Join     []string
 	Peer     string // host:port that other nodes connect to; set by Serve
+	Route    string // host:port that other NATS servers connect to; set by Launch with DefaultNATS
 	Up       bool
 }
 
 // StartCluster starts a cluster and waits until the placement ring on every node contains
-// all members.
+// all members. With DefaultNATS, it also waits until the streams are replicated.
 func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	t.Helper()
 	if s.Voters == 0 {
@@ -94,9 +108,12 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	}
 	testkit.ExpectNodes(t, s.Nodes)
 	c := &Cluster{T: t, config: s, Front: new(testbed.Balancer)}
-	if s.URL == "" && s.Own == nil {
-		c.NATS = StartNATS(t)
-		c.config.URL = c.NATS.URL()
+	switch {
+	case s.NATS == ExternalNATS:
+		c.External = StartNATS(t)
+		c.config.URL = c.External.URL()
+	case s.NATS == DefaultNATS && s.URL == "":
+		c.embedding = newEmbedding(t)
 	}
 	c.Add(1)
 	token, err := c.Admin().CreateToken(testkit.Context(t), api.CreateToken{
@@ -108,10 +125,15 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 		t.Fatal(err)
 	}
 	c.Secret = token.Secret
-	c.Add(s.Nodes - 1)
-	if err := testbed.DisableJitterDetector(testkit.Context(t), c.Admin()); err != nil {
-		t.Fatal(err)
+	if c.embedding == nil {
+		c.Add(s.Nodes - 1)
+		return c
 	}
+	c.Add(min(s.Nodes, coreNodes) - 1)
+	if s.Nodes > coreNodes { // in a second step, so that the order of the joins does not decide the roles
+		c.Add(s.Nodes - coreNodes)
+	}
+	c.AwaitReplicas()
 	return c
 }
 
@@ -150,6 +172,10 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 	if c.config.URL != "" {
 		args = append(args, "--nats.url="+c.config.URL)
 	}
+	var login *url.Userinfo
+	if c.embedding != nil {
+		args, login = append(args, c.embedding.flagsFor(n)...), c.embedding.login
+	}
 	if c.config.Own != nil {
 		args = append(args, c.config.Own(n)...)
 	}
@@ -164,6 +190,7 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 		Errors:  c.config.Errors,
 		Args:    append(args, c.config.Args...),
 		name:    n.ID,
+		login:   login,
 	})
 	process := n.Process
 	c.T.Cleanup(func() { // runs before the cleanup registered by the Process, which would drain the node
@@ -177,8 +204,8 @@ func (c *Cluster) Launch(n *Node, edge, admin, peer string) {
 func (c *Cluster) Serve(n *Node) {
 	c.T.Helper()
 	n.AwaitServing()
-	// A single embedded NATS server cannot serve JetStream until the other servers join.
-	if alone := len(c.Nodes) == 1; !alone || c.config.Own == nil {
+	// An embedded NATS server with nats.routes cannot serve JetStream until the other servers join.
+	if alone := len(c.Nodes) == 1; !alone || c.config.NATS != ManualNATS {
 		n.awaitReady()
 	}
 	n.Up = true

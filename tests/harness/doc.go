@@ -8,7 +8,8 @@
 //     while the harness checks its log and exit code when the test ends. The binary is built
 //     once per test run. It uses the race detector if the test binary does, except in load tests.
 //   - Cluster is a group of nodes named n1, n2 and so on, behind a load balancer.
-//     Each node has its own loopback address.
+//     Each node has its own loopback address. By default, the nodes embed NATS with the settings
+//     of hawser cluster init.
 //   - DevCluster is one hawser dev process that runs three nodes.
 //   - Machines is a three-node cluster in separate network namespaces, which can be
 //     partitioned.

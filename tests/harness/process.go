@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,16 +31,17 @@ channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}
 // Setup configures a hawser process. The zero value runs a node that accepts clients
 // without tokens.
 type Setup struct {
-	Command string   // subcommand to run; the default is "serve"
-	Config  string   // contents of hawser.yml; the default is OpenConfig
-	Args    []string // extra arguments
-	Environ []string // extra environment variables, as NAME=value
-	DataDir string   // the node's data directory; the default is a new temporary directory
-	Plain   bool     // if true, run the hawser binary built without the race detector
-	Kernel  bool     // if this or Plain is true, edge.ebpf keeps its default; otherwise it is off to start faster
-	Binary  string   // path of the hawser binary to run; the default is the binary under test
-	Errors  []string // ERROR log messages that the test expects
-	name    string   // identifies the node in failure messages
+	Command string        // subcommand to run; the default is "serve"
+	Config  string        // contents of hawser.yml; the default is OpenConfig
+	Args    []string      // extra arguments
+	Environ []string      // extra environment variables, as NAME=value
+	DataDir string        // the node's data directory; the default is a new temporary directory
+	Plain   bool          // if true, run the hawser binary built without the race detector
+	Kernel  bool          // if this or Plain is true, edge.ebpf keeps its default; otherwise it is off to start faster
+	Binary  string        // path of the hawser binary to run; the default is the binary under test
+	Errors  []string      // ERROR log messages that the test expects
+	name    string        // identifies the node in failure messages
+	login   *url.Userinfo // the credentials of the node's NATS port, if it requires any
 }
 
 // Process is a running hawser command. It adapts one run of a testbed.Node to a test.
@@ -51,10 +53,11 @@ type Process struct {
 	Log     *Log
 	file    string // path of hawser.yml
 	errors  []string
+	login   *url.Userinfo
 
 	// Set by Start.
 	Edge, Admin string // host:port of the client endpoint and the admin endpoint
-	NATS        string // URL of the node's NATS server
+	NATS        string // URL of the node's NATS server; in a default cluster, it includes the credentials
 
 	ExitChecked bool // true if the test has already checked the exit code
 }
@@ -87,7 +90,7 @@ func Launch(t *testing.T, s Setup) *Process {
 	default:
 		s.Binary = HawserBinary(t)
 	}
-	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors}
+	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors, login: s.login}
 	h.Configure(s.Config)
 	host := Loopback() // a dedicated address prevents other tests from reaching these ports
 	args := []string{cmp.Or(s.Command, "serve"), "--config=" + h.file, "--node.data_dir=" + s.DataDir}
@@ -196,6 +199,12 @@ func (h *Process) AwaitServing() {
 	h.T.Helper()
 	mustFinish(h.T, h.node.AwaitAddresses)
 	h.Edge, h.Admin, h.NATS = h.node.Edge, h.node.Admin, h.node.NATS
+	if h.login != nil {
+		address, err := url.Parse(h.NATS)
+		failOnError(h.T, err)
+		address.User = h.login
+		h.NATS = address.String()
+	}
 }
 
 func (h *Process) awaitReady() {

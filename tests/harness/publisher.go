@@ -32,7 +32,8 @@ type Publisher struct {
 // StartPublisher publishes to every channel once per interval until Stop is called.
 func StartPublisher(t *testing.T, url string, channels []string, interval time.Duration) *Publisher {
 	t.Helper()
-	nc, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond))
+	// With the default interval of two minutes between pings, the publisher would stay on a frozen node.
+	nc, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond), nats.PingInterval(AckWait))
 	if err != nil {
 		t.Fatal(err)
 	}

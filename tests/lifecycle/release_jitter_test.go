@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/admin/api"
 	"hawser/edge/frame"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
@@ -21,10 +20,8 @@ import (
 //
 // The test is not parallel, because the clients of other tests in this process would delay the pongs on all nodes.
 func TestReleaseJitter(t *testing.T) {
-	nats := harness.StartNATS(t)
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes: 3,
-		URL:   nats.URL(),
 		Args:  []string{"--edge.ping_interval=2s", "--edge.pong_timeout=1500ms", "--nats.rpc_timeout=2s"},
 		Own: func(n *harness.Node) []string {
 			if n.ID == "n3" {
@@ -33,10 +30,6 @@ func TestReleaseJitter(t *testing.T) {
 			return []string{"--node.release=stable"}
 		},
 	})
-	// The harness disables jitter detection by default, because busy machines cause jitter.
-	if _, err := c.Admin().SetHealthPolicy(testkit.Context(t), api.HealthPolicy{Jitter: true}); err != nil {
-		t.Fatal(err)
-	}
 	var late atomic.Bool // whether clients on n3 delay their pongs
 	for _, n := range c.Nodes {
 		for range 80 {

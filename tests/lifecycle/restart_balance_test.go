@@ -65,8 +65,7 @@ const exitRestart = 75
 
 // restartCluster runs hawser cluster restart and returns the command's output. While the
 // command runs, restartCluster acts as the nodes' supervisor and as the load balancer's
-// health check. The command needs --force, because the streams on a single NATS server have
-// no spare replica.
+// health check.
 func restartCluster(c *harness.Cluster) string {
 	t := c.T
 	t.Helper()
@@ -74,7 +73,10 @@ func restartCluster(c *harness.Cluster) string {
 	for _, n := range c.Nodes {
 		admins = append(admins, "http://"+n.Admin)
 	}
-	args := []string{"cluster", "restart", "--force", "--admin=" + strings.Join(admins, ",")}
+	args := []string{"cluster", "restart", "--admin=" + strings.Join(admins, ",")}
+	if len(c.Nodes) == 1 {
+		args = append(args, "--force") // the streams have no spare replica
+	}
 	var out, complaint string
 	var code int
 	done := make(chan struct{})

@@ -35,7 +35,7 @@ func TestRollingRestart(t *testing.T) {
 	c.Guard = f.Guard
 	blocked := c.Gather(harness.Scaled(t, 3000), channels)
 	everyone := &harness.Crowd{T: t, Listeners: slices.Concat(sockets.Listeners, blocked.Listeners)}
-	p := harness.StartPublisher(t, c.NATS.URL(), channels, 2*time.Second)
+	p := harness.StartPublisher(t, c.NATSURL(), channels, 2*time.Second)
 	everyone.AwaitNews(p)
 	t.Logf("%d WebSocket clients on %v, all through n1", len(sockets.Listeners), sockets.SessionsByNode())
 

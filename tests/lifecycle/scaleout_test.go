@@ -24,7 +24,7 @@ func TestScaleOut(t *testing.T) {
 	harness.NeedFiles(t, 20_000)
 	channels := harness.ChannelNames(20)
 	w := c.Gather(harness.Scaled(t, 2000), channels)
-	p := harness.StartPublisher(t, c.NATS.URL(), channels, 2*time.Second)
+	p := harness.StartPublisher(t, c.NATSURL(), channels, 2*time.Second)
 	w.AwaitNews(p)
 
 	c.Add(1)

@@ -17,7 +17,7 @@ func TestIdle(t *testing.T) {
 		t.Skip("a measurement of 90 s: set HAWSER_SCALE=1")
 	}
 	const settle, span = 30 * time.Second, time.Minute
-	c := harness.StartEmbeddedCluster(t, 3, "")
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors})
 	<-time.After(settle)
 	began, before := time.Now(), make([]time.Duration, len(c.Nodes))
 	for i, n := range c.Nodes {

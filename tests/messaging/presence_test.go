@@ -81,7 +81,7 @@ func checkRollCall(c *harness.Cluster, channel string, all []*harness.Attendee) 
 	if err != nil || p.Total != len(all) || len(p.Members) != len(all) {
 		c.T.Errorf("a client is answered %+v, %v: want %d members", p, err, len(all))
 	}
-	app := harness.ConnectApp(c.T, c.NATS.URL())
+	app := harness.ConnectApp(c.T, c.NATSURL())
 	answer, err := app.RequestWithContext(testkit.Context(c.T), "hw.presence.demo."+channel, nil)
 	if err != nil {
 		c.T.Fatal(err)

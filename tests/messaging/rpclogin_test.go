@@ -26,7 +26,7 @@ const rpcLoginConfig = harness.ClusterConfig + `routes:
 // on its new connection after a move, so that no call fails.
 func TestLoginOptionSurvivesADrain(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: rpcLoginConfig})
-	nc := harness.ConnectApp(t, c.NATS.URL())
+	nc := harness.ConnectApp(t, c.NATSURL())
 	_, err := nc.Subscribe("shop.*", func(m *nats.Msg) {
 		reply := &nats.Msg{Data: []byte("{}")}
 		if m.Subject == "shop.login" && string(m.Data) != `"sesame"` {

@@ -53,7 +53,7 @@ type sdkRig struct {
 }
 
 func startSDKRig(t *testing.T, nodes int) sdkRig {
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Voters: 1, Config: sdkChannels, Args: []string{
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Config: sdkChannels, Args: []string{
 		"--applications.listen=127.0.0.1:0",
 		"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
 		harness.NoRelays,

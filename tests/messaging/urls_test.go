@@ -16,8 +16,7 @@ import (
 func TestURLs(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{
-		Nodes:  2,
-		Voters: 1,
+		Nodes:  3,
 		Args:   []string{harness.NoRelays},
 		Errors: harness.EvictionErrors,
 	})
@@ -32,7 +31,7 @@ func TestURLs(t *testing.T) {
 		})
 		clients, sinks = append(clients, sdk), append(sinks, harness.SubscribeSDK(t, sdk, "news"))
 	}
-	nc := harness.ConnectApp(t, c.NATS.URL())
+	nc := harness.ConnectApp(t, lives.NATS)
 	var sent [][]byte
 	publish := func() {
 		t.Helper()

@@ -91,18 +91,10 @@ func TestBackup(t *testing.T) {
 }
 
 func (s *backupStory) startThree(t *testing.T) *harness.Cluster {
-	at := harness.FreeAddresses(t, 3)
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
 		Config: s.config,
 		Errors: []string{"nats server", "nats error"},
-		Own: func(n *harness.Node) []string {
-			return []string{
-				"--nats.cluster_name=tests",
-				"--nats.cluster_listen=" + at[n.ID[1]-'1'],
-				"--nats.routes=nats://" + strings.Join(at, ",nats://"),
-			}
-		},
 	})
 	awaitRestoredReplicas(t, c.Nodes[0].Process, 3)
 	return c

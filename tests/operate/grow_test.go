@@ -32,11 +32,6 @@ channels:
   - {pattern: "room.>", subscribe: allow, class: history, history_messages: 20000}
 `
 
-// growable returns the NATS settings of a node. They name no other node.
-func growable(n *harness.Node) []string {
-	return []string{"--nats.listen=" + n.Host + ":4222", "--nats.cluster_listen=" + n.Host + ":6222"}
-}
-
 // growthTraffic is a publisher with its subscribers. It measures how long publications wait.
 type growthTraffic struct {
 	t         *testing.T
@@ -50,7 +45,7 @@ type growthTraffic struct {
 func startGrowthTraffic(t *testing.T, c *harness.Cluster) *growthTraffic {
 	channels := harness.ChannelNames(2)
 	g := &growthTraffic{t: t, crowd: c.Gather(6, channels)}
-	g.publisher = harness.StartPublisher(t, "nats://"+c.Nodes[0].Host+":4222", channels, 40*time.Millisecond)
+	g.publisher = harness.StartPublisher(t, c.Nodes[0].NATS, channels, 40*time.Millisecond)
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
 	t.Cleanup(func() { cancel(); watching.Wait() })
@@ -178,7 +173,6 @@ func TestGrowAndShrink(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  1,
 		Config: growthConfig,
-		Own:    growable,
 		Errors: growthErrors,
 	})
 	testkit.Eventually(t, "the first node is ready", c.Nodes[0].Ready)
@@ -216,7 +210,6 @@ func TestSecondNodeFails(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  1,
 		Config: growthConfig,
-		Own:    growable,
 		Errors: append(growthErrors, harness.EvictionErrors...),
 	})
 	first := c.Nodes[0]

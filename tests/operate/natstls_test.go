@@ -65,7 +65,7 @@ func TestSwitchToNATSTLS(t *testing.T) {
 		arguments[id] = append(pki.issue(t, id), "--nats.listen="+host+":4222", "--nats.cluster_listen="+host+":6222")
 	}
 	user, password, _ := strings.Cut(natsLogin, ":")
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3,
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, NATS: harness.ManualNATS,
 		Config: harness.ClusterConfig +
 			fmt.Sprintf("nats: {user: %s, password: %s, cluster_name: hawser, routes: [%q, %q, %q]}\n",
 				user, password, routes[0], routes[1], routes[2]),

@@ -91,7 +91,7 @@ func startWatchedCluster(t *testing.T) *watchedCluster {
 	}
 	channels := harness.ChannelNames(3)
 	c.crowd = c.Gather(200, channels)
-	c.publisher = harness.StartPublisher(t, c.NATS.URL(), channels, 2*time.Second)
+	c.publisher = harness.StartPublisher(t, c.NATSURL(), channels, 2*time.Second)
 	c.stopVisitors = repeatRandomly(t, closesPerMinute, func(ctx context.Context) {
 		visitor, err := client.New(client.Config{URL: "ws://" + harness.FrontAddress + "/ws/demo", Dial: c.Front.Dial})
 		if err != nil {

@@ -68,7 +68,7 @@ func startSettingsSite(t *testing.T, nodes int) settingsSite {
 		Config: settingsText(0, ""),
 		Errors: slices.Concat(growthErrors, harness.EvictionErrors, []string{"nats error"}),
 		Own: func(n *harness.Node) []string {
-			args := append(growable(n), "--applications.listen="+n.Host+":8060", "--cluster.placement=accept")
+			args := []string{"--applications.listen=" + n.Host + ":8060", "--cluster.placement=accept"}
 			if n.ID == "n2" {
 				args = append(args, "--nats.max_store=6GiB")
 			}
@@ -273,7 +273,7 @@ func TestSettingsUnderTraffic(t *testing.T) {
 	awaitTolerance()
 	var servers []string
 	for _, n := range s.Nodes {
-		servers = append(servers, "nats://"+n.Host+":4222")
+		servers = append(servers, n.NATS)
 	}
 	channels := harness.ChannelNames(2)
 	crowd := s.Gather(9, channels)

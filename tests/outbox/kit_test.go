@@ -43,13 +43,7 @@ func clusterSetup(nodes int, url string) harness.ClusterSetup {
 		Nodes:  nodes,
 		Config: configFor(url),
 		Errors: harness.EvictionErrors,
-		Own: func(n *harness.Node) []string {
-			args := []string{harness.NoRelays, "--nats.listen=" + n.Host + ":4222"}
-			if nodes > 1 {
-				args = append(args, "--nats.cluster_listen="+n.Host+":6222")
-			}
-			return args
-		},
+		Args:   []string{harness.NoRelays},
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 // operator and another member of its presence channel see it.
 func TestOperatorDrainsPusherClient(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, URL: harness.StartNATS(t).URL(), Config: `
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Config: `
 auth: {hmac_secret: "` + harness.Secret + `", resume_secret: "resume-` + harness.Secret + `"}
 pusher:
   apps: [{id: shop, key: shop, secret: shop` + pusherSecretSuffix + `}]

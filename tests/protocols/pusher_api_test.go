@@ -17,11 +17,9 @@ func TestPusherAPI(t *testing.T) {
 	free := harness.FreeAddresses(t, 3)
 	receiver, api := free[0], map[string]string{"n1": free[1], "n2": free[2]}
 	c := harness.StartCluster(t, harness.ClusterSetup{
-		Nodes:  2,
-		Voters: 1,
-		Args:   []string{harness.NoRelays},
-		URL:    harness.StartNATS(t).URL(),
-		Own:    func(n *harness.Node) []string { return []string{"--applications.listen=" + api[n.ID]} },
+		Nodes: 2,
+		Args:  []string{harness.NoRelays},
+		Own:   func(n *harness.Node) []string { return []string{"--applications.listen=" + api[n.ID]} },
 		Config: `
 auth: {hmac_secret: "` + harness.Secret + `", resume_secret: "` + harness.Secret + `-resume"}
 pusher:

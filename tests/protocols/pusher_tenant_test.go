@@ -52,7 +52,6 @@ func TestProtocolsAtRunTime(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  2,
-		Voters: 1,
 		Args:   []string{harness.NoRelays},
 		Config: runTimeConfig,
 	})

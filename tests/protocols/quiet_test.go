@@ -33,11 +33,10 @@ func TestQuietChannels(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  2,
-		Voters: 1,
 		Args:   []string{harness.NoRelays},
 		Config: quietConfig,
 	})
-	nc := harness.ConnectApp(t, c.NATS.URL())
+	nc := harness.ConnectApp(t, c.NATSURL())
 	js, err := jetstream.New(nc)
 	if err != nil {
 		t.Fatal(err)

@@ -186,8 +186,6 @@ func startRawPair(t *testing.T, binary string) (first, second *rawNode) {
 	apps := map[string]string{}
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  2,
-		Voters: 1,
-		URL:    harness.StartNATS(t).URL(),
 		Config: fmt.Sprintf(rawConfig+"auth: {resume_secret: %q}", startRawBackend(t).URL, harness.Secret),
 		Own: func(n *harness.Node) []string {
 			apps[n.ID] = pickRawAddress(t, n.Host)

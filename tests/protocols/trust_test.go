@@ -65,7 +65,6 @@ func TestTrustAcrossProtocols(t *testing.T) {
 	t.Cleanup(backend.Close)
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  2,
-		Voters: 1,
 		Args:   []string{harness.NoRelays},
 		Config: fmt.Sprintf(trustConfig, backend.URL),
 	})

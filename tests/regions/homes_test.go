@@ -208,7 +208,7 @@ func TestHomes(t *testing.T) {
 		r.run(0, "tenant", "add", "shop")
 	}
 	for _, n := range []*harness.Node{west, east} {
-		backend := harness.ConnectApp(t, "nats://"+n.Host+":4222")
+		backend := harness.ConnectApp(t, n.NATS)
 		testkit.Eventually(t, "the publication is stored", func() bool {
 			m, err := backend.RequestMsg(&nats.Msg{
 				Subject: "hw.pub.demo.chat.busy",
@@ -295,7 +295,7 @@ func publishInOtherWays(t *testing.T, n *harness.Node, apiKey string) {
 	post(api+"/apps/demo/events?"+query+"&auth_signature="+sign("POST\n/apps/demo/events\n"+query), "Content-Type",
 		"application/json", event, "{}")
 	wantText(t,
-		harness.Request(t, harness.ConnectApp(t, "nats://"+n.Host+":4222"), "hw.pub.demo.chat.room", "5"), `"seq"`)
+		harness.Request(t, harness.ConnectApp(t, n.NATS), "hw.pub.demo.chat.room", "5"), `"seq"`)
 
 	centrifugo := dial("/connection/websocket")
 	centrifugo(`{"id":1,"connect":{}}`, `"connect"`)

@@ -58,10 +58,6 @@ func startRegion(t *testing.T, name string, wan *regionstest.WAN, s setup) *regi
 			harness.NoRelays,
 			"--region.name=" + name,
 			"--region.secret=" + harness.Secret + name,
-			"--nats.listen=" + n.Host + ":4222",
-		}
-		if s.Nodes > 1 {
-			args = append(args, "--nats.cluster_listen="+n.Host+":6222")
 		}
 		if wan != nil {
 			if proxies[n.ID] == "" {

@@ -44,7 +44,7 @@ func TestLinkLifecycle(t *testing.T) {
 		t.Errorf("the audit log must record the link without its token: %v\n%s", err, audit)
 	}
 
-	harness.PublishFire(t, harness.ConnectApp(t, "nats://"+hub.Host+":4222"), "fire.room", []byte(`"from the hub"`))
+	harness.PublishFire(t, harness.ConnectApp(t, hub.NATS), "fire.room", []byte(`"from the hub"`))
 	p.cut()
 	testkit.Eventually(t, "the hub reports the link", func() bool {
 		s := p.East.view(hub, "east").Summary
@@ -55,7 +55,7 @@ func TestLinkLifecycle(t *testing.T) {
 	if age < 10_000 || !hub.Ready() || !site.Ready() || hub.Metric(`hawser_region_link_up{region="west"}`) != 0 {
 		t.Errorf("in a partition: data age %d ms, hub ready %v, site ready %v", age, hub.Ready(), site.Ready())
 	}
-	harness.PublishFire(t, harness.ConnectApp(t, "nats://"+site.Host+":4222"), "fire.room", []byte(`"from the site"`))
+	harness.PublishFire(t, harness.ConnectApp(t, site.NATS), "fire.room", []byte(`"from the site"`))
 	local.Want(t, []byte(`"from the site"`))
 	if runtime.GOOS == "linux" {
 		t.Log(p.West.run(0, "node", "upgrade"))

@@ -162,7 +162,7 @@ func TestSharedWithoutHistory(t *testing.T) {
 	joinWithPusher(t, west, "ann")
 	awaitMembers("presence-room", `"total":3,"users":2`)
 
-	backend := harness.ConnectApp(t, "nats://"+east.Host+":4222")
+	backend := harness.ConnectApp(t, east.NATS)
 	eastLocal.send(`{"id":3,"publish":{"channel":"room.local","data":"stays"}}`)
 	// An overloaded machine can break the link and lose publications. If the client is notified of
 	// such a failure, the test starts another round.

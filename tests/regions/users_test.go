@@ -95,7 +95,7 @@ func (s *userStory) sendDirects(t *testing.T) {
 	wantText(t, far.Next().Text, "to west")
 	s.call(t, s.east, "send", `"user":"nobody","data":1`, `{"delivered":false}`)
 
-	backend := harness.ConnectApp(t, "nats://"+s.east.Host+":4222")
+	backend := harness.ConnectApp(t, s.east.NATS)
 	wantText(t, harness.Request(t, backend, "hw.session.demo."+far.session, `"requested"`), `"delivered"`)
 	wantText(t, far.Next().Text, "requested")
 	wantText(t, harness.Request(t, backend, "hw.user.demo.nobody", "1"), `"gone"`)
@@ -208,7 +208,7 @@ func (s *userStory) partition(t *testing.T) {
 	s.call(t, s.east, "disconnect", `"user":"cy"`, `{"sessions":0,`+missed)
 	s.call(t, s.east, "unsubscribe", `"user":"cy","channels":["shared.a"]`, `{"sessions":0,`+missed)
 	s.call(t, s.east, "disconnect", `"session":"`+near.session+`"`, `{"sessions":1}`)
-	wantText(t, harness.Request(t, harness.ConnectApp(t, "nats://"+s.east.Host+":4222"), "hw.user.demo.cy", "1"),
+	wantText(t, harness.Request(t, harness.ConnectApp(t, s.east.NATS), "hw.user.demo.cy", "1"),
 		`{"status":"unreached","regions":["west"]}`)
 	for _, options := range []string{"", `,"whitelist":["other"]`} {
 		wantText(t, postToAPI(t, s.east, "/api/disconnect", `{"user":"cy"%s}`, options), `"error"`, "regionwest")

@@ -29,7 +29,7 @@ func TestStandaloneReleaseGrows(t *testing.T) {
 	}))
 	defer receiver.Close()
 	upgraded := false
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1,
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 1, NATS: harness.ManualNATS,
 		Config: harness.ClusterConfig +
 			fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s]}]\n", receiver.URL, webhook.NewSecret()),
 		Own: func(n *harness.Node) []string {

@@ -120,7 +120,7 @@ func wantRefusedJoin(c *harness.Cluster, binary string) {
 		Errors: []string{"not in the cluster yet; retrying"},
 		Args: []string{
 			"--node.id=late",
-			"--nats.url=" + c.NATS.URL(),
+			"--nats.cluster_listen=" + harness.FreeAddresses(t, 1)[0],
 			"--cluster.join=http://" + c.Nodes[0].Process.Admin,
 			"--cluster.join_token=" + c.Secret,
 		},
@@ -153,7 +153,7 @@ func TestUnfinishedUpgrade(t *testing.T) {
 		}
 		return link
 	}
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Binary: func(n *harness.Node) string {
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Binary: func(n *harness.Node) string {
 		return install(n.ID, map[string]string{"n1": previous, "n2": outdated}[n.ID])
 	}})
 	wantRefusedJoin(c, present)

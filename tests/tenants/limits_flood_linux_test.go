@@ -82,7 +82,7 @@ func (s limitSite) checkFlood(t *testing.T) {
 	limits := map[string]any{"connections": 20, "history_bytes": 128 << 10}
 	s.setLimits(t, "noisy", limits)
 	s.setLimits(t, "quiet", map[string]any{"connections": 20})
-	backend := harness.ConnectApp(t, s.NATS.URL())
+	backend := harness.ConnectApp(t, s.NATSURL())
 	harness.SubscribeApp(t, backend, "hw.rpc.noisy.>") // never responds
 	service := harness.SubscribeApp(t, backend, "hw.rpc.quiet.>")
 	subscriber := mustConnectTo(t, s.Nodes[1], "quiet")

@@ -202,7 +202,7 @@ func (s limitSite) checkMessages(t *testing.T) {
 		wantParts(t, firstRefusal(t, func() string { return c.Ask(`{"id":2,%s}`, command) }), `"code":429`,
 			"limit of 1 messages per second")
 	}
-	backend := harness.ConnectApp(t, s.NATS.URL())
+	backend := harness.ConnectApp(t, s.NATSURL())
 	for method, request := range map[string]string{
 		"publish": `{"channel":"fire.a","data":1}`,
 		"send":    `{"user":"ann","data":1}`,

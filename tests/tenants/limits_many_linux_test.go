@@ -108,7 +108,7 @@ func TestMeasureIdleTenants(t *testing.T) {
 	const period = 40 * time.Second
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: []string{"--admin.pprof"}})
 	var messages, bytes atomic.Int64
-	if _, err := harness.ConnectApp(t, c.NATS.URL()).Subscribe(">", func(m *nats.Msg) {
+	if _, err := harness.ConnectApp(t, c.NATSURL()).Subscribe(">", func(m *nats.Msg) {
 		messages.Add(1)
 		bytes.Add(int64(len(m.Subject) + len(m.Data)))
 	}); err != nil {

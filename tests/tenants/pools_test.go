@@ -15,7 +15,7 @@ import (
 // publications.
 func TestPools(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, URL: harness.StartNATS(t).URL(),
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2,
 		Own: func(n *harness.Node) []string {
 			if n.ID == "n2" {
 				return []string{"--cluster.pool=gold"}

@@ -31,28 +31,14 @@ channels:
 // storageSite is a cluster of three nodes with embedded NATS.
 type storageSite struct {
 	*harness.Cluster
-	natsURL map[string]string // by node ID
 }
 
 func startStorageSite(t *testing.T) storageSite {
-	at := harness.FreeAddresses(t, 6)
-	s := storageSite{natsURL: map[string]string{}}
-	s.Cluster = harness.StartCluster(t, harness.ClusterSetup{
+	return storageSite{harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
 		Config: storageConfig,
 		Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
-		Own: func(n *harness.Node) []string {
-			i := int(n.ID[1] - '1')
-			s.natsURL[n.ID] = "nats://" + at[3+i]
-			return []string{
-				"--nats.listen=" + at[3+i],
-				"--nats.cluster_name=tests",
-				"--nats.cluster_listen=" + at[i],
-				"--nats.routes=nats://" + strings.Join(at[:3], ",nats://"),
-			}
-		},
-	})
-	return s
+	})}
 }
 
 // retry repeats a call until it succeeds, because a stream may be electing its leader.
@@ -76,7 +62,7 @@ func (s storageSite) register(name string, limits tenants.Limits, n *harness.Nod
 	}
 	var js jetstream.JetStream
 	s.retry("connect to NATS", func(context.Context) error {
-		connection, err := nats.Connect(s.natsURL[n.ID], nats.CustomInboxPrefix("_INBOX."+name))
+		connection, err := nats.Connect(n.NATS, nats.CustomInboxPrefix("_INBOX."+name))
 		if err == nil {
 			s.T.Cleanup(connection.Close)
 			js, err = jetstream.New(connection)
@@ -198,7 +184,7 @@ func TestStorage(t *testing.T) {
 	s.Start(leader)
 
 	s.retry("remove", func(ctx context.Context) error { _, err := s.Admin().DeleteTenant(ctx, "quiet"); return err })
-	operator, err := jetstream.New(harness.ConnectApp(t, s.natsURL[others[0].ID]))
+	operator, err := jetstream.New(harness.ConnectApp(t, others[0].NATS))
 	if err != nil {
 		t.Fatal(err)
 	}

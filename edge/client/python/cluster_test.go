@@ -43,7 +43,7 @@ func TestCluster(t *testing.T) {
 	for i := range channels {
 		names = append(names, fmt.Sprintf("c%d", i))
 	}
-	p := harness.StartPublisher(t, c.NATS.URL(), names, 200*time.Millisecond)
+	p := harness.StartPublisher(t, c.NATSURL(), names, 200*time.Millisecond)
 	l := startListeners(t, python, args...)
 	l.ask("news")
 
