@@ -40,7 +40,7 @@ func newNodeUpgrade(p command.Process) *cobra.Command {
 			"Connections that use HTTP/2, HTTP/3 or a CBC cipher suite cannot stay open. Their clients move to\n" +
 			"another node or reconnect. The ID is optional if the cluster has only one node. The node must run on\n" +
 			"Linux, and the caller needs the admin role.",
-		Example: "  install -m 755 hawser-new /usr/local/bin/hawser\n" +
+		Example: "  install -m 755 hawser-new /usr/local/bin/hawser   # or install the new package\n" +
 			"  hawser node upgrade node-2 --dry-run\n" +
 			"  hawser node upgrade node-2",
 		Args: cobra.MaximumNArgs(1),
