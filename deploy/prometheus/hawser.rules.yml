@@ -71,7 +71,7 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "The cluster has no leader, so the placement ring cannot be changed"
+          summary: "The cluster has no leader, so the placement ring cannot be changed; if half of the core nodes are down, publications fail too"
           runbook: RUNBOOK.md#lost-quorum
       - alert: HawserTwoLeaders
         expr: >-
