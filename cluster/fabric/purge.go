@@ -15,12 +15,22 @@ import (
 // Purge deletes the history of a channel, or the keys of a state channel, and the copies that earlier
 // rules have left in other streams. It blocks until no stream contains a publication that was stored
 // before the call, or until ctx is done. Subscribed nodes learn of the purge through Receiver.Purged.
-// A purge that has failed can be repeated.
+// The copies are purged first, so the failure of another stream leaves the channel unchanged. A purge
+// that has failed can be repeated.
 //
 // Errors are of type *status.Error. The code is 404 for a channel without history and without copies,
 // 400 if the channel's retention limits make a purge too expensive, 409 if a retired stream keeps
 // publications, and 503 if a stream is not responding or ctx is done.
 func (f *Fabric) Purge(ctx context.Context, tenant, channel string) error {
+	return f.purge(ctx, tenant, channel, false)
+}
+
+// PurgeCopies is like Purge, but leaves the stream that serves the channel unchanged.
+func (f *Fabric) PurgeCopies(ctx context.Context, tenant, channel string) error {
+	return f.purge(ctx, tenant, channel, true)
+}
+
+func (f *Fabric) purge(ctx context.Context, tenant, channel string, copiesOnly bool) error {
 	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
 	if bad == nil {
 		bad = f.rules.Check(channel)
@@ -31,22 +41,31 @@ func (f *Fabric) Purge(ctx context.Context, tenant, channel string) error {
 	if !f.isExternal() {
 		f.disks.ReclaimForPurge()
 	}
-	var err error
 	current := f.findStream(tenant, channel)
-	if current != nil {
-		err = f.writer.Purge(ctx, current, subject)
-	} else if f.states.Has(channel) {
+	isState := current == nil && f.states.Has(channel)
+	if isState {
 		current = f.history.Of(f.history.FindState(channel), tenant)
-		err = f.purgeState(ctx, tenant, channel)
-	}
-	if err != nil {
-		return err
 	}
 	found, err := f.history.PurgeCopies(ctx, tenant, channel, current)
-	if err == nil && current == nil && found.IsEmpty() {
-		return status.ErrNoHistory
+	if err := f.finishCopies(ctx, subject, found, err); err != nil {
+		return err
 	}
-	return f.finishCopies(ctx, subject, found, err)
+	switch {
+	case current == nil && found.IsEmpty():
+		return status.ErrNoHistory
+	case current == nil || copiesOnly:
+	case isState:
+		err = f.purgeState(ctx, tenant, channel)
+	default:
+		err = f.writer.Purge(ctx, current, subject)
+	}
+	if err != nil || len(found.Retired) == 0 {
+		return err
+	}
+	return &status.Error{Code: status.CodeConflict, Message: fmt.Sprintf(
+		"earlier publications of the channel remain in the retired stream %s, and everything else was purged; "+
+			"an operator can delete that stream with hawser channel retired delete",
+		strings.Join(found.Retired, ", "))}
 }
 
 func (f *Fabric) purgeState(ctx context.Context, tenant, channel string) error {
@@ -60,7 +79,7 @@ func (f *Fabric) purgeState(ctx context.Context, tenant, channel string) error {
 	}
 }
 
-// finishCopies purges the history streams that history.PurgeCopies has found, and reports what remains.
+// finishCopies purges the history streams that history.PurgeCopies has found, and reports an incomplete search.
 func (f *Fabric) finishCopies(ctx context.Context, subject string, found history.Copies, searchErr error) error {
 	for _, s := range found.InUse {
 		if err := f.writer.PurgeCopy(ctx, s, subject); err != nil {
@@ -73,16 +92,10 @@ func (f *Fabric) finishCopies(ctx context.Context, subject string, found history
 			return &failure
 		}
 	}
-	switch {
-	case searchErr != nil:
+	if searchErr != nil {
 		why := strings.ReplaceAll(searchErr.Error(), "\n", "; ")
 		return status.Unavailable("the streams of earlier channel rules may still have data of the channel, " +
 			"so repeat the call: " + why)
-	case len(found.Retired) > 0:
-		return &status.Error{Code: status.CodeConflict, Message: fmt.Sprintf(
-			"earlier publications of the channel remain in the retired stream %s, and everything else was purged; "+
-				"an operator can delete that stream with hawser channel retired delete",
-			strings.Join(found.Retired, ", "))}
 	}
 	return nil
 }

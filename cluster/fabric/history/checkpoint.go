@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -47,7 +46,7 @@ func (h *History) Checkpoint(
 	}
 	var count int
 	var oldest time.Duration
-	var hasPublications bool
+	var purgeable purgeableData
 	for c.Position.Seq < end.Seq {
 		page, err := awaitRead(ctx, h, func(done func([]streams.Message, *status.Error)) {
 			q := streams.Query{
@@ -73,17 +72,44 @@ func (h *History) Checkpoint(
 			oldest = max(oldest, time.Since(stored))
 		}
 		c.Position.Seq, count = page[len(page)-1].Seq, count+len(page)
-		hasPublications = hasPublications ||
-			slices.ContainsFunc(page, func(m streams.Message) bool { return !m.Marker })
+		purgeable.add(page)
 	}
-	if hasPublications {
-		c.OldestAgeMs = max(oldest.Milliseconds(), 1)
-	}
+	c.OldestAgeMs = purgeable.ageMs()
 	if count >= int(c.Retained) { // a restart makes NATS forget the IDs of displaced messages
 		c.ReachMs = 0
 	}
 	c.ReachMs = max(c.ReachMs, oldest.Milliseconds())
 	return c, nil
+}
+
+// purgeableData finds the value of Checkpoint.OldestAgeMs in a channel's messages. If a marker follows a
+// publication, a purge has hidden that publication from readers, even if the purge has not finished. Later
+// publications then count as if they were the channel's first.
+type purgeableData struct {
+	since           string // the time of a message
+	hasPublications bool
+	endsWithMarker  bool
+}
+
+func (d *purgeableData) add(page []streams.Message) {
+	for _, m := range page {
+		followsPurge := d.hasPublications && d.endsWithMarker && !m.Marker
+		if d.since == "" || followsPurge {
+			d.since = m.Time
+		}
+		d.hasPublications, d.endsWithMarker = d.hasPublications || !m.Marker, m.Marker
+	}
+}
+
+func (d *purgeableData) ageMs() int64 {
+	if !d.hasPublications {
+		return 0
+	}
+	stored, err := time.Parse(time.RFC3339Nano, d.since)
+	if err != nil {
+		return 1
+	}
+	return max(time.Since(stored).Milliseconds(), 1)
 }
 
 func recordStamp(progress map[string]uint32, stamp string) {

@@ -288,17 +288,18 @@ func (s *Store) End(ctx context.Context, tenant, name string) (*clientv1.Positio
 	})
 }
 
-// ReadOldestTime returns when a channel's oldest record was stored, or the zero time if the channel has no keys.
+// ReadOldestTime returns when a channel's oldest record was stored, or the zero time if it has no
+// record or ends with a purge. A channel without keys can still have records with the deleted values.
 func (s *Store) ReadOldestTime(ctx context.Context, tenant, name string) (time.Time, error) {
 	type location struct {
-		stream  *history.Stream
-		subject string
-		keys    int
+		stream   *history.Stream
+		subject  string
+		isPurged bool
 	}
 	at, err := readCopy(ctx, s, tenant, name, func(c *channel) location {
-		return location{c.group.stream, c.subject, c.log.keys.Len()}
+		return location{c.group.stream, c.subject, c.log.purged}
 	})
-	if err != nil || at.keys == 0 {
+	if err != nil || at.isPurged {
 		return time.Time{}, err
 	}
 	oldest, err := s.fetchNext(at.stream, at.subject, 0)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Attempt describes one run of a Command for a user or a session. It makes a repeat harmless. An API
-// call has the zero value.
+// Attempt describes one run of a purge, or of a Command for a user or a session. It makes a repeat
+// harmless. An API call has the zero value.
 type Attempt struct {
 	// Cutoff is the end of the second in which the command was first tried. A token demand revokes the
 	// tokens from before it.
@@ -18,6 +18,8 @@ type Attempt struct {
 	Region string
 	// Postponed lists the regions that wait for an earlier command. They are reported as unreached.
 	Postponed []string
+	// CopiesOnly makes a purge leave the channel's own stream unchanged. See Broker.PurgeCopies.
+	CopiesOnly bool
 }
 
 type attemptKey struct{}

@@ -29,6 +29,8 @@ type Broker interface {
 	// Purge deletes the history or the state of a channel. Unlike the other methods, it blocks
 	// until it has finished or ctx is done.
 	Purge(ctx context.Context, tenant, channel string) error
+	// PurgeCopies is like Purge, but deletes only the copies that earlier channel rules have left.
+	PurgeCopies(ctx context.Context, tenant, channel string) error
 }
 
 // Observer is told the result of each publication and update, so that a developer can find mistakes.

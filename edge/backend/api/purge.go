@@ -18,7 +18,11 @@ func (s *Server) purge(tenant string, q *appv1.PurgeRequest) future {
 		return failedFuture(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		err := s.broker.Purge(ctx, tenant, q.GetChannel())
+		purge := s.broker.Purge
+		if AttemptOf(ctx).CopiesOnly {
+			purge = s.broker.PurgeCopies
+		}
+		err := purge(ctx, tenant, q.GetChannel())
 		if lacksRule && statusOf(err).GetCode() == 404 {
 			err = errUnknownChannel
 		}

@@ -18,6 +18,10 @@ func (c *cluster) Purge(_ context.Context, tenant, channel string) error {
 	return nil
 }
 
+func (c *cluster) PurgeCopies(ctx context.Context, tenant, channel string) error {
+	return c.Purge(ctx, tenant, "copies of "+channel)
+}
+
 // TestPurgeScope verifies that a key needs the purge scope, so that the keys that existed
 // before this method cannot delete anything.
 func TestPurgeScope(t *testing.T) {
@@ -44,6 +48,23 @@ func TestPurgeScope(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if want := []string{"purge demo news", "purge demo retired"}; !slices.Equal(c.published, want) {
+		t.Errorf("got %q, want %q", c.published, want)
+	}
+}
+
+func TestPurgeCommandCanSpareTheChannel(t *testing.T) {
+	c := &cluster{}
+	s, _ := serveKeys(t, Config{}, c)
+	s.Reload(Access{Rules: []channelrule.Rule{{Pattern: "news"}}})
+	for _, attempt := range []Attempt{{}, {CopiesOnly: true}} {
+		command := Command{Tenant: "demo", Method: "purge", Params: []byte(`{"channel":"news"}`), Attempt: attempt}
+		if _, failure := s.Execute(t.Context(), command); failure != nil {
+			t.Fatal(failure)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if want := []string{"purge demo news", "purge demo copies of news"}; !slices.Equal(c.published, want) {
 		t.Errorf("got %q, want %q", c.published, want)
 	}
 }

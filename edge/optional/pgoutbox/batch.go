@@ -67,6 +67,9 @@ func (b *batch) run(ctx context.Context) {
 		if b.unknownID == r.id {
 			b.unknownID = 0
 		}
+		if b.unknownPurgeID == r.id {
+			b.unknownPurgeID = 0
+		}
 		if failure != nil {
 			b.refused++
 			b.term.deps.Log.Warn("outbox row set aside in hawser.outbox_failed",
@@ -117,6 +120,9 @@ func (b *batch) execute(ctx context.Context, w *write) *clientv1.Error {
 		Writer:  w,
 		Attempt: r.attempt,
 	})
+	if r.method == "purge" {
+		b.recordPurge(r, failure)
+	}
 	switch {
 	case r.attempt.Region == "":
 		r.unreached = unreached

@@ -65,7 +65,7 @@ func (w *write) reportUnverified() {
 // leavesDoubt reports whether a row that stays in the table may have run. No batch may be running.
 func (t *term) leavesDoubt() bool {
 	for _, l := range t.lanes {
-		if l.unknownID != 0 {
+		if l.unknownID != 0 || l.unknownPurgeID != 0 {
 			return true
 		}
 	}

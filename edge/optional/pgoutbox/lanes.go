@@ -1,7 +1,6 @@
 package pgoutbox
 
 import (
-	"maps"
 	"net/http"
 	"time"
 
@@ -40,6 +39,9 @@ type lane struct {
 	channel   knownEnd
 	failedID  int64 // the highest ID of a row that has failed temporarily, and may have taken effect
 	unknownID int64 // the waiting row that was sent without a clear result, or 0
+	// unknownPurgeID is the highest ID of a waiting purge that may have taken effect, or 0. It is separate from
+	// unknownID, because a row with a lower ID can commit later and replace that value.
+	unknownPurgeID int64
 }
 
 // knownEnd is what a lane knows about its channel.
@@ -205,5 +207,10 @@ func (t *term) collect(b *batch) {
 
 // forgetLanes forgets the lanes that have been idle for so long that any row that they have tried is suspect.
 func (t *term) forgetLanes(now time.Time) {
-	maps.DeleteFunc(t.lanes, func(_ laneID, l *lane) bool { return !l.isRunning && now.Sub(l.readyAt) > suspectAge })
+	for id, l := range t.lanes {
+		if !l.isRunning && now.Sub(l.readyAt) > suspectAge {
+			delete(t.lanes, id)
+			t.forgottenID = max(t.forgottenID, l.unknownPurgeID)
+		}
+	}
 }

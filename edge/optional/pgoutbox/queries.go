@@ -34,10 +34,11 @@ type row struct {
 	refusal *clientv1.Error // why the row is set aside
 
 	stampWriter string      // equals writer, unless an ORM has filled the stamp with zero values
-	attempt     api.Attempt // only for a command that changes sessions
+	attempt     api.Attempt // only for a command that changes sessions, and for a purge
 	unreached   []string    // the regions that get a row of their own when this one is settled
 
 	isInherited bool      // a former term may have run the row without settling it
+	isForgotten bool      // this term may have tried the row in a lane that it has forgotten
 	isCopied    bool      // the row was copied back into the table
 	createdAt   time.Time // by this node's clock
 	createdUnix float64   // by the database's clock

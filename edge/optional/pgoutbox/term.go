@@ -227,7 +227,9 @@ func (t *term) start(ctx, commands context.Context, batches []*batch, surveyTime
 	t.isEnding.Store(err != nil)
 	for _, b := range batches {
 		for i := range b.rows {
-			b.rows[i].suspect = b.rows[i].suspect || b.rows[i].id <= t.forgottenID
+			r := &b.rows[i]
+			r.isForgotten = r.id <= t.forgottenID
+			r.suspect = r.suspect || r.isForgotten
 		}
 		go func() { // run waits for every batch
 			b.run(commands)

@@ -378,10 +378,12 @@ type HomeRequest struct {
 	Keys   []string   `protobuf:"bytes,9,rep,name=keys,proto3" json:"keys,omitempty"`
 	Update *v1.Update `protobuf:"bytes,10,opt,name=update,proto3" json:"update,omitempty"`
 	// For UPDATE, ENTER and LEAVE.
-	Session       string `protobuf:"bytes,11,opt,name=session,proto3" json:"session,omitempty"`
-	User          string `protobuf:"bytes,12,opt,name=user,proto3" json:"user,omitempty"`
-	CancelOnly    bool   `protobuf:"varint,13,opt,name=cancel_only,json=cancelOnly,proto3" json:"cancel_only,omitempty"`
-	ForGood       bool   `protobuf:"varint,14,opt,name=for_good,json=forGood,proto3" json:"for_good,omitempty"`
+	Session    string `protobuf:"bytes,11,opt,name=session,proto3" json:"session,omitempty"`
+	User       string `protobuf:"bytes,12,opt,name=user,proto3" json:"user,omitempty"`
+	CancelOnly bool   `protobuf:"varint,13,opt,name=cancel_only,json=cancelOnly,proto3" json:"cancel_only,omitempty"`
+	ForGood    bool   `protobuf:"varint,14,opt,name=for_good,json=forGood,proto3" json:"for_good,omitempty"`
+	// For PURGE: the stream that serves the channel stays unchanged. Release 0.6.0 and earlier ones ignore it.
+	CopiesOnly    bool `protobuf:"varint,15,opt,name=copies_only,json=copiesOnly,proto3" json:"copies_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -510,6 +512,13 @@ func (x *HomeRequest) GetCancelOnly() bool {
 func (x *HomeRequest) GetForGood() bool {
 	if x != nil {
 		return x.ForGood
+	}
+	return false
+}
+
+func (x *HomeRequest) GetCopiesOnly() bool {
+	if x != nil {
+		return x.CopiesOnly
 	}
 	return false
 }
@@ -720,7 +729,8 @@ type Checkpoint struct {
 	// If all stamps were read: how far back, in milliseconds, the channel can recognize a repeated publication.
 	ReachMs int64 `protobuf:"varint,4,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
 	// If all stamps were requested: the age of the channel's oldest stored message in milliseconds, at least 1.
-	// It is 0 if the channel has no publications or keys, or if its home runs release 0.4.0.
+	// Publications that an unfinished purge has hidden count only if no other publication follows them. It is 0 if
+	// the channel stores no publications or updates, or if its home runs release 0.4.0.
 	OldestAgeMs   int64 `protobuf:"varint,5,opt,name=oldest_age_ms,json=oldestAgeMs,proto3" json:"oldest_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -810,7 +820,7 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x06others\x18\x02 \x03(\v2).hawser.cluster.v1.HomeRecord.OthersEntryR\x06others\x1aW\n" +
 	"\vOthersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.hawser.cluster.v1.HomeRulesR\x05value:\x028\x01\"\xa6\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.hawser.cluster.v1.HomeRulesR\x05value:\x028\x01\"\xc7\x04\n" +
 	"\vHomeRequest\x125\n" +
 	"\x06method\x18\x01 \x01(\x0e2\x1d.hawser.cluster.v1.HomeMethodR\x06method\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x18\n" +
@@ -829,7 +839,9 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x04user\x18\f \x01(\tR\x04user\x12\x1f\n" +
 	"\vcancel_only\x18\r \x01(\bR\n" +
 	"cancelOnly\x12\x19\n" +
-	"\bfor_good\x18\x0e \x01(\bR\aforGood\"6\n" +
+	"\bfor_good\x18\x0e \x01(\bR\aforGood\x12\x1f\n" +
+	"\vcopies_only\x18\x0f \x01(\bR\n" +
+	"copiesOnly\"6\n" +
 	"\n" +
 	"HomeHeader\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +

@@ -126,20 +126,40 @@ func (s *Service) Divert(tenant, channel string, p entry.RawPublication, done fu
 
 // Purge is like fabric.Fabric.Purge.
 func (s *Service) Purge(ctx context.Context, tenant, channel string) error {
-	r, err := s.routeWrite(channel)
+	return s.purge(ctx, &clusterv1.HomeRequest{Method: methodPurge, Tenant: tenant, Channel: channel})
+}
+
+// PurgeCopies is like fabric.Fabric.PurgeCopies.
+func (s *Service) PurgeCopies(ctx context.Context, tenant, channel string) error {
+	return s.purge(ctx, &clusterv1.HomeRequest{Method: methodPurge, Tenant: tenant, Channel: channel, CopiesOnly: true})
+}
+
+func (s *Service) purge(ctx context.Context, q *clusterv1.HomeRequest) error {
+	r, err := s.routeWrite(q.Channel)
 	if err != nil {
 		return err
 	}
-	if r == nil {
-		return s.fabric.Purge(ctx, tenant, channel)
+	// This region may have stored the channel before it got its present home. Those copies come first, so that
+	// their failure leaves the channel unchanged.
+	local := s.purgeLocally(ctx, q)
+	if errors.Is(local, status.ErrNoHistory) && r != nil {
+		local = nil
 	}
-	_, err = r.uplink.await(ctx, r, &clusterv1.HomeRequest{Method: methodPurge, Tenant: tenant, Channel: channel})
-	if err != nil {
+	failure, _ := errors.AsType[*status.Error](local)
+	leavesOnlyRetired := failure != nil && failure.Code == status.CodeConflict
+	hasFailed := local != nil && !leavesOnlyRetired
+	if r == nil || hasFailed {
+		return local
+	}
+	if _, err := r.uplink.await(ctx, r, q); err != nil {
 		return err
 	}
-	// This region may have stored the channel before it got its present home.
-	if err := s.fabric.Purge(ctx, tenant, channel); !errors.Is(err, status.ErrNoHistory) {
-		return err
+	return local
+}
+
+func (s *Service) purgeLocally(ctx context.Context, q *clusterv1.HomeRequest) error {
+	if q.CopiesOnly {
+		return s.fabric.PurgeCopies(ctx, q.Tenant, q.Channel)
 	}
-	return nil
+	return s.fabric.Purge(ctx, q.Tenant, q.Channel)
 }

@@ -1,6 +1,7 @@
 package homes_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,7 +13,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
+	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/status"
+	"hawser/cluster/optional/regions/homes"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/tests/testkit"
 )
@@ -77,6 +81,9 @@ func TestCallsAwayFromHome(t *testing.T) {
 			west.History(tenant, &clientv1.GetHistory{Channel: room, Limit: 10, Newest: true}, done)
 		}).Publications
 	}
+	if err := west.PurgeCopies(t.Context(), tenant, room); err != nil {
+		t.Errorf("purge of the copies: %v", err)
+	}
 	if got := page(); len(got) != 2 {
 		t.Errorf("history: got %v", got)
 	}
@@ -87,6 +94,30 @@ func TestCallsAwayFromHome(t *testing.T) {
 
 	west.Unsubscribe(tenant, room)
 	testkit.Eventually(t, "the home releases the channel", func() bool { return east.Stats().Subscriptions == 0 })
+}
+
+// failingCopies is a fabric with a stream that does not respond.
+type failingCopies struct{ *fabric.Fabric }
+
+func (failingCopies) Purge(context.Context, string, string) error {
+	return status.Unavailable("a stream is not responding")
+}
+
+func TestPurgeWaitsForLocalCopies(t *testing.T) {
+	w := newWorld(t)
+	east := w.start("east", "e1", "east", 0)
+	w.wrap = func(f *fabric.Fabric) homes.Fabric { return failingCopies{f} }
+	west := w.start("west", "w1", "east", 0).awaitHome()
+	east.publish(room, "1")
+	if err := west.Purge(t.Context(), tenant, room); codeOf(err) != 503 {
+		t.Errorf("got %v, want error 503", err)
+	}
+	page := must(t, func(done func(*clientv1.History, error)) {
+		east.History(tenant, &clientv1.GetHistory{Channel: room, Limit: 10}, done)
+	})
+	if len(page.Publications) != 1 {
+		t.Errorf("got the history %v, want the publication", page.Publications)
+	}
 }
 
 func TestBackendsOnNATS(t *testing.T) {

@@ -45,12 +45,14 @@ type world struct {
 	regionstest.Network
 	t    *testing.T
 	dir  string
-	urls map[string]string // by region
+	urls map[string]string                 // by region
+	wrap func(*fabric.Fabric) homes.Fabric // applies to the nodes that start later
 }
 
 func newWorld(t *testing.T) *world {
 	t.Parallel()
-	return &world{t: t, dir: t.TempDir(), urls: map[string]string{}}
+	unchanged := func(f *fabric.Fabric) homes.Fabric { return f }
+	return &world{t: t, dir: t.TempDir(), urls: map[string]string{}, wrap: unchanged}
 }
 
 // node is a fabric with a Service. It records the events that the Service passes to its Receiver.
@@ -127,7 +129,7 @@ func (w *world) start(region, id, home string, generation int, first ...history.
 	if n.fabric, err = fabric.Open(t.Context(), cfg, receiver{n}); err != nil {
 		t.Fatal(err)
 	}
-	n.Attach(n.fabric, n.fabric.States())
+	n.Attach(w.wrap(n.fabric), n.fabric.States())
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	n.stop = sync.OnceFunc(func() {

@@ -32,6 +32,7 @@ type Fabric interface {
 	Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error))
 	StoreRaw(tenant, channel string, p entry.RawPublication, done func(ack []byte, err error))
 	Purge(ctx context.Context, tenant, channel string) error
+	PurgeCopies(ctx context.Context, tenant, channel string) error
 	Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error)
 	PublishAfter(
 		tenant, key, stamp string,

@@ -253,7 +253,7 @@ func (c *session) call(q *clusterv1.HomeRequest, done respond) {
 		}
 		f.StoreRaw(tenant, channel, raw, func(ack []byte, err error) { done(&clusterv1.HomeEvent{Ack: ack}, err) })
 	case q.Method == methodPurge:
-		c.startWorker(func(ctx context.Context) { stored(nil, f.Purge(ctx, tenant, channel)) })
+		c.startWorker(func(ctx context.Context) { stored(nil, c.service.purgeLocally(ctx, q)) })
 	case q.Method == methodSync:
 		states.Sync(tenant, channel, func(err error) { stored(nil, err) })
 	case isUpdate && q.Update != nil:
