@@ -3,7 +3,9 @@
 // changes the core nodes. A ledger checks what clients of each protocol receive. A second cluster meets faults of its
 // storage and overlapping outages, while clients resume quiet channels. The package contains only tests:
 //
-//	go test -tags slow ./sim/stack/clustered -timeout 0 -first-seed 1 -schedules 300
+//	go test -tags slow ./sim/stack/clustered -timeout 0 -run TestSchedules -first-seed 1 -schedules 300
+//
+// TestRegressions plays the parts that have found a fault. They are listed in regressions_test.go.
 //
 // The tests need a patched nats-server and a patched Go runtime, so the test binary first builds another copy
 // of itself with patch.BuildClustered. Each part runs in its own process, because libraries keep timers in

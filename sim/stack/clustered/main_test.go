@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,12 +35,19 @@ var (
 	onlyPart  = flag.String("part", "", `play only one part of each schedule: "service" or "storage"`)
 )
 
-// These environment variables make TestSchedules play one part of one schedule, with its disks in the given directory.
-const seedVariable, partVariable, dirVariable = "CLUSTERED_TEST_SEED", "CLUSTERED_TEST_PART", "CLUSTERED_TEST_DIR"
+// These environment variables make a test play one part, with its disks in the given directory.
+const (
+	dirVariable   = "CLUSTERED_TEST_DIR"
+	seedVariable  = "CLUSTERED_TEST_SEED"  // for TestSchedules
+	partVariable  = "CLUSTERED_TEST_PART"  // for TestSchedules
+	entryVariable = "CLUSTERED_TEST_ENTRY" // for TestRegressions, an index of regressions
+)
 
 // A part is the half of a schedule that one cluster plays.
 type part interface {
 	fmt.Stringer
+	// label returns the seed and the kind of the part, such as "7-storage".
+	label() string
 	// play runs in the current bubble. It writes the results to the standard output, and the nodes' logs to the
 	// standard error.
 	play(t *testing.T, dir string)
@@ -57,15 +65,8 @@ const hangTimeout = 5 * time.Minute
 // TestSchedules plays each part of each schedule in a process of its own.
 func TestSchedules(t *testing.T) {
 	if seed, err := strconv.ParseUint(os.Getenv(seedVariable), 10, 64); err == nil {
-		testkit.Bubble(t, func(t *testing.T) {
-			ats.Register() // nats-server's clock for access times must outlive all servers
-			defer ats.Unregister()
-			parts[os.Getenv(partVariable)](seed).play(t, os.Getenv(dirVariable))
-		})
+		playInBubble(t, parts[os.Getenv(partVariable)](seed))
 		return
-	}
-	if testing.Short() {
-		t.Skip("the patched build takes minutes, and has no race detector")
 	}
 	names := slices.Sorted(maps.Keys(parts))
 	if *onlyPart != "" {
@@ -85,15 +86,51 @@ func TestSchedules(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			for _, name := range names {
-				cpu.Add(int64(playInChild(t, program, name, seed)))
+				p := parts[name](seed)
+				advice := fmt.Sprintf("rerun: go test -tags slow ./sim/stack/clustered -run TestSchedules "+
+					"-first-seed %d -schedules 1 -part %s\n"+
+					"If it has found a fault, add this entry to sim/stack/clustered/regressions_test.go:\n%s",
+					seed, name, formatEntry(p))
+				variables := []string{fmt.Sprint(seedVariable, "=", seed), partVariable + "=" + name}
+				cpu.Add(int64(playInChild(t, program, p, advice, variables...)))
 			}
 			played.Add(1)
 		})
 	}
 }
 
+// TestRegressions plays the parts that have found a fault, each in a process of its own.
+func TestRegressions(t *testing.T) {
+	if i, err := strconv.Atoi(os.Getenv(entryVariable)); err == nil {
+		playInBubble(t, regressions[i])
+		return
+	}
+	program := patchedProgram(t)
+	var cpu atomic.Int64
+	t.Cleanup(func() { t.Logf("the parts used %.0f CPU seconds", time.Duration(cpu.Load()).Seconds()) })
+	for i, p := range regressions {
+		t.Run(p.label(), func(t *testing.T) {
+			t.Parallel()
+			advice := fmt.Sprintf("rerun: go test -tags slow ./sim/stack/clustered -run '%s' -count 10", t.Name())
+			cpu.Add(int64(playInChild(t, program, p, advice, fmt.Sprint(entryVariable, "=", i))))
+		})
+	}
+}
+
+// playInBubble plays a part in the process that playInChild has started.
+func playInBubble(t *testing.T, p part) {
+	testkit.Bubble(t, func(t *testing.T) {
+		ats.Register() // nats-server's clock for access times must outlive all servers
+		defer ats.Unregister()
+		p.play(t, os.Getenv(dirVariable))
+	})
+}
+
 // patchedProgram returns a test binary whose nats-server can use the simulated network.
 func patchedProgram(t *testing.T) string {
+	if testing.Short() {
+		t.Skip("the patched build takes minutes, and has no race detector")
+	}
 	if _, ok := findRedirector(); ok {
 		return os.Args[0]
 	}
@@ -104,17 +141,18 @@ func patchedProgram(t *testing.T) string {
 	return program
 }
 
-// playInChild plays one part of a schedule and returns the CPU time that it has used.
-func playInChild(t *testing.T, program, name string, seed uint64) time.Duration {
+// playInChild runs the current top-level test in a new process, whose variables select the part p. It prints the
+// advice if the part fails, and returns the CPU time that the part has used.
+func playInChild(t *testing.T, program string, p part, advice string, variables ...string) time.Duration {
 	dir, err := machine.TempDir()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	child := exec.CommandContext(t.Context(), program, "-test.run=^TestSchedules$",
+	test, _, _ := strings.Cut(t.Name(), "/")
+	child := exec.CommandContext(t.Context(), program, "-test.run=^"+test+"$",
 		"-test.timeout="+hangTimeout.String(), fmt.Sprint("-debug=", *logsDebug))
-	child.Env = append(os.Environ(), fmt.Sprint(seedVariable, "=", seed), partVariable+"="+name, dirVariable+"="+dir,
-		"GOMAXPROCS=1", "GOGC=400")
+	child.Env = slices.Concat(os.Environ(), variables, []string{dirVariable + "=" + dir, "GOMAXPROCS=1", "GOGC=400"})
 	var report, log bytes.Buffer
 	child.Stdout, child.Stderr = &report, &log
 	err = child.Run()
@@ -122,23 +160,22 @@ func playInChild(t *testing.T, program, name string, seed uint64) time.Duration 
 		t.Fatal(err)
 	}
 	if err != nil {
-		t.Errorf("%v\n%s%v\nrerun: go test -tags slow ./sim/stack/clustered -run TestSchedules -first-seed %d "+
-			"-schedules 1 -part %s", parts[name](seed), &report, err, seed, name)
+		t.Errorf("%v\n%s%v\n%s", p, &report, err, advice)
 	} else {
-		t.Logf("%v\n%s", parts[name](seed), &report)
+		t.Logf("%v\n%s", p, &report)
 	}
 	if err != nil || *keepLogs {
-		saveLog(t, seed, log.Bytes())
+		saveLog(t, p, log.Bytes())
 	}
 	return child.ProcessState.UserTime() + child.ProcessState.SystemTime()
 }
 
 // saveLog keeps the log of a run, because another run of the seed may order its goroutines differently.
-func saveLog(t *testing.T, seed uint64, log []byte) {
+func saveLog(t *testing.T, p part, log []byte) {
 	if at := bytes.Index(log, []byte("\npanic: ")); at >= 0 {
 		t.Logf("%.2000s", log[at:])
 	}
-	file, err := os.CreateTemp("", fmt.Sprintf("hawser-clustered-%d-*.log", seed))
+	file, err := os.CreateTemp("", "hawser-clustered-"+p.label()+"-*.log")
 	if err != nil {
 		t.Fatal(err)
 	}

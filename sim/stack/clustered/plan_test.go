@@ -278,6 +278,8 @@ func (in incident) String() string {
 	return strings.Join(phases, ", ")
 }
 
+func (p storagePlan) label() string { return fmt.Sprint(p.seed, "-storage") }
+
 func (p storagePlan) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d, storage part: %d nodes, a link delay of %v, %d KiB/s, %s storage, %d messages, %d KiB",

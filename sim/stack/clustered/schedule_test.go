@@ -220,6 +220,8 @@ func (s step) String() string {
 	return fmt.Sprintf("%s %s (%s) for %v", s.action, nodeID(s.node), s.role(s.node), s.length)
 }
 
+func (s schedule) label() string { return fmt.Sprint(s.seed, "-service") }
+
 func (s schedule) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d: %d nodes, of which n1 to n%d are core nodes, with a link delay of %v",
