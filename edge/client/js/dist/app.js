@@ -255,6 +255,36 @@ var Reader = class {
 // src/app.ts
 import { HawserError as HawserError3 } from "./hawser.js";
 
+// src/mistakes.ts
+var MAX_WARNINGS = 20;
+function findUnknown(options, known) {
+  if (typeOf(options) !== "Object") return [];
+  const names = Object.keys(known);
+  return Object.entries(options).flatMap(([name, value]) => value === void 0 || names.includes(name) ? [] : [name]);
+}
+var Mistakes = class {
+  #write;
+  #written = /* @__PURE__ */ new Set();
+  constructor(write = (text) => console.warn(text)) {
+    this.#write = write;
+  }
+  warn(text) {
+    if (this.#written.has(text) || this.#written.size >= MAX_WARNINGS) return;
+    this.#written.add(text);
+    this.#write(`hawser: ${text}`);
+  }
+  checkOptions(call, options, known) {
+    for (const name of findUnknown(options, known)) {
+      this.warn(`${call}: the unknown option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(known).join(", ")}`);
+    }
+  }
+  checkEvent(owner, name, known, advice = "") {
+    const names = Object.keys(known);
+    if (names.includes(name)) return;
+    this.warn(`${owner} has no event ${JSON.stringify(String(name))}, so the listener is never called; the events are ${names.join(", ")}${advice}`);
+  }
+};
+
 // src/operation.ts
 var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable", "failed", "version"];
 var OPTIONS = ["ifPosition", "ifVersion", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
@@ -370,6 +400,7 @@ function toBase64Url(bytes) {
 async function signToken(options) {
   return signClaims(checked(() => encodeClaims(options)), options.secret);
 }
+var OPTIONS2 = { url: 1, key: 1, tenant: 1, timeoutMs: 1, json: 1 };
 var TEMPORARY = [408, 429, 502, 503, 504];
 var NOT_CONNECTED = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT", "ConnectionRefused"];
 var App = class _App {
@@ -379,6 +410,7 @@ var App = class _App {
   // index of the URL in use
   /** @throws HawserError `usage` if `url` or `key` is invalid. */
   constructor(options) {
+    new Mistakes().checkOptions("new App", options, OPTIONS2);
     const urls = [options?.url].flat().map(String);
     if (urls.length === 0 || !urls.every((url) => /^https?:\/\/[^/]/.test(url))) throw usageError2(`url must be an http:// or https:// address, got ${describe(options?.url)}`);
     if (typeof options.key !== "string" || !/^[!-~]+$/.test(options.key.trim())) throw usageError2("key must be an API key from 'hawser token app'");

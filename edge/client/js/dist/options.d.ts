@@ -65,7 +65,7 @@ export interface Options {
     backoffMinMs?: number | undefined;
     /** Ceiling of every wait before a retry, in ms. Default 20,000. */
     backoffMaxMs?: number | undefined;
-    /** How long a connection must last, in ms, before the backoff starts anew. Default 60,000. */
+    /** How long a connection must last, in ms, before the backoff starts anew. A tenth of it is enough if the network or a proxy cuts the connection. Default 60,000. */
     stableMs?: number | undefined;
     /**
      * Commands that may wait for a connection, or because the server takes no

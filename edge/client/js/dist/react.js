@@ -216,6 +216,36 @@ function toBytes(text) {
   return encodeURIComponent(text).replace(/%(..)/g, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
 }
 
+// src/mistakes.ts
+var MAX_WARNINGS = 20;
+function findUnknown(options, known) {
+  if (typeOf(options) !== "Object") return [];
+  const names = Object.keys(known);
+  return Object.entries(options).flatMap(([name, value]) => value === void 0 || names.includes(name) ? [] : [name]);
+}
+var Mistakes = class {
+  #write;
+  #written = /* @__PURE__ */ new Set();
+  constructor(write = (text) => console.warn(text)) {
+    this.#write = write;
+  }
+  warn(text) {
+    if (this.#written.has(text) || this.#written.size >= MAX_WARNINGS) return;
+    this.#written.add(text);
+    this.#write(`hawser: ${text}`);
+  }
+  checkOptions(call, options, known) {
+    for (const name of findUnknown(options, known)) {
+      this.warn(`${call}: the unknown option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(known).join(", ")}`);
+    }
+  }
+  checkEvent(owner, name, known, advice = "") {
+    const names = Object.keys(known);
+    if (names.includes(name)) return;
+    this.warn(`${owner} has no event ${JSON.stringify(String(name))}, so the listener is never called; the events are ${names.join(", ")}${advice}`);
+  }
+};
+
 // src/store.ts
 var Store = class {
   #initial;
@@ -286,6 +316,11 @@ function followState(client, channel, key, options, show) {
 
 // src/react.ts
 var Context = createContext(void 0);
+var mistakes = /* @__PURE__ */ new Mistakes();
+var CHANNEL_OPTIONS = { history: 1, latest: 1, filter: 1, since: 1, recover: 1, keep: 1, onPublication: 1, token: 1 };
+var PRESENCE_OPTIONS = { member: 1, token: 1 };
+var STATE_OPTIONS = { optimistic: 1, token: 1 };
+var ANSWER_OPTIONS = { token: 1 };
 var invalidClient = /* @__PURE__ */ new HawserError("usage", 400, "HawserProvider: client must be an instance of Hawser", false);
 function HawserProvider({ children, client: given, ...options }) {
   const client = typeof given?.subscribe === "function" ? given : void 0;
@@ -398,6 +433,8 @@ function useLatest(value) {
 function useChannel(channel, options) {
   const scope = useScope();
   const { client } = scope;
+  if (typeof options === "function" || typeof options === "string") mistakes.warn("useChannel: the second argument holds the options; call useChannel(channel, { onPublication })");
+  mistakes.checkOptions("useChannel", options, CHANNEL_OPTIONS);
   const { history, latest, filter, keep, since, onPublication } = options ?? {};
   const recover = useLatest(options?.recover);
   const hear = useRef(onPublication);
@@ -433,6 +470,7 @@ function feedOf({ client, error }, channel, options, hear) {
 function usePresence(channel, options) {
   const scope = useScope();
   const token = useLatest(options?.token);
+  mistakes.checkOptions("usePresence", options, PRESENCE_OPTIONS);
   const own = useRef({}).current;
   useEffect(() => {
     if (own.data === options?.member) return;
@@ -479,6 +517,7 @@ function membersOf({ client, error }, channel, token, own) {
 }
 function useSharedState(channel, options) {
   const client = useHawser();
+  mistakes.checkOptions("useSharedState", options, STATE_OPTIONS);
   const view = useView(channel, void 0, options, options?.optimistic ?? true);
   const writes = useMemo(() => {
     const update = (ops, options2) => client.update(channel ?? "", ops, options2);
@@ -494,6 +533,7 @@ function useSharedState(channel, options) {
 }
 function useAnswer(channel, key, options) {
   const client = useHawser();
+  mistakes.checkOptions("useAnswer", options, ANSWER_OPTIONS);
   const view = useView(key ? channel : void 0, key ?? "", options);
   const cancel = useCallback(() => client.update(channel ?? "", [{ op: "end", key: key ?? "", status: "cancelled" }]), [client, channel, key]);
   return useMemo(() => {

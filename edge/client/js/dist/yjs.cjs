@@ -172,6 +172,34 @@ var Deferred = class {
     });
   }
 };
+var MAX_WARNINGS = 20;
+function findUnknown(options, known) {
+  if (typeOf(options) !== "Object") return [];
+  const names = Object.keys(known);
+  return Object.entries(options).flatMap(([name, value]) => value === void 0 || names.includes(name) ? [] : [name]);
+}
+var Mistakes = class {
+  #write;
+  #written = /* @__PURE__ */ new Set();
+  constructor(write = (text) => console.warn(text)) {
+    this.#write = write;
+  }
+  warn(text) {
+    if (this.#written.has(text) || this.#written.size >= MAX_WARNINGS) return;
+    this.#written.add(text);
+    this.#write(`hawser: ${text}`);
+  }
+  checkOptions(call, options, known) {
+    for (const name of findUnknown(options, known)) {
+      this.warn(`${call}: the unknown option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(known).join(", ")}`);
+    }
+  }
+  checkEvent(owner, name, known, advice = "") {
+    const names = Object.keys(known);
+    if (names.includes(name)) return;
+    this.warn(`${owner} has no event ${JSON.stringify(String(name))}, so the listener is never called; the events are ${names.join(", ")}${advice}`);
+  }
+};
 var TARGET = /* @__PURE__ */ Symbol("hawser.target");
 var prepared = /* @__PURE__ */ new WeakSet();
 function allowProxies(instance, { prototype }) {
@@ -1073,6 +1101,10 @@ var DocumentSync = class {
     return new import_hawser2.HawserError(kind, code, `${this.#shared.channel}: the latest edits are not saved: ${reason}`, temporary, { cause });
   }
 };
+var OPTIONS = { awareness: 1, token: 1, connect: 1 };
+var EVENTS = { status: 1, synced: 1, sync: 1, error: 1 };
+var EDITOR_EVENTS = ["reload", "update"];
+var providerCounts = /* @__PURE__ */ new WeakMap();
 var YjsProvider = class _YjsProvider {
   doc;
   awareness;
@@ -1081,6 +1113,7 @@ var YjsProvider = class _YjsProvider {
   #stops;
   #announcer = new Announcer();
   #events = new Emitter(this.#announcer);
+  #mistakes = new Mistakes();
   #status;
   #sync;
   // the newest one, which may have stopped
@@ -1089,6 +1122,8 @@ var YjsProvider = class _YjsProvider {
   #hasDetachedEdits;
   // the document has edits that #sync has not seen
   #destroyed = false;
+  #lateEdit;
+  // set if no provider saves an edit that was made after destroy
   /** @throws HawserError `usage` for an invalid argument. */
   constructor(client, channel, doc, options = {}) {
     if (typeof client?.watch !== "function" || typeof doc?.transact !== "function") {
@@ -1098,6 +1133,7 @@ var YjsProvider = class _YjsProvider {
       throw new import_hawser.HawserError("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
     }
     allowProxies(this, _YjsProvider);
+    this.#mistakes.checkOptions("new YjsProvider", options, OPTIONS);
     this.doc = doc;
     this.#ownsAwareness = !options.awareness;
     this.awareness = options.awareness ?? new import_awareness.Awareness(doc);
@@ -1120,6 +1156,7 @@ var YjsProvider = class _YjsProvider {
       if (this.#ownsAwareness) this.awareness.destroy();
       throw error;
     }
+    providerCounts.set(doc, (providerCounts.get(doc) ?? 0) + 1);
     doc.on("update", this.#onUpdate);
     doc.on("destroy", this.#onDestroy);
     const reportSubdocument = ({ guid }) => {
@@ -1131,7 +1168,7 @@ var YjsProvider = class _YjsProvider {
     return this.#status.synced;
   }
   get saved() {
-    return this.#status.saved;
+    return this.#status.saved && !this.#hasDetachedEdits;
   }
   get error() {
     return this.#status.error;
@@ -1150,6 +1187,7 @@ var YjsProvider = class _YjsProvider {
   }
   /** Adds a listener, and returns a function that removes it. */
   on(name, listener) {
+    if (!EDITOR_EVENTS.includes(name)) this.#mistakes.checkEvent("YjsProvider", name, EVENTS);
     const stop = this.#events.on(name, listener);
     if (name === "synced" && this.synced) this.#announcer.announce(() => this.synced && this.#events.includes(name, listener) && listener(true));
     return stop;
@@ -1160,7 +1198,8 @@ var YjsProvider = class _YjsProvider {
   }
   /** Subscribes to the channel after `disconnect`, or with the option `connect: false`. It does not connect the client. */
   connect() {
-    if (this.#isAttached || this.#destroyed) return;
+    if (this.#destroyed) return this.#mistakes.warn("YjsProvider: connect has no effect after destroy; use disconnect to pause a provider");
+    if (this.#isAttached) return;
     this.#sync = new DocumentSync(this.#options, this.saved ? void 0 : this.#sync?.author);
     this.#hasDetachedEdits = false;
     this.#connecting.resolve();
@@ -1171,11 +1210,11 @@ var YjsProvider = class _YjsProvider {
   disconnect() {
     this.#sync?.stop();
   }
-  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. */
+  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. After a later edit, `saved` stays false. */
   destroy() {
     if (this.#destroyed) return;
     this.#destroyed = true;
-    this.doc.off("update", this.#onUpdate);
+    providerCounts.set(this.doc, providerCounts.get(this.doc) - 1);
     this.doc.off("destroy", this.#onDestroy);
     for (const stop of this.#stops) stop();
     this.disconnect();
@@ -1190,8 +1229,17 @@ var YjsProvider = class _YjsProvider {
     if (origin === this) return;
     if (this.#isAttached) return this.#sync.add(transaction);
     this.#hasDetachedEdits = true;
+    if (this.#destroyed) return this.#reportLateEdit();
     this.#updateStatus();
   };
+  /** Handles the first edit after `destroy`. If the document has another provider, the events of that one describe the edit. */
+  #reportLateEdit() {
+    this.doc.off("update", this.#onUpdate);
+    if (providerCounts.get(this.doc)) return;
+    const message = `${this.#options.channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
+    this.#lateEdit = new import_hawser.HawserError("closed", 1e3, message, false);
+    this.#updateStatus();
+  }
   #updateStatus() {
     const { client } = this.#options;
     const [sync, previous] = [this.#sync, this.#status];
@@ -1200,7 +1248,7 @@ var YjsProvider = class _YjsProvider {
     const next = {
       synced,
       saved: !this.#hasDetachedEdits && (sync?.saved ?? true),
-      error: client.state === "failed" && client.error || sync?.error,
+      error: this.#lateEdit || client.state === "failed" && client.error || sync?.error,
       canWrite: sync?.shared.canWrite ?? previous.canWrite,
       status: synced ? "connected" : hasEnded ? "disconnected" : "connecting"
     };

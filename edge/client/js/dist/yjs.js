@@ -141,6 +141,36 @@ var Deferred = class {
 // src/yjs.ts
 import { HawserError as HawserError5 } from "./hawser.js";
 
+// src/mistakes.ts
+var MAX_WARNINGS = 20;
+function findUnknown(options, known) {
+  if (typeOf(options) !== "Object") return [];
+  const names = Object.keys(known);
+  return Object.entries(options).flatMap(([name, value]) => value === void 0 || names.includes(name) ? [] : [name]);
+}
+var Mistakes = class {
+  #write;
+  #written = /* @__PURE__ */ new Set();
+  constructor(write = (text) => console.warn(text)) {
+    this.#write = write;
+  }
+  warn(text) {
+    if (this.#written.has(text) || this.#written.size >= MAX_WARNINGS) return;
+    this.#written.add(text);
+    this.#write(`hawser: ${text}`);
+  }
+  checkOptions(call, options, known) {
+    for (const name of findUnknown(options, known)) {
+      this.warn(`${call}: the unknown option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(known).join(", ")}`);
+    }
+  }
+  checkEvent(owner, name, known, advice = "") {
+    const names = Object.keys(known);
+    if (names.includes(name)) return;
+    this.warn(`${owner} has no event ${JSON.stringify(String(name))}, so the listener is never called; the events are ${names.join(", ")}${advice}`);
+  }
+};
+
 // src/proxies.ts
 var TARGET = /* @__PURE__ */ Symbol("hawser.target");
 var prepared = /* @__PURE__ */ new WeakSet();
@@ -1078,6 +1108,10 @@ var DocumentSync = class {
 };
 
 // src/yjs.ts
+var OPTIONS = { awareness: 1, token: 1, connect: 1 };
+var EVENTS = { status: 1, synced: 1, sync: 1, error: 1 };
+var EDITOR_EVENTS = ["reload", "update"];
+var providerCounts = /* @__PURE__ */ new WeakMap();
 var YjsProvider = class _YjsProvider {
   doc;
   awareness;
@@ -1086,6 +1120,7 @@ var YjsProvider = class _YjsProvider {
   #stops;
   #announcer = new Announcer();
   #events = new Emitter(this.#announcer);
+  #mistakes = new Mistakes();
   #status;
   #sync;
   // the newest one, which may have stopped
@@ -1094,6 +1129,8 @@ var YjsProvider = class _YjsProvider {
   #hasDetachedEdits;
   // the document has edits that #sync has not seen
   #destroyed = false;
+  #lateEdit;
+  // set if no provider saves an edit that was made after destroy
   /** @throws HawserError `usage` for an invalid argument. */
   constructor(client, channel, doc, options = {}) {
     if (typeof client?.watch !== "function" || typeof doc?.transact !== "function") {
@@ -1103,6 +1140,7 @@ var YjsProvider = class _YjsProvider {
       throw new HawserError5("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
     }
     allowProxies(this, _YjsProvider);
+    this.#mistakes.checkOptions("new YjsProvider", options, OPTIONS);
     this.doc = doc;
     this.#ownsAwareness = !options.awareness;
     this.awareness = options.awareness ?? new Awareness(doc);
@@ -1125,6 +1163,7 @@ var YjsProvider = class _YjsProvider {
       if (this.#ownsAwareness) this.awareness.destroy();
       throw error;
     }
+    providerCounts.set(doc, (providerCounts.get(doc) ?? 0) + 1);
     doc.on("update", this.#onUpdate);
     doc.on("destroy", this.#onDestroy);
     const reportSubdocument = ({ guid }) => {
@@ -1136,7 +1175,7 @@ var YjsProvider = class _YjsProvider {
     return this.#status.synced;
   }
   get saved() {
-    return this.#status.saved;
+    return this.#status.saved && !this.#hasDetachedEdits;
   }
   get error() {
     return this.#status.error;
@@ -1155,6 +1194,7 @@ var YjsProvider = class _YjsProvider {
   }
   /** Adds a listener, and returns a function that removes it. */
   on(name, listener) {
+    if (!EDITOR_EVENTS.includes(name)) this.#mistakes.checkEvent("YjsProvider", name, EVENTS);
     const stop = this.#events.on(name, listener);
     if (name === "synced" && this.synced) this.#announcer.announce(() => this.synced && this.#events.includes(name, listener) && listener(true));
     return stop;
@@ -1165,7 +1205,8 @@ var YjsProvider = class _YjsProvider {
   }
   /** Subscribes to the channel after `disconnect`, or with the option `connect: false`. It does not connect the client. */
   connect() {
-    if (this.#isAttached || this.#destroyed) return;
+    if (this.#destroyed) return this.#mistakes.warn("YjsProvider: connect has no effect after destroy; use disconnect to pause a provider");
+    if (this.#isAttached) return;
     this.#sync = new DocumentSync(this.#options, this.saved ? void 0 : this.#sync?.author);
     this.#hasDetachedEdits = false;
     this.#connecting.resolve();
@@ -1176,11 +1217,11 @@ var YjsProvider = class _YjsProvider {
   disconnect() {
     this.#sync?.stop();
   }
-  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. */
+  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. After a later edit, `saved` stays false. */
   destroy() {
     if (this.#destroyed) return;
     this.#destroyed = true;
-    this.doc.off("update", this.#onUpdate);
+    providerCounts.set(this.doc, providerCounts.get(this.doc) - 1);
     this.doc.off("destroy", this.#onDestroy);
     for (const stop of this.#stops) stop();
     this.disconnect();
@@ -1195,8 +1236,17 @@ var YjsProvider = class _YjsProvider {
     if (origin === this) return;
     if (this.#isAttached) return this.#sync.add(transaction);
     this.#hasDetachedEdits = true;
+    if (this.#destroyed) return this.#reportLateEdit();
     this.#updateStatus();
   };
+  /** Handles the first edit after `destroy`. If the document has another provider, the events of that one describe the edit. */
+  #reportLateEdit() {
+    this.doc.off("update", this.#onUpdate);
+    if (providerCounts.get(this.doc)) return;
+    const message = `${this.#options.channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
+    this.#lateEdit = new HawserError5("closed", 1e3, message, false);
+    this.#updateStatus();
+  }
   #updateStatus() {
     const { client } = this.#options;
     const [sync, previous] = [this.#sync, this.#status];
@@ -1205,7 +1255,7 @@ var YjsProvider = class _YjsProvider {
     const next = {
       synced,
       saved: !this.#hasDetachedEdits && (sync?.saved ?? true),
-      error: client.state === "failed" && client.error || sync?.error,
+      error: this.#lateEdit || client.state === "failed" && client.error || sync?.error,
       canWrite: sync?.shared.canWrite ?? previous.canWrite,
       status: synced ? "connected" : hasEnded ? "disconnected" : "connecting"
     };

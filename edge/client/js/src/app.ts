@@ -4,6 +4,7 @@ import type { Api } from "./api.js";
 import { streamAnswer, type AnswerOptions, type AnswerResult, type AnswerSource } from "./appender.js";
 import { HawserError, type Entry, type Operation, type Position, type Sender, type Status } from "./hawser.js";
 import { parseMessage, type Json } from "./json.js";
+import { Mistakes, type Names } from "./mistakes.js";
 import { checkMembers, toUpdate, type Conditions } from "./operation.js";
 import { allowProxies } from "./proxies.js";
 import { withVersion } from "./replica.js";
@@ -36,6 +37,8 @@ export interface AppOptions {
   /** Parses and encodes application data in place of the built-in `JSON`. */
   json?: Json | undefined;
 }
+
+const OPTIONS: Names<AppOptions> = { url: 1, key: 1, tenant: 1, timeoutMs: 1, json: 1 };
 
 /** Options of `App.publish`. */
 export interface AppPublishOptions {
@@ -76,6 +79,7 @@ export class App {
 
   /** @throws HawserError `usage` if `url` or `key` is invalid. */
   constructor(options: AppOptions) {
+    new Mistakes().checkOptions("new App", options, OPTIONS);
     const urls = [options?.url].flat().map(String);
     if (urls.length === 0 || !urls.every((url) => /^https?:\/\/[^/]/.test(url))) throw usageError(`url must be an http:// or https:// address, got ${describe(options?.url)}`);
     if (typeof options.key !== "string" || !/^[!-~]+$/.test(options.key.trim())) throw usageError("key must be an API key from 'hawser token app'");

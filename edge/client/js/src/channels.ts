@@ -119,7 +119,7 @@ export class Channels {
   }
 
   #newReader<T>(name: string, handler: Handler<T> | null, options: SubscribeOptions, filter: Matcher): Subscription<T> {
-    return new Subscription<T>(name, handler, options, filter, this.#announcer, (s, error) => this.#remove(s, error), (json) => this.#setMember(name, json));
+    return new Subscription<T>(name, handler, options, filter, this.#announcer, this.#reports.mistakes, (s, error) => this.#remove(s, error), (json) => this.#setMember(name, json));
   }
 
   /** Adds a channel for its first reader. The subscription on the wire serves that reader's `since`. */

@@ -5,10 +5,12 @@ import { Connection } from "./connection.js";
 import { realEnvironment, type Environment, type Stop } from "./environment.js";
 import { closedError, notConnectedError, toNotSent, usageError, type HawserError } from "./errors.js";
 import { Announcer } from "./events.js";
+import { CALL_OPTIONS, checkPublish, checkSubscribe, CLIENT_EVENTS, CLIENT_OPTIONS, ConnectReminder, HISTORY_OPTIONS, WATCH_OPTIONS } from "./habits.js";
 import type { Degraded } from "./health.js";
 import { toGetHistory, toPage, type HistoryPage, type HistoryQuery } from "./history.js";
 import { withFallback } from "./json.js";
 import type { State } from "./machine.js";
+import { Mistakes } from "./mistakes.js";
 import { toUpdate, type Operation } from "./operation.js";
 import { settle, type Options, type Settings } from "./options.js";
 import { toPresence, type Presence } from "./presence.js";
@@ -39,6 +41,8 @@ export class Hawser {
   readonly #channels: Channels;
   readonly #connection: Connection;
   readonly #writes: Writes;
+  readonly #mistakes: Mistakes;
+  readonly #reminder: ConnectReminder;
 
   /**
    * Does nothing yet but check its options. `environment` is for tests.
@@ -47,10 +51,14 @@ export class Hawser {
    */
   constructor(options: string | Options, environment: Environment = realEnvironment) {
     allowProxies(this, Hawser);
+    if (typeof environment?.after !== "function") new Mistakes().warn("new Hawser: the options belong in the first argument, as in new Hawser({ url, token })");
+    this.#mistakes = new Mistakes((text) => environment.warn?.(text));
+    this.#mistakes.checkOptions("new Hawser", options, CLIENT_OPTIONS);
+    this.#reminder = new ConnectReminder(environment, this.#mistakes);
     const settings = (this.#settings = settle(options));
     const announcer = new Announcer();
     this.#env = environment;
-    this.#reports = new Reports(environment, announcer);
+    this.#reports = new Reports(environment, announcer, this.#mistakes);
     settings.json &&= withFallback(settings.json, (cause) => this.#reports.error(usageError(`json.parse failed, so JSON.parse was used for a message: ${describe(cause)}`, cause)));
     this.#calls = new Calls(environment, settings.maxQueue, settings.json);
     this.#channels = new Channels(environment, settings, this.#calls, announcer, this.#reports);
@@ -84,6 +92,7 @@ export class Hawser {
 
   /** Hears every event of that name; the result stops that. Listeners run in order, after the call that caused the event. */
   on<K extends keyof HawserEvents>(name: K, listener: (detail: HawserEvents[K]) => void): Stop {
+    this.#mistakes.checkEvent("the client", name, CLIENT_EVENTS);
     return this.#reports.on(name, listener);
   }
 
@@ -92,6 +101,7 @@ export class Hawser {
    * to stop. Resolves with the first welcome; rejects when it ends before.
    */
   connect(): Promise<void> {
+    this.#reminder.cancel();
     return this.#connection.connect();
   }
 
@@ -101,6 +111,7 @@ export class Hawser {
    * has closed, or after 5 s.
    */
   close(): Promise<void> {
+    this.#reminder.cancel();
     return this.#connection.close();
   }
 
@@ -123,7 +134,10 @@ export class Hawser {
    */
   subscribe<T = unknown>(channel: string, handler: Handler<T> | null, options: SubscribeOptions = {}): Subscription<T> {
     checkName("subscribe", "channel", channel);
-    return this.#channels.add(channel, handler, readOptions("subscribe: the options", options));
+    checkSubscribe(this.#mistakes, handler, options);
+    const subscription = this.#channels.add(channel, handler, readOptions("subscribe: the options", options));
+    this.#reminder.start();
+    return subscription;
   }
 
   /**
@@ -139,6 +153,7 @@ export class Hawser {
   watch<T = unknown>(channel: string, watcher?: Watcher<T> | null, options: WatchOptions = {}): SharedState<T> {
     checkName("watch", "channel", channel);
     checkFunction("watch: the watcher", watcher);
+    this.#mistakes.checkOptions("watch", options, WATCH_OPTIONS);
     const { token, member, join, leave, change, optimistic } = readOptions("watch: the options", options);
     const subscription = this.#channels.add(channel, null, { token, member, join, leave, change }, (keys) => watcher?.(shared, keys));
     const shared: SharedState<T> = new SharedState<T>(
@@ -149,6 +164,7 @@ export class Hawser {
       (observer) => this.#writes.observe(channel, observer),
       () => this.session,
     );
+    this.#reminder.start();
     return shared;
   }
 
@@ -177,6 +193,7 @@ export class Hawser {
    */
   async publish<R extends Published | void = Published>(channel: string, data: unknown, options?: PublishOptions): Promise<R> {
     checkName("publish", "channel", channel);
+    checkPublish(this.#mistakes, data, options);
     checkData(data);
     const tags = toTags(options?.tags);
     const event = readText("event", options?.event);
@@ -188,6 +205,7 @@ export class Hawser {
   /** Calls `service.method` and resolves with the application's answer. Rejects as publish does. */
   async rpc<T = unknown>(method: string, data?: unknown, options?: CallOptions): Promise<T> {
     checkName("rpc", "method", method);
+    this.#mistakes.checkOptions("rpc", options, CALL_OPTIONS);
     checkData(data);
     const { rpc } = await this.#call({ rpc: { method, ...toPayload(data) } }, options);
     return fromPayload(rpc ?? {}) as T;
@@ -204,6 +222,7 @@ export class Hawser {
    */
   async *stream<T = unknown>(method: string, data?: unknown, options?: CallOptions): AsyncGenerator<T, void> {
     checkName("stream", "method", method);
+    this.#mistakes.checkOptions("stream", options, CALL_OPTIONS);
     checkData(data);
     const answers = follow(this.#calls, ...this.#prepare({ rpc: { method, ...toPayload(data) } }, options));
     for await (const answer of answers) yield fromPayload(answer) as T;
@@ -216,6 +235,7 @@ export class Hawser {
    */
   async presence(channel: string, options?: CallOptions): Promise<Presence> {
     checkName("presence", "channel", channel);
+    this.#mistakes.checkOptions("presence", options, CALL_OPTIONS);
     const { presence } = await this.#call({ presence: { channel } }, options);
     return toPresence(presence ?? {});
   }
@@ -226,6 +246,8 @@ export class Hawser {
    * that keeps nothing, 503 that nobody can look now.
    */
   async history<T = unknown>(channel: string, query: HistoryQuery = {}, options?: CallOptions): Promise<HistoryPage<T>> {
+    this.#mistakes.checkOptions("history: the query", query, HISTORY_OPTIONS);
+    this.#mistakes.checkOptions("history", options, CALL_OPTIONS);
     const { history } = await this.#call({ history: toGetHistory(channel, query) }, options);
     return toPage<T>(channel, history ?? {});
   }
@@ -248,6 +270,7 @@ export class Hawser {
 
   /** Measures a round trip to the node, in milliseconds. Rejects at once when not connected. */
   async ping(options?: CallOptions): Promise<number> {
+    this.#mistakes.checkOptions("ping", options, CALL_OPTIONS);
     if (this.state !== "connected") throw notConnectedError();
     const sentAt = this.#env.now();
     await this.#calls.call({ ping: {} }, readTimeout(options?.timeoutMs, this.#settings.commandTimeoutMs), true);
@@ -279,6 +302,7 @@ export class Hawser {
     if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
     const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
+    this.#reminder.start();
     return [{ ...trace, ...command }, readTimeout(timeoutMs, this.#settings.commandTimeoutMs)];
   }
 }

@@ -79,6 +79,7 @@ export class Connection {
   #placed: "asked" | "failed" | undefined; // whether this dial goes home, or the last one did in vain
   #blocked: string | undefined; // where a move could not go
   #worked = false; // there was a welcome
+  #connectedAt = 0; // by env.now(), when connected
   #slower = 0; // how often the rate of commands was too high, since the last stable connection
   #session: Session | undefined;
   #error: HawserError | undefined;
@@ -218,6 +219,9 @@ export class Connection {
     this.#stopWake ??= this.#begin();
     this.#link = undefined; // lost long ago
     const dial = ++this.#dials;
+    // Chromium holds back the WebSocket of a prerendered page, but the HTTP fallback would put its user online.
+    const activation = this.#env.activation?.();
+    if (activation) return void activation.then(() => dial === this.#dials && this.#dial(url));
     this.#prepare(url).then(
       ({ token, named }) => dial === this.#dials && this.#startRace(this.#route.reconnect(named), token),
       (error: HawserError) => dial === this.#dials && this.#dispatch({ type: "lost", loss: lossOf(error) }),
@@ -321,6 +325,7 @@ export class Connection {
     if (loss.error.code === TOKEN_EXPIRED && this.#tokens.absent) loss = { ...loss, advice: "retry" };
     if (loss.error.code === TOKEN_EXPIRED && link.welcomed && this.#tokens.unexpired) loss = { ...loss, demanded: true };
     if (link.welcomed && (link === this.#link || link === this.#heir)) this.#way.lost(link);
+    if (link.welcomed && this.#env.now() - this.#connectedAt >= this.#settings.stableMs / 10) loss = { ...loss, worked: true };
     if (link.unanswered) this.#dispatch({ type: "stray" });
     if (loss.error.code === RATE_LIMITED) this.#slower++;
     if (link === this.#link) {
@@ -387,6 +392,7 @@ export class Connection {
     this.#way.use(link);
     this.#calls.attach(link);
     this.left = false;
+    this.#connectedAt = this.#env.now();
     this.#health.use(link);
     this.#channels.attach(link, () => this.#link === link && !this.#held && this.#calls.flush());
     this.#watch();

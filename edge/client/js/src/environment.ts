@@ -16,6 +16,8 @@ export interface Environment {
   onWake(callback: () => void): Stop;
   /** Calls `callback` when the page is left, closed or frozen, and returns a function that removes it. */
   onUnload?(callback: () => void): Stop;
+  /** If the browser is prerendering the page, returns a promise that resolves when the user opens it. */
+  activation?(): Promise<unknown> | undefined;
   /** Whether there is a page, and it is hidden. */
   hidden(): boolean;
   /** Posts JSON and resolves with the JSON of a 200; rejects on anything else, and after `timeoutMs`. */
@@ -47,6 +49,7 @@ export const realEnvironment: Environment = {
   },
   onWake,
   onUnload,
+  activation,
   hidden: () => typeof document !== "undefined" && document.visibilityState === "hidden",
   async post(url, body, timeoutMs) {
     const controller = new AbortController(); // React Native has no AbortSignal.timeout
@@ -79,6 +82,11 @@ function listen(names: readonly string[], listener: (event: Event) => void, capt
   if (typeof document === "undefined" || typeof window === "undefined") return () => {};
   for (const name of names) window.addEventListener(name, listener, capture);
   return () => names.forEach((name) => window.removeEventListener(name, listener, capture));
+}
+
+function activation(): Promise<unknown> | undefined {
+  if (typeof document === "undefined" || !(document as { prerendering?: boolean }).prerendering) return undefined;
+  return new Promise((resolve) => document.addEventListener("prerenderingchange", resolve, { once: true }));
 }
 
 /** Firefox ends a page's connections as soon as a navigation starts, in a way that leaves the session open. The client must close first. */

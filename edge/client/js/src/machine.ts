@@ -28,6 +28,7 @@
 //
 // Any other pair changes nothing: it is late news of something given up.
 
+import { causes } from "./causes.js";
 import type { Loss } from "./loss.js";
 import { failMove, inherit, askMove } from "./moving.js";
 import { givingUp, type Effect, type Goal, type Machine, type State, type Step } from "./transition.js";
@@ -124,6 +125,11 @@ function closing(state: State, last: Effect): Effect[] {
   }
 }
 
+/** Reports whether a close code comes from the network or a proxy. Such a close is no sign that the server needs relief. */
+function isCut(code: number): boolean {
+  return code <= 1006 || !causes[code];
+}
+
 function lost(machine: Machine, loss: Loss, rules: Rules): Step {
   const { state, moving } = machine;
   let { attempt, refusals, planned = 0 } = machine;
@@ -150,6 +156,7 @@ function lost(machine: Machine, loss: Loss, rules: Rules): Step {
     return { machine: { state: "failed", attempt, refusals }, effects };
   }
   if (state === "connected" && PLANNED.includes(loss.error.code) && ++planned <= FREE_PLANNED_CLOSES) attempt = 0;
+  if (state === "connected" && loss.worked && isCut(loss.error.code)) attempt = 0;
   const sameRound = state === "connecting" && loss.moreUrls;
   const first = sameRound || (state === "connected" && attempt === 0 && loss.advice === "retry" && loss.floorMs === 0);
   const slot = state === "connecting" && loss.floorMs > 0;

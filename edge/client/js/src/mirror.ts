@@ -1,5 +1,6 @@
 // hawser/mirror joins a snapshot from an application's database to a channel of changes.
 import type { Hawser, SubscribeOptions, Subscription } from "./hawser.js";
+import { Mistakes, type Names } from "./mistakes.js";
 
 /** A snapshot or a change. Each change increases the version by exactly 1. */
 export interface Versioned {
@@ -21,6 +22,8 @@ export interface MirrorOptions<Snapshot, Change> extends Pick<SubscribeOptions, 
   /** Receives the errors of the other functions, and the error that ends the subscription. Default: `console.error`. */
   error?: ((error: unknown) => void) | undefined;
 }
+
+const OPTIONS: Names<MirrorOptions<never, never>> = { load: 1, reset: 1, apply: 1, error: 1, versioned: 1, token: 1 };
 
 /** The number of changes that can wait for a snapshot. Beyond it, the oldest are dropped, which can cause another load. */
 const MAX_HELD = 10_000;
@@ -52,6 +55,7 @@ export class Mirror<Snapshot = Versioned, Change = Versioned> {
   #closed = false;
 
   constructor(client: Hawser, channel: string, options: MirrorOptions<Snapshot, Change>) {
+    new Mistakes().checkOptions("new Mirror", options, OPTIONS);
     for (const name of ["load", "reset", "apply"] as const) {
       if (typeof options?.[name] !== "function") throw new TypeError(`Mirror: ${name} must be a function`);
     }

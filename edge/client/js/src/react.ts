@@ -32,6 +32,7 @@ import {
 import { followChannel, type Feed } from "./feed.js";
 import { keyOf } from "./key.js";
 import { Login } from "./login.js";
+import { Mistakes, type Names } from "./mistakes.js";
 import { Store } from "./store.js";
 import { describe } from "./values.js";
 import { followState, type View } from "./view.js";
@@ -44,6 +45,13 @@ interface Scope {
 }
 
 const Context = createContext<Scope | undefined>(undefined);
+
+/** Shared by all hooks, because they are called again for every render. */
+const mistakes = /* @__PURE__ */ new Mistakes();
+const CHANNEL_OPTIONS: Names<ChannelOptions> = { history: 1, latest: 1, filter: 1, since: 1, recover: 1, keep: 1, onPublication: 1, token: 1 };
+const PRESENCE_OPTIONS: Names<PresenceOptions> = { member: 1, token: 1 };
+const STATE_OPTIONS: Names<SharedStateOptions> = { optimistic: 1, token: 1 };
+const ANSWER_OPTIONS: Names<AccessOptions> = { token: 1 };
 
 const invalidClient = /* @__PURE__ */ new HawserError("usage", 400, "HawserProvider: client must be an instance of Hawser", false);
 
@@ -275,6 +283,8 @@ export interface Channel<T = unknown, P = unknown> {
 export function useChannel<T = unknown, P = unknown>(channel: string | null | undefined, options?: ChannelOptions<T>): Channel<T, P> {
   const scope = useScope();
   const { client } = scope;
+  if (typeof options === "function" || typeof options === "string") mistakes.warn("useChannel: the second argument holds the options; call useChannel(channel, { onPublication })");
+  mistakes.checkOptions("useChannel", options, CHANNEL_OPTIONS);
   const { history, latest, filter, keep, since, onPublication } = options ?? {};
   const recover = useLatest(options?.recover);
   const hear = useRef(onPublication);
@@ -321,6 +331,7 @@ export interface PresenceOptions extends AccessOptions {
 export function usePresence(channel: string | null | undefined, options?: PresenceOptions): Members {
   const scope = useScope();
   const token = useLatest(options?.token);
+  mistakes.checkOptions("usePresence", options, PRESENCE_OPTIONS);
   const own = useRef<OwnMember>({}).current;
   useEffect(() => {
     if (own.data === options?.member) return;
@@ -398,6 +409,7 @@ export interface SharedStateResult<T = unknown> extends View<T> {
  */
 export function useSharedState<T = unknown>(channel: string | null | undefined, options?: SharedStateOptions): SharedStateResult<T> {
   const client = useHawser();
+  mistakes.checkOptions("useSharedState", options, STATE_OPTIONS);
   const view = useView<T>(channel, undefined, options, options?.optimistic ?? true);
   const writes = useMemo((): Omit<SharedStateResult<T>, keyof View<T>> => {
     const update: SharedStateResult<T>["update"] = (ops, options) => client.update(channel ?? "", ops, options);
@@ -433,6 +445,7 @@ export interface Answer extends Pick<View<string>, "state" | "error"> {
  */
 export function useAnswer(channel: string | null | undefined, key: string | null | undefined, options?: AccessOptions): Answer {
   const client = useHawser();
+  mistakes.checkOptions("useAnswer", options, ANSWER_OPTIONS);
   const view = useView<unknown>(key ? channel : undefined, key ?? "", options);
   const cancel = useCallback(() => client.update(channel ?? "", [{ op: "end", key: key ?? "", status: "cancelled" }]), [client, channel, key]);
   return useMemo(() => {

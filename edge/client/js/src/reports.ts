@@ -2,6 +2,7 @@ import type { Environment, Stop } from "./environment.js";
 import { HawserError } from "./errors.js";
 import { Emitter, type Announcer } from "./events.js";
 import type { Degraded } from "./health.js";
+import type { Mistakes } from "./mistakes.js";
 import type { HawserEvents } from "./story.js";
 
 /** Texts that go to the console of one client at most: it is for the first hour, and no log. */
@@ -20,11 +21,13 @@ const SETTINGS: Readonly<Record<number, string>> = {
  * is written to the console, once, when no listener is there for it.
  */
 export class Reports {
+  readonly mistakes: Mistakes;
   readonly #env: Environment;
   readonly #events: Emitter<HawserEvents>;
   readonly #said = new Set<string>();
 
-  constructor(env: Environment, announcer: Announcer) {
+  constructor(env: Environment, announcer: Announcer, mistakes: Mistakes) {
+    this.mistakes = mistakes;
     this.#env = env;
     this.#events = new Emitter(announcer);
   }

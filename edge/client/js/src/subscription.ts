@@ -5,6 +5,7 @@ import type { Stop } from "./environment.js";
 import type { Matcher } from "./filter.js";
 import { checkLimit } from "./history.js";
 import { encodeMember } from "./member.js";
+import type { Mistakes, Names } from "./mistakes.js";
 import type { SubscriptionToken } from "./permit.js";
 import { Recovery, type Gap, type Recover } from "./recovery.js";
 import type { Attendance, Ears, Member } from "./presence.js";
@@ -110,11 +111,14 @@ export interface SubscriptionEvents {
   access: { readonly canWrite: boolean };
 }
 
+const EVENTS: Names<SubscriptionEvents> = { state: 1, gap: 1, access: 1 };
+
 /** One handler on one channel. It survives reconnects. `Hawser.subscribe` makes it. */
 export class Subscription<T = unknown> {
   readonly channel: string;
   readonly #handler: Handler<T>;
   readonly #announcer: Announcer;
+  readonly #mistakes: Mistakes;
   readonly #events: Emitter<SubscriptionEvents>;
   readonly #leave: (subscription: Subscription<T>, error?: HawserError) => void;
   readonly #setMember: (json: string) => void;
@@ -152,6 +156,7 @@ export class Subscription<T = unknown> {
     options: SubscribeOptions,
     filter: Matcher,
     announcer: Announcer,
+    mistakes: Mistakes,
     leave: (subscription: Subscription<T>, error?: HawserError) => void,
     setMember: (json: string) => void,
   ) {
@@ -165,6 +170,7 @@ export class Subscription<T = unknown> {
     this.filter = filter;
     this.#position = this.cursor = options.since;
     this.#announcer = announcer;
+    this.#mistakes = mistakes;
     this.#wants = options.history === "all" ? Infinity : (options.history ?? 0);
     if (options.join || options.leave || options.change) {
       this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m), change: (m) => this.#hears(options.change, m) };
@@ -209,6 +215,7 @@ export class Subscription<T = unknown> {
 
   /** Adds a listener for changes of state or for gaps, and returns a function that removes it. */
   on<K extends keyof SubscriptionEvents>(name: K, listener: (detail: SubscriptionEvents[K]) => void): Stop {
+    this.#mistakes.checkEvent("a subscription", name, EVENTS, "; data goes to the second argument of subscribe or watch, and presence to the options join and leave");
     return this.#events.on(name, listener);
   }
 

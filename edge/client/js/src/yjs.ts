@@ -4,6 +4,7 @@ import { Awareness } from "y-protocols/awareness";
 import * as Y from "yjs";
 import { Announcer, Deferred, Emitter } from "./events.js";
 import { HawserError, type Hawser, type Stop, type SubscriptionToken } from "./hawser.js";
+import { Mistakes, type Names } from "./mistakes.js";
 import { allowProxies } from "./proxies.js";
 import { watchSubdocuments } from "./ysubdocuments.js";
 import { DocumentSync, type SyncOptions } from "./ysync.js";
@@ -49,6 +50,15 @@ export interface YjsEvents {
   error: HawserError;
 }
 
+const OPTIONS: Names<YjsOptions> = { awareness: 1, token: 1, connect: 1 };
+const EVENTS: Names<YjsEvents> = { status: 1, synced: 1, sync: 1, error: 1 };
+
+/** Lexical listens for these events of other providers, which is not the application's mistake. */
+const EDITOR_EVENTS: readonly string[] = ["reload", "update"];
+
+/** The number of providers of each document that have not been destroyed. */
+const providerCounts = new WeakMap<Y.Doc, number>();
+
 /**
  * Keeps a Yjs document in a state channel. Edits that cannot be saved stay in the document, and the
  * provider keeps trying to save them.
@@ -65,11 +75,13 @@ export class YjsProvider implements YjsStatus {
   readonly #stops: Stop[];
   readonly #announcer = new Announcer();
   readonly #events = new Emitter<YjsEvents>(this.#announcer);
+  readonly #mistakes = new Mistakes();
   #status: YjsStatusEvent;
   #sync: DocumentSync | undefined; // the newest one, which may have stopped
   #connecting = new Deferred<void>(); // resolves at the next call of connect
   #hasDetachedEdits: boolean; // the document has edits that #sync has not seen
   #destroyed = false;
+  #lateEdit: HawserError | undefined; // set if no provider saves an edit that was made after destroy
 
   /** @throws HawserError `usage` for an invalid argument. */
   constructor(client: Hawser, channel: string, doc: Y.Doc, options: YjsOptions = {}) {
@@ -80,6 +92,7 @@ export class YjsProvider implements YjsStatus {
       throw new HawserError("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
     }
     allowProxies(this, YjsProvider);
+    this.#mistakes.checkOptions("new YjsProvider", options, OPTIONS);
     this.doc = doc;
     this.#ownsAwareness = !options.awareness;
     this.awareness = options.awareness ?? new Awareness(doc);
@@ -102,6 +115,7 @@ export class YjsProvider implements YjsStatus {
       if (this.#ownsAwareness) this.awareness.destroy();
       throw error;
     }
+    providerCounts.set(doc, (providerCounts.get(doc) ?? 0) + 1);
     doc.on("update", this.#onUpdate);
     doc.on("destroy", this.#onDestroy);
     const reportSubdocument = ({ guid }: Y.Doc): void => {
@@ -115,7 +129,7 @@ export class YjsProvider implements YjsStatus {
   }
 
   get saved(): boolean {
-    return this.#status.saved;
+    return this.#status.saved && !this.#hasDetachedEdits;
   }
 
   get error(): HawserError | undefined {
@@ -137,6 +151,7 @@ export class YjsProvider implements YjsStatus {
 
   /** Adds a listener, and returns a function that removes it. */
   on<K extends keyof YjsEvents>(name: K, listener: (detail: YjsEvents[K]) => void): Stop {
+    if (!EDITOR_EVENTS.includes(name)) this.#mistakes.checkEvent("YjsProvider", name, EVENTS);
     const stop = this.#events.on(name, listener);
     // Editor extensions wait for this event, even if they are created after the document has loaded.
     if (name === "synced" && this.synced) this.#announcer.announce(() => this.synced && this.#events.includes(name, listener) && listener(true as YjsEvents[K]));
@@ -150,7 +165,8 @@ export class YjsProvider implements YjsStatus {
 
   /** Subscribes to the channel after `disconnect`, or with the option `connect: false`. It does not connect the client. */
   connect(): void {
-    if (this.#isAttached || this.#destroyed) return;
+    if (this.#destroyed) return this.#mistakes.warn("YjsProvider: connect has no effect after destroy; use disconnect to pause a provider");
+    if (this.#isAttached) return;
     this.#sync = new DocumentSync(this.#options, this.saved ? undefined : this.#sync?.author);
     this.#hasDetachedEdits = false;
     this.#connecting.resolve();
@@ -164,11 +180,11 @@ export class YjsProvider implements YjsStatus {
     this.#sync?.stop();
   }
 
-  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. */
+  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. After a later edit, `saved` stays false. */
   destroy(): void {
     if (this.#destroyed) return;
     this.#destroyed = true;
-    this.doc.off("update", this.#onUpdate);
+    providerCounts.set(this.doc, providerCounts.get(this.doc)! - 1);
     this.doc.off("destroy", this.#onDestroy);
     for (const stop of this.#stops) stop();
     this.disconnect();
@@ -186,8 +202,18 @@ export class YjsProvider implements YjsStatus {
     if (origin === this) return;
     if (this.#isAttached) return this.#sync!.add(transaction);
     this.#hasDetachedEdits = true;
+    if (this.#destroyed) return this.#reportLateEdit();
     this.#updateStatus();
   };
+
+  /** Handles the first edit after `destroy`. If the document has another provider, the events of that one describe the edit. */
+  #reportLateEdit(): void {
+    this.doc.off("update", this.#onUpdate);
+    if (providerCounts.get(this.doc)) return;
+    const message = `${this.#options.channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
+    this.#lateEdit = new HawserError("closed", 1000, message, false);
+    this.#updateStatus();
+  }
 
   #updateStatus(): void {
     const { client } = this.#options;
@@ -197,7 +223,7 @@ export class YjsProvider implements YjsStatus {
     const next: YjsStatusEvent = {
       synced,
       saved: !this.#hasDetachedEdits && (sync?.saved ?? true),
-      error: (client.state === "failed" && client.error) || sync?.error,
+      error: this.#lateEdit || (client.state === "failed" && client.error) || sync?.error,
       canWrite: sync?.shared.canWrite ?? previous.canWrite,
       status: synced ? "connected" : hasEnded ? "disconnected" : "connecting",
     };

@@ -64,14 +64,32 @@ test("the backoff grows until a connection was stable", async () => {
   }
   await socket().welcome({ ping_ms: 1e9 });
   await world.advance(59_999);
-  await socket().die();
+  await socket().die(4413);
   await redial();
   await socket().welcome({ ping_ms: 1e9 });
   await world.advance(60_000);
-  await socket().die();
+  await socket().die(4413);
   const waits = story.filter((s) => s.startsWith("suspended")).map((s) => Number(s.split(" ")[1]));
   assert.deepEqual(waits, [500, 1_000, 2_000, 4_000, 8_000, 16_000, 20_000, 20_000, 20_000, 500]);
 });
+
+for (const code of [1000, 1001, 1006, 4999]) {
+  test(`a connection that has worked resets the backoff if a proxy cuts it with code ${code}`, async () => {
+    const { client, world, socket, redial, story } = bench({ firstRetryMs: undefined });
+    void client.connect();
+    await settled();
+    await socket().welcome({ ping_ms: 1e9 });
+    world.chance = 0.99999;
+    for (const lifeMs of [20_000, 20_000, 20_000, 5_999, 5_999, 6_000]) {
+      await world.advance(lifeMs);
+      await socket().die(code);
+      await redial();
+      await socket().welcome({ ping_ms: 1e9 });
+    }
+    const waits = story.filter((s) => s.startsWith("suspended")).map((s) => Number(s.split(" ")[1]));
+    assert.deepEqual(waits, [50, 50, 50, 1_000, 2_000, 50]);
+  });
+}
 
 test("retry_after_ms is a floor, under the jitter and under every hurry", async () => {
   const { world, socket, sockets, story } = await connectedBench();

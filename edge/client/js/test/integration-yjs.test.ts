@@ -189,6 +189,26 @@ test("the awareness of a document's second provider is visible at once", needsNo
   await eventually(() => seen() === "new");
 });
 
+test("a destroyed provider never reports a later edit as saved", needsNode, async (t) => {
+  const channel = newChannel();
+  const { provider, text, errors, saved } = await open(t, channel);
+  text.insert(0, "a");
+  await saved();
+  provider.destroy(); // as React's StrictMode does to a memoized provider
+  text.insert(1, "b");
+  text.insert(2, "c");
+  assert.equal(provider.saved, false);
+  assert.match(provider.error!.message, /has been destroyed/);
+
+  const second = await open(t, channel, {}, provider.doc);
+  await second.saved();
+  second.provider.destroy();
+  const third = await open(t, channel, {}, provider.doc);
+  text.insert(3, "d");
+  await third.saved();
+  assert.deepEqual([provider.saved, errors, second.provider.saved, second.errors], [false, [1000], false, []]);
+});
+
 test("a subdocument without a provider is reported", needsNode, async (t) => {
   const [parent, child] = await Promise.all([open(t, newChannel()), open(t, newChannel())]);
   for (const doc of [child.provider.doc, new Y.Doc()]) parent.provider.doc.getMap("pages").set(doc.guid, doc).getText().insert(0, "x");

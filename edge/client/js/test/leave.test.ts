@@ -125,3 +125,22 @@ test("keys do not return for another user, after close, or after an ordinary rec
     assert.deepEqual(await restore(how === "user" ? { user: "bob" } : {}), [], how);
   }
 });
+
+for (const closes of [false, true]) {
+  test(`a prerendered page stays offline until it is opened${closes ? ", and after that if its client was closed" : ""}`, async () => {
+    let tokens = 0;
+    const { client, world, sockets } = bench({ token: () => `t${++tokens}` });
+    let open!: () => void;
+    world.prerendering = new Promise((resolve) => (open = resolve));
+    void client.connect();
+    client.subscribe("news", () => {});
+    await world.wake(); // a prerendered page gets the event pageshow
+    await world.advance(HOUR);
+    assert.deepEqual([client.state, sockets.length, tokens, world.warnings], ["connecting", 0, 0, []]);
+    if (closes) await client.close();
+    world.prerendering = undefined;
+    open();
+    await settled();
+    assert.deepEqual([sockets.length, tokens], closes ? [0, 0] : [1, 1]);
+  });
+}

@@ -196,3 +196,12 @@ test("a client that reconnects as another user discards the data", async () => {
   await act(() => node.sockets[1]!.welcome({ user: "bob" }));
   assert.deepEqual(regions(), []);
 });
+
+test("an unknown option and a callback in place of the options get one warning each", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  for (let i = 0; i < 2; i++) await render({}, h(Reader, { options: { rewind: 1 } as object }), h(Reader, { index: 1, options: (() => {}) as object }));
+  assert.equal(warn.mock.callCount(), 2);
+  assert.match(warn.mock.calls[0]!.arguments[0] as string, /useChannel: the unknown option "rewind"/);
+  assert.match(warn.mock.calls[1]!.arguments[0] as string, /useChannel\(channel, \{ onPublication \}\)/);
+  assert.equal(channels[0]!.state, "active");
+});

@@ -45,6 +45,10 @@ export class World implements Environment {
     await settled();
   }
 
+  /** Set while the page is prerendered. */
+  prerendering: Promise<void> | undefined;
+  activation = (): Promise<void> | undefined => this.prerendering;
+
   unloadListeners = new Set<() => void>();
 
   onUnload(callback: () => void): Stop {

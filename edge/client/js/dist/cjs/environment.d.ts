@@ -14,6 +14,8 @@ export interface Environment {
     onWake(callback: () => void): Stop;
     /** Calls `callback` when the page is left, closed or frozen, and returns a function that removes it. */
     onUnload?(callback: () => void): Stop;
+    /** If the browser is prerendering the page, returns a promise that resolves when the user opens it. */
+    activation?(): Promise<unknown> | undefined;
     /** Whether there is a page, and it is hidden. */
     hidden(): boolean;
     /** Posts JSON and resolves with the JSON of a 200; rejects on anything else, and after `timeoutMs`. */

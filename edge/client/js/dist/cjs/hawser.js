@@ -1608,10 +1608,12 @@ function checkSubscribeOptions(handler, { history, since, recover, join, leave, 
   if (history !== "all") checkLimit("subscribe: history", history);
   if (history && since) throw usageError("subscribe: history and since cannot be combined");
 }
+var EVENTS = { state: 1, gap: 1, access: 1 };
 var Subscription = class _Subscription {
   channel;
   #handler;
   #announcer;
+  #mistakes;
   #events;
   #leave;
   #setMember;
@@ -1643,7 +1645,7 @@ var Subscription = class _Subscription {
   #state = "pending";
   #ready = new Deferred();
   /** @internal */
-  constructor(channel, handler, options, filter, announcer, leave, setMember) {
+  constructor(channel, handler, options, filter, announcer, mistakes, leave, setMember) {
     allowProxies(this, _Subscription);
     this.channel = channel;
     this.#handler = handler || (() => {
@@ -1655,6 +1657,7 @@ var Subscription = class _Subscription {
     this.filter = filter;
     this.#position = this.cursor = options.since;
     this.#announcer = announcer;
+    this.#mistakes = mistakes;
     this.#wants = options.history === "all" ? Infinity : options.history ?? 0;
     if (options.join || options.leave || options.change) {
       this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m), change: (m) => this.#hears(options.change, m) };
@@ -1693,6 +1696,7 @@ var Subscription = class _Subscription {
   }
   /** Adds a listener for changes of state or for gaps, and returns a function that removes it. */
   on(name, listener) {
+    this.#mistakes.checkEvent("a subscription", name, EVENTS, "; data goes to the second argument of subscribe or watch, and presence to the options join and leave");
     return this.#events.on(name, listener);
   }
   /**
@@ -1861,7 +1865,7 @@ var Channels = class {
     return !!channel && !channel.asking?.accepted;
   }
   #newReader(name, handler, options, filter) {
-    return new Subscription(name, handler, options, filter, this.#announcer, (s, error) => this.#remove(s, error), (json) => this.#setMember(name, json));
+    return new Subscription(name, handler, options, filter, this.#announcer, this.#reports.mistakes, (s, error) => this.#remove(s, error), (json) => this.#setMember(name, json));
   }
   /** Adds a channel for its first reader. The subscription on the wire serves that reader's `since`. */
   #open(reader) {
@@ -2989,6 +2993,9 @@ function closing(state, last) {
       return [];
   }
 }
+function isCut(code) {
+  return code <= 1006 || !causes[code];
+}
 function lost(machine, loss, rules) {
   const { state, moving } = machine;
   let { attempt, refusals, planned = 0 } = machine;
@@ -3008,6 +3015,7 @@ function lost(machine, loss, rules) {
     return { machine: { state: "failed", attempt, refusals }, effects };
   }
   if (state === "connected" && PLANNED.includes(loss.error.code) && ++planned <= FREE_PLANNED_CLOSES) attempt = 0;
+  if (state === "connected" && loss.worked && isCut(loss.error.code)) attempt = 0;
   const sameRound = state === "connecting" && loss.moreUrls;
   const first = sameRound || state === "connected" && attempt === 0 && loss.advice === "retry" && loss.floorMs === 0;
   const slot = state === "connecting" && loss.floorMs > 0;
@@ -3094,10 +3102,12 @@ var SETTINGS = {
   4001: "run 'hawser token check' on the token, and check auth.hmac_secret, auth.public_keys, auth.jwks_url and auth.allow_anonymous"
 };
 var Reports = class {
+  mistakes;
   #env;
   #events;
   #said = /* @__PURE__ */ new Set();
-  constructor(env, announcer) {
+  constructor(env, announcer, mistakes) {
+    this.mistakes = mistakes;
     this.#env = env;
     this.#events = new Emitter(announcer);
   }
@@ -3398,6 +3408,8 @@ var Connection = class {
   // where a move could not go
   #worked = false;
   // there was a welcome
+  #connectedAt = 0;
+  // by env.now(), when connected
   #slower = 0;
   // how often the rate of commands was too high, since the last stable connection
   #session;
@@ -3527,6 +3539,8 @@ var Connection = class {
     this.#stopWake ??= this.#begin();
     this.#link = void 0;
     const dial = ++this.#dials;
+    const activation2 = this.#env.activation?.();
+    if (activation2) return void activation2.then(() => dial === this.#dials && this.#dial(url));
     this.#prepare(url).then(
       ({ token, named }) => dial === this.#dials && this.#startRace(this.#route.reconnect(named), token),
       (error) => dial === this.#dials && this.#dispatch({ type: "lost", loss: lossOf(error) })
@@ -3621,6 +3635,7 @@ var Connection = class {
     if (loss.error.code === TOKEN_EXPIRED && this.#tokens.absent) loss = { ...loss, advice: "retry" };
     if (loss.error.code === TOKEN_EXPIRED && link.welcomed && this.#tokens.unexpired) loss = { ...loss, demanded: true };
     if (link.welcomed && (link === this.#link || link === this.#heir)) this.#way.lost(link);
+    if (link.welcomed && this.#env.now() - this.#connectedAt >= this.#settings.stableMs / 10) loss = { ...loss, worked: true };
     if (link.unanswered) this.#dispatch({ type: "stray" });
     if (loss.error.code === RATE_LIMITED) this.#slower++;
     if (link === this.#link) {
@@ -3681,6 +3696,7 @@ var Connection = class {
     this.#way.use(link);
     this.#calls.attach(link);
     this.left = false;
+    this.#connectedAt = this.#env.now();
     this.#health.use(link);
     this.#channels.attach(link, () => this.#link === link && !this.#held && this.#calls.flush());
     this.#watch();
@@ -4053,6 +4069,7 @@ var realEnvironment = {
   },
   onWake,
   onUnload,
+  activation,
   hidden: () => typeof document !== "undefined" && document.visibilityState === "hidden",
   async post(url, body, timeoutMs) {
     const controller = new AbortController();
@@ -4080,6 +4097,10 @@ function listen(names, listener, capture = true) {
   for (const name of names) window.addEventListener(name, listener, capture);
   return () => names.forEach((name) => window.removeEventListener(name, listener, capture));
 }
+function activation() {
+  if (typeof document === "undefined" || !document.prerendering) return void 0;
+  return new Promise((resolve) => document.addEventListener("prerenderingchange", resolve, { once: true }));
+}
 function isFirefoxLeaving(type) {
   return type === "beforeunload" && /Firefox\//.test(navigator.userAgent);
 }
@@ -4103,6 +4124,97 @@ function onUnload(callback) {
     stopPagehide();
   };
 }
+var MAX_WARNINGS = 20;
+function findUnknown(options, known) {
+  if (typeOf(options) !== "Object") return [];
+  const names = Object.keys(known);
+  return Object.entries(options).flatMap(([name, value]) => value === void 0 || names.includes(name) ? [] : [name]);
+}
+var Mistakes = class {
+  #write;
+  #written = /* @__PURE__ */ new Set();
+  constructor(write = (text) => console.warn(text)) {
+    this.#write = write;
+  }
+  warn(text) {
+    if (this.#written.has(text) || this.#written.size >= MAX_WARNINGS) return;
+    this.#written.add(text);
+    this.#write(`hawser: ${text}`);
+  }
+  checkOptions(call, options, known) {
+    for (const name of findUnknown(options, known)) {
+      this.warn(`${call}: the unknown option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(known).join(", ")}`);
+    }
+  }
+  checkEvent(owner, name, known, advice = "") {
+    const names = Object.keys(known);
+    if (names.includes(name)) return;
+    this.warn(`${owner} has no event ${JSON.stringify(String(name))}, so the listener is never called; the events are ${names.join(", ")}${advice}`);
+  }
+};
+var CLIENT_OPTIONS = {
+  url: 1,
+  failoverUrls: 1,
+  failbackMs: 1,
+  token: 1,
+  login: 1,
+  WebSocket: 1,
+  clientName: 1,
+  clientVersion: 1,
+  connectTimeoutMs: 1,
+  commandTimeoutMs: 1,
+  firstRetryMs: 1,
+  backoffMinMs: 1,
+  backoffMaxMs: 1,
+  stableMs: 1,
+  maxQueue: 1,
+  maxBufferedBytes: 1,
+  maxTokenRefusals: 1,
+  recover: 1,
+  accept: 1,
+  askPlace: 1,
+  AppState: 1,
+  json: 1
+};
+var CLIENT_EVENTS = { state: 1, connect: 1, disconnect: 1, direct: 1, degraded: 1, group: 1, gap: 1, error: 1 };
+var WATCH_OPTIONS = { token: 1, member: 1, join: 1, leave: 1, change: 1, optimistic: 1 };
+var HISTORY_OPTIONS = { since: 1, newest: 1, before: 1, limit: 1, filter: 1 };
+var CALL_OPTIONS = { timeoutMs: 1, traceparent: 1, tracestate: 1 };
+var PUBLISH_OPTIONS = { event: 1, tags: 1, excludeSelf: 1, timeoutMs: 1, traceparent: 1, tracestate: 1 };
+var SUBSCRIBE_OPTIONS = { since: 1, history: 1, recover: 1, filter: 1, join: 1, leave: 1, change: 1, member: 1, token: 1 };
+function checkPublish(mistakes, data, options) {
+  const unknown = findUnknown(options, PUBLISH_OPTIONS);
+  const looksLikeData = unknown.length > 0 || options !== void 0 && options !== null && typeOf(options) !== "Object";
+  if (typeof data !== "string" || !looksLikeData) return mistakes.checkOptions("publish", options, PUBLISH_OPTIONS);
+  mistakes.warn(
+    `publish: the second argument is the data, and the third argument is not published; to name an event, call publish(channel, data, { event }); the options are ${Object.keys(PUBLISH_OPTIONS).join(", ")}`
+  );
+}
+function checkSubscribe(mistakes, handler, options) {
+  if (typeof handler === "string") mistakes.warn("subscribe: the second argument is the handler; call subscribe(channel, (data, { event }) => ...), which receives every event");
+  mistakes.checkOptions("subscribe", options, SUBSCRIBE_OPTIONS);
+}
+var CONNECT_WITHIN_MS = 3e3;
+var ConnectReminder = class {
+  #env;
+  #mistakes;
+  #stop;
+  constructor(env, mistakes) {
+    this.#env = env;
+    this.#mistakes = mistakes;
+  }
+  /** Starts the timer, unless `start` or `cancel` has been called before. */
+  start() {
+    this.#stop ??= this.#env.after(CONNECT_WITHIN_MS, () => {
+      this.#mistakes.warn("a subscription or a call is waiting, but connect() has not been called; the client does not connect by itself");
+    });
+  }
+  cancel() {
+    this.#stop?.();
+    this.#stop = () => {
+    };
+  }
+};
 var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable", "failed", "version"];
 var OPTIONS = ["ifPosition", "ifVersion", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
 function checkMembers(name, value, known) {
@@ -4878,6 +4990,8 @@ var Hawser = class _Hawser {
   #channels;
   #connection;
   #writes;
+  #mistakes;
+  #reminder;
   /**
    * Does nothing yet but check its options. `environment` is for tests.
    *
@@ -4885,10 +4999,14 @@ var Hawser = class _Hawser {
    */
   constructor(options, environment = realEnvironment) {
     allowProxies(this, _Hawser);
+    if (typeof environment?.after !== "function") new Mistakes().warn("new Hawser: the options belong in the first argument, as in new Hawser({ url, token })");
+    this.#mistakes = new Mistakes((text) => environment.warn?.(text));
+    this.#mistakes.checkOptions("new Hawser", options, CLIENT_OPTIONS);
+    this.#reminder = new ConnectReminder(environment, this.#mistakes);
     const settings = this.#settings = settle(options);
     const announcer = new Announcer();
     this.#env = environment;
-    this.#reports = new Reports(environment, announcer);
+    this.#reports = new Reports(environment, announcer, this.#mistakes);
     settings.json &&= withFallback(settings.json, (cause) => this.#reports.error(usageError(`json.parse failed, so JSON.parse was used for a message: ${describe(cause)}`, cause)));
     this.#calls = new Calls(environment, settings.maxQueue, settings.json);
     this.#channels = new Channels(environment, settings, this.#calls, announcer, this.#reports);
@@ -4916,6 +5034,7 @@ var Hawser = class _Hawser {
   }
   /** Hears every event of that name; the result stops that. Listeners run in order, after the call that caused the event. */
   on(name, listener) {
+    this.#mistakes.checkEvent("the client", name, CLIENT_EVENTS);
     return this.#reports.on(name, listener);
   }
   /**
@@ -4923,6 +5042,7 @@ var Hawser = class _Hawser {
    * to stop. Resolves with the first welcome; rejects when it ends before.
    */
   connect() {
+    this.#reminder.cancel();
     return this.#connection.connect();
   }
   /**
@@ -4931,6 +5051,7 @@ var Hawser = class _Hawser {
    * has closed, or after 5 s.
    */
   close() {
+    this.#reminder.cancel();
     return this.#connection.close();
   }
   /**
@@ -4951,7 +5072,10 @@ var Hawser = class _Hawser {
    */
   subscribe(channel, handler, options = {}) {
     checkName("subscribe", "channel", channel);
-    return this.#channels.add(channel, handler, readOptions("subscribe: the options", options));
+    checkSubscribe(this.#mistakes, handler, options);
+    const subscription = this.#channels.add(channel, handler, readOptions("subscribe: the options", options));
+    this.#reminder.start();
+    return subscription;
   }
   /**
    * Subscribes to a state channel and returns its keys, which are kept current until `unsubscribe()`.
@@ -4966,6 +5090,7 @@ var Hawser = class _Hawser {
   watch(channel, watcher, options = {}) {
     checkName("watch", "channel", channel);
     checkFunction("watch: the watcher", watcher);
+    this.#mistakes.checkOptions("watch", options, WATCH_OPTIONS);
     const { token, member, join, leave, change, optimistic } = readOptions("watch: the options", options);
     const subscription = this.#channels.add(channel, null, { token, member, join, leave, change }, (keys) => watcher?.(shared, keys));
     const shared = new SharedState(
@@ -4976,6 +5101,7 @@ var Hawser = class _Hawser {
       (observer) => this.#writes.observe(channel, observer),
       () => this.session
     );
+    this.#reminder.start();
     return shared;
   }
   /**
@@ -5002,6 +5128,7 @@ var Hawser = class _Hawser {
    */
   async publish(channel, data, options) {
     checkName("publish", "channel", channel);
+    checkPublish(this.#mistakes, data, options);
     checkData(data);
     const tags = toTags(options?.tags);
     const event = readText("event", options?.event);
@@ -5012,6 +5139,7 @@ var Hawser = class _Hawser {
   /** Calls `service.method` and resolves with the application's answer. Rejects as publish does. */
   async rpc(method, data, options) {
     checkName("rpc", "method", method);
+    this.#mistakes.checkOptions("rpc", options, CALL_OPTIONS);
     checkData(data);
     const { rpc } = await this.#call({ rpc: { method, ...toPayload(data) } }, options);
     return fromPayload(rpc ?? {});
@@ -5027,6 +5155,7 @@ var Hawser = class _Hawser {
    */
   async *stream(method, data, options) {
     checkName("stream", "method", method);
+    this.#mistakes.checkOptions("stream", options, CALL_OPTIONS);
     checkData(data);
     const answers = follow(this.#calls, ...this.#prepare({ rpc: { method, ...toPayload(data) } }, options));
     for await (const answer of answers) yield fromPayload(answer);
@@ -5038,6 +5167,7 @@ var Hawser = class _Hawser {
    */
   async presence(channel, options) {
     checkName("presence", "channel", channel);
+    this.#mistakes.checkOptions("presence", options, CALL_OPTIONS);
     const { presence } = await this.#call({ presence: { channel } }, options);
     return toPresence(presence ?? {});
   }
@@ -5047,6 +5177,8 @@ var Hawser = class _Hawser {
    * that keeps nothing, 503 that nobody can look now.
    */
   async history(channel, query = {}, options) {
+    this.#mistakes.checkOptions("history: the query", query, HISTORY_OPTIONS);
+    this.#mistakes.checkOptions("history", options, CALL_OPTIONS);
     const { history } = await this.#call({ history: toGetHistory(channel, query) }, options);
     return toPage(channel, history ?? {});
   }
@@ -5067,6 +5199,7 @@ var Hawser = class _Hawser {
   }
   /** Measures a round trip to the node, in milliseconds. Rejects at once when not connected. */
   async ping(options) {
+    this.#mistakes.checkOptions("ping", options, CALL_OPTIONS);
     if (this.state !== "connected") throw notConnectedError();
     const sentAt = this.#env.now();
     await this.#calls.call({ ping: {} }, readTimeout(options?.timeoutMs, this.#settings.commandTimeoutMs), true);
@@ -5095,6 +5228,7 @@ var Hawser = class _Hawser {
     if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
     const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
+    this.#reminder.start();
     return [{ ...trace, ...command }, readTimeout(timeoutMs, this.#settings.commandTimeoutMs)];
   }
 };

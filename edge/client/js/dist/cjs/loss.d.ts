@@ -11,6 +11,8 @@ export interface Loss {
     readonly error: HawserError;
     /** The backend has demanded a new token, which does not count as a refusal. */
     readonly demanded?: boolean;
+    /** The connection had lasted for a tenth of `stableMs`. */
+    readonly worked?: boolean;
     /** The round over the URLs continues, so the next attempt follows without a backoff. */
     readonly moreUrls?: boolean;
     /** How long the attempt of a client with several URLs took, in ms. It counts toward the backoff. */

@@ -21,6 +21,38 @@ __export(mirror_exports, {
   Mirror: () => Mirror
 });
 module.exports = __toCommonJS(mirror_exports);
+function typeOf(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+var MAX_WARNINGS = 20;
+function findUnknown(options, known) {
+  if (typeOf(options) !== "Object") return [];
+  const names = Object.keys(known);
+  return Object.entries(options).flatMap(([name, value]) => value === void 0 || names.includes(name) ? [] : [name]);
+}
+var Mistakes = class {
+  #write;
+  #written = /* @__PURE__ */ new Set();
+  constructor(write = (text) => console.warn(text)) {
+    this.#write = write;
+  }
+  warn(text) {
+    if (this.#written.has(text) || this.#written.size >= MAX_WARNINGS) return;
+    this.#written.add(text);
+    this.#write(`hawser: ${text}`);
+  }
+  checkOptions(call, options, known) {
+    for (const name of findUnknown(options, known)) {
+      this.warn(`${call}: the unknown option ${JSON.stringify(name)} is ignored; the options are ${Object.keys(known).join(", ")}`);
+    }
+  }
+  checkEvent(owner, name, known, advice = "") {
+    const names = Object.keys(known);
+    if (names.includes(name)) return;
+    this.warn(`${owner} has no event ${JSON.stringify(String(name))}, so the listener is never called; the events are ${names.join(", ")}${advice}`);
+  }
+};
+var OPTIONS = { load: 1, reset: 1, apply: 1, error: 1, versioned: 1, token: 1 };
 var MAX_HELD = 1e4;
 var LOAD_TIMEOUT_MS = 3e4;
 var MIN_RETRY_MS = 250;
@@ -50,6 +82,7 @@ var Mirror = class {
   #retryMs = MIN_RETRY_MS;
   #closed = false;
   constructor(client, channel, options) {
+    new Mistakes().checkOptions("new Mirror", options, OPTIONS);
     for (const name of ["load", "reset", "apply"]) {
       if (typeof options?.[name] !== "function") throw new TypeError(`Mirror: ${name} must be a function`);
     }

@@ -66,6 +66,6 @@ export declare class YjsProvider implements YjsStatus {
     connect(): void;
     /** Stops exchanging edits until the next call of `connect`. Earlier edits are still saved, and the client stays connected. */
     disconnect(): void;
-    /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. */
+    /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. After a later edit, `saved` stays false. */
     destroy(): void;
 }
