@@ -287,6 +287,38 @@ func TestRetryAfterIsAFloor(t *testing.T) {
 	})
 }
 
+// TestCutOfAWorkingConnectionResetsTheBackoff imitates a CDN that cuts every connection.
+func TestCutOfAWorkingConnectionResetsTheBackoff(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		life   time.Duration
+		end    func(*fake)
+		resets bool
+	}{
+		{"a cut after 20s", 20 * time.Second, (*fake).kill, true},
+		{"a cut after 5s", 5 * time.Second, (*fake).kill, false},
+		{"a slow consumer", 20 * time.Second, func(f *fake) { f.disconnect(cause.SlowConsumer, 0) }, false},
+	} {
+		testkit.Bubble(t, func(t *testing.T) {
+			f := newFake(t)
+			c := start(t, f, nil)
+			connect(t, c)
+			var longest time.Duration
+			for range 8 {
+				pass(tc.life)
+				begin := time.Now()
+				tc.end(f)
+				synctest.Wait()
+				connect(t, c) // waits for the connection
+				longest = max(longest, time.Since(begin))
+			}
+			if got := longest <= machine.AtOnce; got != tc.resets {
+				t.Errorf("%s: the longest reconnect took %v; got reset %v, want %v", tc.name, longest, got, tc.resets)
+			}
+		})
+	}
+}
+
 func TestAttemptsBackOffWithFullJitter(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)

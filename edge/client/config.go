@@ -159,8 +159,9 @@ type Config struct {
 	// WriteTimeout is how long a write may block before the connection is considered lost.
 	// The default is 10s.
 	WriteTimeout time.Duration
-	// StableAfter is how long a connection must last before the backoff is reset. A shorter
-	// value makes the client reconnect sooner to an unstable server. The default is 1m.
+	// StableAfter is how long a connection must last before the backoff is reset. A tenth of
+	// it is enough if the network or a proxy cuts the connection. A shorter value makes the
+	// client reconnect sooner to an unstable server. The default is 1m.
 	StableAfter time.Duration
 	// MaxRejections limits consecutive token rejections. When the limit is reached, the
 	// client enters the Failed state. The default is 3.

@@ -40,6 +40,7 @@ func (c *Client) postEvent(p posted) bool {
 func (c *Client) run() {
 	defer close(c.runDone)
 	m := machine.Machine{CanRenew: c.cfg.Token != nil, MaxRejections: c.cfg.MaxRejections}
+	var connectedAt time.Time
 	for m.State() != machine.Closed {
 		var p posted
 		select {
@@ -48,6 +49,13 @@ func (c *Client) run() {
 			p.event = machine.RetryDue{}
 		case <-c.stable.C:
 			p.event = machine.StableDue{}
+		}
+		if lost, ok := p.event.(machine.Lost); ok {
+			lost.End.Worked = time.Since(connectedAt) >= c.cfg.StableAfter/10
+			p.event = lost
+		}
+		if m.State() != machine.Connected {
+			connectedAt = time.Now() // the last such event is the one that connects the client
 		}
 		var effects []machine.Effect
 		m, effects = m.Step(p.event)

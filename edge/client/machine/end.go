@@ -14,6 +14,7 @@ type End struct {
 	RetryAfter time.Duration // minimum delay requested by the server
 	URL        string        // redirect URL from the server; empty to use the configured URLs
 	Unanswered bool          // the connect command was sent, but its outcome is unknown
+	Worked     bool          // the client had been connected long enough for a cut to reset the backoff
 
 	// These fields apply when an attempt fails and the client has several URLs.
 	MoreURLs bool          // more URLs remain, so the next attempt starts without a backoff delay

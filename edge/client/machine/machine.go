@@ -200,6 +200,11 @@ func (m Machine) backOff(end End) (Machine, StartRetryTimer) {
 			m.failures = 0
 		}
 	}
+	// The codes up to PeerLost come from the network or a proxy, so they are no sign that the
+	// server needs relief.
+	if m.state == Connected && end.Worked && end.Code <= cause.PeerLost {
+		m.failures = 0
+	}
 	ceiling := Backoff(m.failures)
 	retry := StartRetryTimer{end.RetryAfter, max(ceiling-end.Spent, ceiling/2)}
 	if m.state == Connected && m.failures == 0 && end.RetryAfter == 0 {

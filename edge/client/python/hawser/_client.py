@@ -153,6 +153,7 @@ class Client:
             feed.end(explained(channel, error))
         else:
             self._channels.add(feed, permit, encoded)
+            self._connection.expect_start()
         return Subscription(feed)
 
     def watch(
@@ -173,6 +174,7 @@ class Client:
             raise closed_error()
         watcher = Watcher(check_text("channel", channel), ears, self._channels.remove)
         self._channels.add(watcher, permit, encoded)
+        self._connection.expect_start()
         return SharedState(watcher, self.update)
 
     async def update(
@@ -247,6 +249,7 @@ class Client:
         if self.state in ("closed", "failed"):
             raise closed_error()
         rpc = {"method": check_text("stream: method", method), **payload(data)}
+        self._connection.expect_start()
         answers = self._calls.stream(rpc, self._timeout(timeout), build_trace(traceparent, tracestate))
         try:
             async for answer in answers:
@@ -329,6 +332,7 @@ class Client:
     async def _call(self, command: Message, timeout: float | None, write: Write | None = None) -> Message:
         if self.state in ("closed", "failed"):
             raise mark_not_sent(closed_error())
+        self._connection.expect_start()
         return await self._calls.call(command, self._timeout(timeout), write=write)
 
     async def _call_with_renewal(self, channel: str, command: Message, timeout: float | None, write: Write | None) -> Message:

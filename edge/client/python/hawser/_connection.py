@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
 from ._calls import Calls
+from ._causes import CAUSES
 from ._channels import Channels
 from ._errors import HawserError, closed_error
 from ._groups import Groups
@@ -43,6 +44,15 @@ MAX_STRAYS: Final = 3
 
 FREE_PLANNED_CLOSES: Final = 3
 """How many planned closes in a row reset the backoff. More than that without a stable connection are a server that flaps."""
+
+WORKED: Final = STABLE / 10
+"""A connection that has lasted for this many seconds resets the backoff if the network or a proxy cuts it."""
+
+PEER_LOST: Final = 1006
+"""The close codes up to this one come from the network or a proxy, and so do unknown codes."""
+
+CONNECT_WITHIN: Final = 3.0
+"""How long a subscription or a call may wait for ``connect`` without a warning, in seconds."""
 
 
 class Goal(NamedTuple):
@@ -135,6 +145,14 @@ class Connection:
         self._retry: asyncio.TimerHandle | None = None
         self._stable: asyncio.TimerHandle | None = None
         self._detour: asyncio.TimerHandle | None = None
+        self._reminder: asyncio.TimerHandle | None = None
+        self._connected_at = 0.0
+
+    def expect_start(self) -> None:
+        """Warns once if a subscription or a call keeps waiting for a client that has not been started."""
+        if self.state == "initialized" and not self._reminder:
+            text = 'a subscription or a call is waiting, but the client has not been started; use "async with hawser.connect(...)" or "await client.connect()"'
+            self._reminder = self._loop.call_later(CONNECT_WITHIN, log.warning, text)
 
     def start(self) -> None:
         if self.state == "initialized":
@@ -174,6 +192,8 @@ class Connection:
     def _become(self, state: State, effects: Callable[[], object], error: HawserError | None = None) -> None:
         """Changes the state, does what belongs to it, and then tells."""
         previous, self.state = self.state, state
+        if self._reminder:
+            self._reminder.cancel()
         retry_in = effects()
         self._tell(StateChange(state, previous, error, retry_in if isinstance(retry_in, float) else 0.0))
 
@@ -359,6 +379,7 @@ class Connection:
 
     def _greet(self, link: Link) -> None:
         """Subscriptions first: an application that published while offline wants to see it come back."""
+        self._connected_at = self._loop.time()
         self._way.use(link, self._upgrade)
         self._calls.attach(link)
         self._look_at(link)
@@ -615,6 +636,9 @@ class Connection:
             self._planned += 1
             if self._planned <= FREE_PLANNED_CLOSES:
                 self._attempt = 0
+        is_cut = error.code <= PEER_LOST or error.code not in CAUSES
+        if connected and is_cut and self._loop.time() - self._connected_at >= WORKED:
+            self._attempt = 0
         attempt = self._attempt
         same_round = not connected and loss.more_urls
         if not same_round:

@@ -444,6 +444,41 @@ class Connecting(unittest.TestCase):
         self.assertEqual(len(bench.dials), 2)
         self.assertEqual(bench.dials[0].commands.count({"ping": {}}), 2)
 
+    def test_a_cut_of_a_working_connection_resets_the_backoff(self) -> None:
+        waits: list[float] = []
+
+        async def story() -> None:
+            client = hawser.connect(URL, on_state=lambda change: waits.append(change.retry_in) if change.state == "suspended" else None)
+            connecting = asyncio.create_task(client.connect())
+            for dialed, (life, code) in enumerate([(7, 1006), (7, 1001), (7, 1006), (5, 1006), (7, 4413), (7, 4999)]):
+                while len(dials) == dialed:
+                    await asyncio.sleep(0.01)
+                await dials[-1].welcome()
+                await asyncio.sleep(life)
+                await dials[-1].die(code)
+            await connecting
+            await client.close()
+
+        with paper() as dials:
+            play(story)
+        self.assertEqual([round(wait, 3) for wait in waits], [0.025, 0.025, 0.025, 0.5, 1.0, 0.025])
+
+    def test_a_client_that_is_not_started_says_so_once(self) -> None:
+        async def story() -> None:
+            client, closed = hawser.connect(URL), hawser.connect(URL)
+            readers = [client.subscribe("news"), client.watch("board"), closed.subscribe("news")]
+            await closed.close()
+            await asyncio.sleep(60)
+            with self.assertRaises(hawser.HawserError):
+                await client.publish("news", 1)
+            self.assertEqual((client.state, len(readers), dials), ("initialized", 3, []))
+            await client.close()
+
+        with paper() as dials, self.assertLogs("hawser", "WARNING") as logs:
+            play(story)
+        self.assertEqual(len(logs.output), 1)
+        self.assertIn("async with", logs.output[0])
+
     @connected()
     async def test_a_server_that_says_nonsense_is_left(self, bench: Bench) -> None:
         for nonsense in ("{", "5", "[5]", "[" * 100_000):
