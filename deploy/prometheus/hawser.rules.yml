@@ -353,12 +353,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} restarted more than twice in 15 minutes"
           runbook: RUNBOOK.md#a-node-does-not-answer
-      # The alert waits a day before firing, because 90-day certificates are usually renewed when
-      # 30 days remain. Lower the threshold if your certificates have a shorter lifetime.
+      # The node decides when a renewal is overdue, because only it knows the certificate's lifetime.
+      # The fixed threshold applies to nodes of 0.6.0, which do not report that.
       - alert: HawserCertificateEnds
         expr: >-
-          hawser_node_certificate_expiry_timestamp_seconds - time() < 30 * 86400
-        for: 1d
+          hawser_node_certificate_expiry_timestamp_seconds - time() and hawser_node_certificate_expires_soon == 1
+          or (hawser_node_certificate_expiry_timestamp_seconds - time() < 14 * 86400 unless hawser_node_certificate_expires_soon)
+        for: 1h
         labels: {severity: ticket}
         annotations:
           summary: "The certificate for {{ $labels.setting }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"

@@ -199,14 +199,26 @@ func (c *Certificates) Troubles(now time.Time) (all []*clusterv1.Trouble) {
 var certificateExpiry = prometheus.NewDesc("hawser_node_certificate_expiry_timestamp_seconds",
 	"Expiry time of each of this node's certificates, as a Unix timestamp. The label is the setting that names the certificate file.", []string{"setting"}, nil)
 
+var certificateExpiresSoon = prometheus.NewDesc("hawser_node_certificate_expires_soon",
+	"1 if a certificate has less than 30 days and less than a quarter of its lifetime left, and 0 otherwise. "+
+		"The label is the setting that names the certificate file.", []string{"setting"}, nil)
+
 var _ prometheus.Collector = (*Certificates)(nil)
 
 // Describe implements prometheus.Collector.
-func (c *Certificates) Describe(ch chan<- *prometheus.Desc) { ch <- certificateExpiry }
+func (c *Certificates) Describe(ch chan<- *prometheus.Desc) {
+	ch <- certificateExpiry
+	ch <- certificateExpiresSoon
+}
 
 // Collect implements prometheus.Collector.
 func (c *Certificates) Collect(ch chan<- prometheus.Metric) {
 	for _, v := range *c.latest.Load() {
 		ch <- prometheus.MustNewConstMetric(certificateExpiry, prometheus.GaugeValue, float64(v.end.Unix()), v.setting)
+		soon := 0.0
+		if v.expiresSoon(time.Now()) {
+			soon = 1
+		}
+		ch <- prometheus.MustNewConstMetric(certificateExpiresSoon, prometheus.GaugeValue, soon, v.setting)
 	}
 }

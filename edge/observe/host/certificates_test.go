@@ -6,8 +6,36 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"hawser/cluster/peer"
 )
+
+// TestExpiresSoon verifies that the metric stays 0 until the renewal of a certificate is overdue.
+// ACME clients renew when a third of the lifetime is left.
+func TestExpiresSoon(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, tc := range []struct {
+		lifetime, left time.Duration
+		want           float64
+	}{
+		{365 * day, 31 * day, 0}, {365 * day, 29 * day, 1},
+		{64 * day, 20 * day, 0}, {64 * day, 15 * day, 1},
+		{45 * day, 14 * day, 0}, {45 * day, 11 * day, 1},
+		{6 * day, 2 * day, 0}, {6 * day, day, 1}, {6 * day, -day, 1},
+	} {
+		end, c, registry := time.Now().Add(tc.left), new(Certificates), prometheus.NewRegistry()
+		c.latest.Store(&[]validity{{setting: "edge.tls_cert_file", from: end.Add(-tc.lifetime), end: end}})
+		registry.MustRegister(c)
+		families, err := registry.Gather()
+		if err != nil || families[0].GetName() != "hawser_node_certificate_expires_soon" {
+			t.Fatalf("got %v, %v", families, err)
+		}
+		if got := families[0].Metric[0].GetGauge().GetValue(); got != tc.want {
+			t.Errorf("%v of %v left: got %v, want %v", tc.left, tc.lifetime, got, tc.want)
+		}
+	}
+}
 
 // TestAuthorities verifies that a CA bundle is valid while any of its certificates is
 // valid, whereas a chain requires all of them to be valid.
