@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"hawser/edge/cmd/hawser/internal/remote"
@@ -33,8 +34,8 @@ func writeStarting(w io.Writer, nodes int) {
 }
 
 // writeBanner prints the addresses and example commands for "hawser dev". The examples use
-// the first node.
-func writeBanner(w io.Writer, members []member) {
+// the first node, and assume a shell with the given environment.
+func writeBanner(w io.Writer, members []member, environ []string) {
 	cfg, at := members[0].cfg, members[0].at
 	web, socket := "http://", "ws://"
 	if cfg.ServesTLS() {
@@ -66,7 +67,7 @@ func writeBanner(w io.Writer, members []member) {
 	}
 	writePublish(w, cfg, at)
 	if len(members) > 1 {
-		writeDrainExample(w, admin, members)
+		writeDrainExample(w, admin, cfg.Node.ID, environ)
 	}
 	fmt.Fprintf(w, "\nNext steps: %s. Press Ctrl-C to drain and stop.\n\n", quickStartPath())
 }
@@ -138,14 +139,13 @@ func writePublish(w io.Writer, cfg config.Config, at node.Addrs) {
 	fmt.Fprint(w, bashPublish(cfg, at, subject))
 }
 
-// writeDrainExample prints example commands that drain a node. It omits the --admin flag if
-// the admin URL is the default.
-func writeDrainExample(w io.Writer, admin string, members []member) {
+// writeDrainExample prints example commands that drain the node that serves the demo page. It
+// omits the --admin flag if the commands would use that URL anyway.
+func writeDrainExample(w io.Writer, admin, id string, environ []string) {
 	flag := ""
-	if admin != remote.DefaultAdmin {
+	if !slices.Equal(remote.DefaultAddresses(environ), []string{admin}) {
 		flag = " --admin " + admin
 	}
-	id := members[1].cfg.Node.ID
 	fmt.Fprintf(w, "\nDrain a node and watch the demo page move to another node without interruption:\n\n"+
 		"  hawser node ls%[1]s\n"+
 		"  hawser node drain %[2]s --wait%[1]s\n"+

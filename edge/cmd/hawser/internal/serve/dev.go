@@ -2,6 +2,7 @@ package serve
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -143,7 +144,7 @@ func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg confi
 	}
 	greet := writeAddresses
 	if !data.temporary {
-		greet = writeBanner
+		greet = func(w io.Writer, members []member) { writeBanner(w, members, p.Environ) }
 		writeStarting(p.Stdout, nodes)
 	}
 	process := newService(p, s, cfg, quietly)

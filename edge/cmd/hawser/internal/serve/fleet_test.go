@@ -36,7 +36,7 @@ func TestFleetStopsTogether(t *testing.T) {
 	for !strings.Contains(banner.String(), "Ctrl-C") && r.Stdout.Scan() {
 		banner.WriteString(r.Stdout.Text() + "\n")
 	}
-	for _, want := range []string{"a cluster of 3 nodes", "/console/", "node-3", "hawser node drain node-2 --wait"} {
+	for _, want := range []string{"a cluster of 3 nodes", "/console/", "node-3", "hawser node drain node-1 --wait"} {
 		if !strings.Contains(banner.String(), want) {
 			t.Errorf("the banner has no %q:\n%s", want, banner.String())
 		}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -62,7 +61,7 @@ func newReady(p command.Process) *cobra.Command {
 				}
 			}
 			cfg, _ := config.Load(s.Settings()) // configuration errors are left for "hawser serve" to report
-			url, err := ownAdmin(cfg.Admin)
+			url, err := cfg.Admin.LocalURL(cfg.Admin.Listen)
 			if err != nil {
 				return command.Usage(err)
 			}
@@ -94,22 +93,6 @@ func newHealthClient() *http.Client {
 	transport := direct.Transport(nil)
 	transport.TLSClientConfig, transport.DisableKeepAlives = &tls.Config{InsecureSkipVerify: true}, true
 	return &http.Client{Transport: transport}
-}
-
-// ownAdmin returns the local URL of the node's admin endpoint.
-func ownAdmin(c config.Admin) (string, error) {
-	host, port, err := net.SplitHostPort(c.Listen)
-	if err != nil || port == "0" {
-		return "", fmt.Errorf("admin.listen %q: must have the form host:port and specify the port that the node listens on", c.Listen)
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		host = "127.0.0.1"
-	}
-	scheme := "http"
-	if c.TLSCertFile != "" {
-		scheme = "https"
-	}
-	return scheme + "://" + net.JoinHostPort(host, port), nil
 }
 
 // checkHealth returns nil if url responds with status 200. Otherwise, it returns an error

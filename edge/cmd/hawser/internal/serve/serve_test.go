@@ -260,7 +260,7 @@ func TestBannerShowsOnlyAKeyThatWorks(t *testing.T) {
 	configured.Applications.Keys = []string{"another key"}
 	for want, cfg := range map[string]config.Config{"Bearer dev'": config.Dev(), `Bearer $API_KEY"`: configured} {
 		var b strings.Builder
-		writeBanner(&b, []member{{cfg, node.Addrs{Edge: "127.0.0.1:1", App: "127.0.0.1:2"}}})
+		writeBanner(&b, []member{{cfg, node.Addrs{Edge: "127.0.0.1:1", App: "127.0.0.1:2"}}}, nil)
 		if text := b.String(); !strings.Contains(text, want) || strings.Contains(text, "the key is dev") != strings.Contains(want, "dev") {
 			t.Errorf("got %s, want %s", text, want)
 		}
@@ -271,7 +271,7 @@ func TestBannerOmitsExamplesWithoutARule(t *testing.T) {
 	cfg := config.Dev()
 	cfg.Channels = []config.ChannelRule{{Pattern: "room.*"}}
 	var b strings.Builder
-	writeBanner(&b, []member{{cfg, node.Addrs{Edge: "127.0.0.1:1", App: "127.0.0.1:2"}}})
+	writeBanner(&b, []member{{cfg, node.Addrs{Edge: "127.0.0.1:1", App: "127.0.0.1:2"}}}, nil)
 	if text := b.String(); strings.Contains(text, devChannel) {
 		t.Errorf("got %s, want no example for a channel that has no rule", text)
 	}
@@ -282,7 +282,7 @@ func TestBannerHidesPasswords(t *testing.T) {
 	cfg.NATS.URL = "nats://ann:sesame@a:4222, tls://b:4222"
 	cfg.Edge.TLSCertFile = "cert.pem"
 	var b strings.Builder
-	writeBanner(&b, []member{{cfg, node.Addrs{Edge: "127.0.0.1:1"}}})
+	writeBanner(&b, []member{{cfg, node.Addrs{Edge: "127.0.0.1:1"}}}, nil)
 	text := b.String()
 	if strings.Contains(text, "sesame") || strings.Contains(text, "/dev/tcp") ||
 		!strings.Contains(text, "nats://ann:xxxxx@a:4222,tls://b:4222") || !strings.Contains(text, "wss://127.0.0.1:1/ws/demo") {
