@@ -104,6 +104,8 @@ type Subjects struct {
 	// Key is the default API key of "hawser dev". It is empty if the API does not accept
 	// that key.
 	Key string `json:"key,omitempty"`
+	// Console is the URL of the console. It is empty if the URL must be hidden from visitors.
+	Console string `json:"console,omitempty"`
 }
 
 // subjectsFile builds the response to a /subjects request. An invalid tenant or channel

@@ -116,6 +116,8 @@ async function commands() {
   const answer = await fetch(`subjects?${new URLSearchParams({ tenant: of, channel: room })}`).catch(() => undefined);
   if (!answer?.ok || room !== $("room").value || of !== tenant) return; // gone, or asked again since
   const subjects = await answer.json();
+  $("console").hidden = !subjects.console;
+  if (subjects.console) $("console").href = subjects.console;
   const nats = subjects.server ? `nats -s ${word(subjects.server)}` : "nats";
   const message = { from: "terminal", text: "hello" };
   for (const part of document.querySelectorAll("[data-api]")) part.hidden = !subjects.api;

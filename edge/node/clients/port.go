@@ -167,5 +167,9 @@ func (p *Port) demoSubjects(tenant, channel string) demo.Subjects {
 	cfg := p.env.Config()
 	s := demo.Subjects{Channel: cfg.Subject(tenant, channel), Session: cfg.NATS.Prefix + ".session." + tenant, Server: cfg.NATSServer(p.deps.Addrs.NATS)}
 	s.API, s.Key = cfg.APIAccess(p.deps.Addrs.App)
+	// A public demo page must not reveal the admin address.
+	if admin, err := cfg.Admin.LocalURL(p.deps.Addrs.Admin); err == nil && config.IsLocal(cfg.Edge.Listen) {
+		s.Console = admin + "/console/"
+	}
 	return s
 }
