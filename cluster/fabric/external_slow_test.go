@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/fabrictest"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
@@ -158,6 +159,38 @@ func TestSubscribeWithoutAnAnswer(t *testing.T) {
 				})
 			}
 			fabrictest.Close(t, f) // close before the server stops
+		})
+	}
+}
+
+// TestCloseWithoutAnAnswer verifies that Close reports a server that does not respond, but not a
+// server that stops at the same time.
+func TestCloseWithoutAnAnswer(t *testing.T) {
+	for name, gone := range map[string]bool{"silent": false, "gone": true} {
+		t.Run(name, func(t *testing.T) {
+			s := natstest.RunServer(t, -1, nil)
+			cfg := fabrictest.ExternalConfig(s.ClientURL())
+			g := fabrictest.NewDialer()
+			cfg.Dialer = g
+			f, err := fabric.Open(t.Context(), cfg, fabrictest.NewRecorder())
+			if err != nil {
+				t.Fatal(err)
+			}
+			fabrictest.EventuallyReady(t, f)
+			g.Hold()
+			closed := make(chan error, 1)
+			go func() { closed <- f.Close(t.Context()) }()
+			isFlushing := func() bool { return natstest.StacksWith("(*Fabric).flushLast") > 0 }
+			natstest.Eventually(t, "the last flush has begun", isFlushing)
+			if gone {
+				natstest.StopServer(s)
+			} else {
+				natstest.Eventually(t, "the last flush has timed out", func() bool { return !isFlushing() })
+			}
+			g.Cut()
+			if err := natstest.Take(t, "Close returns", closed); (err == nil) != gone {
+				t.Errorf("got %v, want an error only for a silent server", err)
+			}
 		})
 	}
 }

@@ -333,7 +333,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.publishing.Wait()
 	if e.Control.IsConnected() {
 		f.leave(ctx)
-		if err := e.Control.Flush(ctx); err != nil {
+		if err := f.flushLast(ctx); err != nil {
 			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
 		} else if f.pause.exportsOnClose.Load() {
 			for _, n := range e.Lanes { // the subscribers stay connected, and need what the server still has for them
@@ -361,6 +361,24 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.peers.nodes.In <- nil
 	f.dispatches.Wait()
 	f.completePlan(f.live.Finish())
+}
+
+// flushLast waits until the server has received the node's last messages. A server that has gone
+// away is not an error, because the core nodes often finish first when a whole cluster stops. If
+// other nodes keep running, they report that server, and warn their subscribers of any loss.
+func (f *Fabric) flushLast(ctx context.Context) error {
+	control := f.endpoint.Control
+	if f.pause.exportsOnClose.Load() { // an in-place upgrade does not expect the server to stop
+		return control.Flush(ctx)
+	}
+	if control.Connection.IsConnected() {
+		err := control.Flush(ctx)
+		if !errors.Is(err, nats.ErrConnectionClosed) {
+			return err
+		}
+	}
+	f.cfg.Logger.Info("the NATS connection ended before the server confirmed this node's last messages")
+	return nil
 }
 
 func (f *Fabric) closeLinks() {
