@@ -29,6 +29,9 @@ const (
 	replicaSettleTime = 35 * time.Second
 	// catchUpWait is how long the restart of a node waits for replicas that are behind, such as those of a new stream.
 	catchUpWait = 15 * time.Second
+	// settleGrace is how long findings count as the ordinary effects of a restart, such as a replica
+	// or a voter that is behind. It covers two checks of the stream replicas.
+	settleGrace = time.Minute
 	apiRunbook  = "api-calls-fail"
 	restartNote = "hawser cluster restart"
 )

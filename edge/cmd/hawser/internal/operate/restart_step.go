@@ -131,6 +131,7 @@ func (x *restart) awaitRestart(ctx context.Context, batch []api.Node) (*clusterR
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	var healthySince time.Time // when the cluster became healthy; zero while it is unhealthy
+	settlesBy := time.Now().Add(min(settleGrace, x.wait/2))
 	for {
 		state, pending, why := x.pollBatch(ctx, batch)
 		if errors.Is(why, errJitters) {
@@ -148,6 +149,9 @@ func (x *restart) awaitRestart(ctx context.Context, batch []api.Node) (*clusterR
 		if why == nil {
 			why = fmt.Errorf("the node is ready; monitoring the stream replicas for %v", replicaSettleTime)
 		}
+		if errors.As(why, new(unsettledError)) && time.Now().Before(settlesBy) {
+			why = errors.New("the cluster is settling after the restart")
+		}
 		if line := strings.Join(pending, ", ") + ": waiting: " + why.Error(); ctx.Err() == nil && line != x.lastLine {
 			x.lastLine = line
 			fmt.Fprintln(x.w, line)
@@ -160,12 +164,18 @@ func (x *restart) awaitRestart(ctx context.Context, batch []api.Node) (*clusterR
 	}
 }
 
+// unsettledError is a problem of the cluster that a restart can cause for a short time. It is printed
+// only if it outlasts settleGrace.
+type unsettledError struct{ error }
+
+func (e unsettledError) Unwrap() error { return e.error }
+
 // pollBatch returns the cluster's state. Until the restart of the batch is complete, it also
 // returns an error that describes what is still pending, and the nodes that the error concerns.
 func (x *restart) pollBatch(ctx context.Context, batch []api.Node) (state *clusterReport, pending []string, why error) {
 	state, err := fetchClusterReport(ctx, x.remote)
 	if err != nil {
-		return nil, x.batch, errors.New("the cluster is not responding")
+		return nil, x.batch, unsettledError{errors.New("the cluster is not responding")}
 	}
 	var old, unready []string
 	for _, before := range batch {
@@ -183,5 +193,8 @@ func (x *restart) pollBatch(ctx context.Context, batch []api.Node) (state *clust
 	if len(unready) > 0 {
 		return state, unready, errors.New("the node is not ready yet")
 	}
-	return state, x.batch, x.check(state)
+	if err := x.check(state); err != nil {
+		return state, x.batch, unsettledError{err}
+	}
+	return state, x.batch, nil
 }
