@@ -167,9 +167,16 @@ func (p *Port) demoSubjects(tenant, channel string) demo.Subjects {
 	cfg := p.env.Config()
 	s := demo.Subjects{Channel: cfg.Subject(tenant, channel), Session: cfg.NATS.Prefix + ".session." + tenant, Server: cfg.NATSServer(p.deps.Addrs.NATS)}
 	s.API, s.Key = cfg.APIAccess(p.deps.Addrs.App)
-	// A public demo page must not reveal the admin address.
-	if admin, err := cfg.Admin.LocalURL(p.deps.Addrs.Admin); err == nil && config.IsLocal(cfg.Edge.Listen) {
-		s.Console = admin + "/console/"
-	}
+	s.Console = consoleURL(cfg, p.deps.Addrs.Admin)
 	return s
+}
+
+// consoleURL returns the demo page's link to the console. It returns "" if edge.listen is public,
+// because the page must not reveal the admin address to visitors.
+func consoleURL(cfg config.Config, listener string) string {
+	admin, err := cfg.Admin.LocalURL(listener)
+	if err != nil || !config.IsLocal(cfg.Edge.Listen) {
+		return ""
+	}
+	return admin + "/console/"
 }
