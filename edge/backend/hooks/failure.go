@@ -68,6 +68,9 @@ func (r denial) Status() (code uint32, message string, temporary bool) {
 	return cmp.Or(r.err.Code, status.Forbidden), cmp.Or(r.err.Message, "the application refused the request"), r.err.Temporary
 }
 
+// IsFromApplication marks the error for status.LogText.
+func (denial) IsFromApplication() {}
+
 // clientError returns the error to send to the client. It omits the details of the failure,
 // which are only logged.
 func (f *Failure) clientError() error {

@@ -5,6 +5,8 @@
 // errors that carry more data have their own types. This package is not public API.
 package status
 
+import "errors"
+
 // The error codes that are listed under "Errors" in proto/PROTOCOL.md. They follow HTTP
 // status codes.
 const (
@@ -44,4 +46,28 @@ func (e Error) Error() string { return e.Message }
 // Status returns the code, message and retry flag to send to the client.
 func (e Error) Status() (code uint32, message string, temporary bool) {
 	return e.Code, e.Message, e.Temporary
+}
+
+// Denial is an Error whose message the application has written, in a hook, a proxy or a filter.
+type Denial Error
+
+// Error returns d.Message.
+func (d Denial) Error() string { return d.Message }
+
+// Status is like Error.Status.
+func (d Denial) Status() (code uint32, message string, temporary bool) { return Error(d).Status() }
+
+// IsFromApplication marks an error for LogText.
+func (Denial) IsFromApplication() {}
+
+// Denied replaces the application's own message in the log.
+const Denied = "the application has denied the request in a hook, a proxy, a filter or a service; only the client receives its message"
+
+// LogText returns message, which describes err, unless the application has written it. Such a message
+// may repeat the client's credentials.
+func LogText(err error, message string) string {
+	if errors.As(err, new(interface{ IsFromApplication() })) {
+		return Denied
+	}
+	return message
 }
