@@ -75,7 +75,7 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		case header.N == proxyheader.MaxBytes && time.Since(in.Accepted) < e.config.HeaderTimeout:
 			return // the peer closed the socket without sending anything
 		default:
-			refusal = admission.RefuseBadRequest
+			refusal = admission.RefuseNoProxyHeader
 		}
 	}
 	nc := raw
@@ -222,16 +222,24 @@ func readHead(nc net.Conn, buf []byte) (head, early []byte, refusal *admission.R
 			end := from + i + 4
 			return buf[:end], buf[end:n], nil
 		}
+		if refusal := admission.CheckStart(buf[:n]); refusal != nil {
+			return nil, nil, refusal
+		}
 		if err != nil {
 			if isTimeout(err) {
 				return nil, nil, admission.RefuseHeaderTimeout
 			}
-			if n == 0 && (err == io.EOF || errors.Is(err, syscall.ECONNRESET)) {
+			if n == 0 && isClosed(err) {
 				return nil, nil, closedUnused
 			}
 			return nil, nil, admission.RefuseBadRequest
 		}
 	}
+}
+
+// isClosed reports whether err means that the peer or the engine has closed the socket.
+func isClosed(err error) bool {
+	return err == io.EOF || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, net.ErrClosed)
 }
 
 func isTimeout(err error) bool {

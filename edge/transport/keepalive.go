@@ -33,6 +33,7 @@ type keepAlive struct {
 
 // ServeHTTP implements http.Handler.
 func (k *keepAlive) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	admission.MergeSlashes(r) // net/http has parsed the request again
 	slot := &webConnOf(r).kept
 	if slot.isHeld() && admission.NeedsEngine(r) {
 		// The peer is a proxy that does not identify itself. Closing the connection without a

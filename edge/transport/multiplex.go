@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
 	"time"
 
 	"hawser/edge/transport/admission"
@@ -23,16 +22,9 @@ const acmeProtocol = "acme-tls/1"
 func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) (taken, done bool) {
 	err := nc.Handshake()
 	tapOf(nc).handshakeEnded()
-	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && record.Conn != nil && isPlainHTTP(record.RecordHeader) {
-		raw := record.Conn
-		if tap := tapOf(nc); tap != nil {
-			raw = tap.NetConn()
-		}
-		e.refuse(raw, &in, nil, admission.RefusePlaintext)
-		return false, true
-	}
 	if err != nil {
-		return false, false // the caller gets the same error when it reads the request
+		e.refuseTLS(nc, &in, err)
+		return false, true
 	}
 	state := nc.ConnectionState()
 	e.recorder.Secured(state.DidResume)
@@ -49,9 +41,27 @@ func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) (taken,
 	return true, true
 }
 
-// isPlainHTTP reports whether the first bytes of a connection are the start of an HTTP request.
-func isPlainHTTP(start [5]byte) bool {
-	return slices.Contains([]string{"GET /", "HEAD ", "POST ", "PUT /", "OPTIO"}, string(start[:]))
+// refuseTLS records why a TLS handshake has failed. Only a client that speaks plain HTTP gets a response.
+func (e *goroutineEngine) refuseTLS(nc *tls.Conn, in *admission.Entry, err error) {
+	if isClosed(err) {
+		if hasSentHello := nc.ConnectionState().Version != 0; hasSentHello && !errors.Is(err, net.ErrClosed) {
+			e.admission.LogAbandonedTLS(in)
+		}
+		return
+	}
+	refusal := admission.RefuseHeaderTimeout
+	if !isTimeout(err) {
+		refusal = admission.TLSRefusal(err)
+	}
+	if refusal != admission.RefusePlaintext {
+		e.admission.Refuse(in, nil, refusal)
+		return
+	}
+	raw := nc.NetConn()
+	if tap := tapOf(nc); tap != nil {
+		raw = tap.NetConn()
+	}
+	e.refuse(raw, in, nil, refusal)
 }
 
 // ServeHTTP3 serves HTTP/3 on pc until Close is called, and then returns nil. Config.HTTP3

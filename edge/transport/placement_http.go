@@ -79,7 +79,7 @@ func (e *core) handler() http.Handler {
 		case strings.HasPrefix(r.URL.Path, admission.WebSocketPath):
 			e.events.ServeHTTP(w, r)
 		default:
-			next.ServeHTTP(w, r)
+			e.admission.ServeOther(w, r, next)
 		}
 	})
 }
@@ -126,7 +126,7 @@ func (e *core) servePlace(w http.ResponseWriter, r *http.Request) {
 		if refusal == refusePlaceMethod {
 			w.Header().Set("Allow", "GET, POST, OPTIONS")
 		}
-		refusal.Respond(w)
+		e.admission.Reject(w, r, refusal)
 	default:
 		p := e.findPlacement(q)
 		if e.keepsURL(admission.ViaProxy(r)) {

@@ -32,14 +32,16 @@ func (s *pollSocket) handleHead(b []byte) {
 	limit := s.loop.engine.config.headerLimit()
 	i := bytes.Index(head[from:], []byte("\r\n\r\n"))
 	if i < 0 && len(head) < limit {
-		if len(s.state.head) == 0 {
+		if refusal := admission.CheckStart(head); refusal != nil {
+			s.refuse(nil, refusal)
+		} else if len(s.state.head) == 0 {
 			s.state.head = bytes.Clone(head)
 		}
 		return
 	}
 	end := from + i + 4
 	if i < 0 || end > limit {
-		s.refuse(nil, admission.RefuseHeaderTooBig)
+		s.refuse(nil, cmp.Or(admission.CheckStart(head), admission.RefuseHeaderTooBig))
 		return
 	}
 	req, refusal := s.loop.engine.route(head[:end], s.state.entry)
@@ -69,6 +71,13 @@ func (s *pollSocket) handleHead(b []byte) {
 	}
 }
 
+// recordIncompleteHead records a refusal if the client has closed its socket in the middle of a request.
+func (s *pollSocket) recordIncompleteHead() {
+	if s.stage == stageHandshake && !s.awaitsLogin() && len(s.state.head) > 0 {
+		s.loop.engine.admission.Refuse(s.state.entry, nil, admission.RefuseBadRequest)
+	}
+}
+
 // setCountedAddr stores the address to which the per-IP connection limit applies. If no
 // per-IP limit is configured, addr is invalid and the call does not allocate.
 func (s *pollSocket) setCountedAddr(addr netip.Addr) {
@@ -91,7 +100,7 @@ func (s *pollSocket) stripProxyHeader(head []byte) bool {
 	client, size, err := proxyheader.Parse(head)
 	switch {
 	case err != nil:
-		s.refuse(nil, admission.RefuseBadRequest)
+		s.refuse(nil, admission.RefuseNoProxyHeader)
 		return false
 	case size == 0:
 		return false

@@ -250,6 +250,7 @@ func (s *pollSocket) read(turns int) (more bool) {
 		case err == syscall.EINTR:
 			continue
 		case err != nil:
+			s.recordIncompleteHead()
 			s.endWithError(err)
 			return false
 		case len(data) > 0:

@@ -49,6 +49,24 @@ func Parse(header string) (Origin, bool) {
 	return o, true
 }
 
+// IsFromBrowser reports whether a browser could have sent an Origin header. Browsers send "null" or
+// scheme://host[:port] (RFC 6454 §6.2), and no page has the scheme ws or wss. Other programs also send
+// a bare name, a URL with a path, or the address of their WebSocket.
+//
+// It does not use Parse, because browsers accept host names that net/url rejects.
+func IsFromBrowser(header string) bool {
+	// The RFC allows a list, and proxies join repeated headers.
+	for entry := range strings.FieldsFuncSeq(header, func(r rune) bool { return r == ',' || r == ' ' }) {
+		scheme, host, hasScheme := strings.Cut(entry, "://")
+		isSocket := strings.EqualFold(scheme, "ws") || strings.EqualFold(scheme, "wss")
+		isPage := hasScheme && !isSocket && !strings.ContainsAny(host, "/?#")
+		if isPage || entry == Null.String() {
+			return true
+		}
+	}
+	return false
+}
+
 // String returns the origin in the form that browsers send.
 func (o Origin) String() string {
 	if o == Null {

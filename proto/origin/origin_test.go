@@ -174,3 +174,30 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestIsFromBrowser(t *testing.T) {
+	for header, want := range map[string]bool{
+		"https://app.example.org":                     true,
+		"http://[::1]:8080":                           true,
+		"https://a{b.example.org":                     true, // net/url rejects this host, but browsers accept it
+		"https://a,b.example.org":                     true,
+		"https://a.example.org https://b.example.org": true,
+		"null, null":                                  true,
+		"chrome-extension://abc":                      true,
+		"file://":                                     true,
+		"null":                                        true,
+		"":                                            false,
+		"localhost":                                   false,
+		"192.0.2.1:8080":                              false,
+		"Charger 1.0":                                 false,
+		"https://code.example.org/someone/Library":   false,
+		"wss://ws.example.org":                       false,
+		"WS://ws.example.org:8080":                   false,
+		"wss://ws.example.org, https://evil.example": true,
+		"ws://ws.example.org/":                       false,
+	} {
+		if got := IsFromBrowser(header); got != want {
+			t.Errorf("%q: got %v, want %v", header, got, want)
+		}
+	}
+}

@@ -117,12 +117,8 @@ func (s *site) watch(duration time.Duration) {
 		s.prometheus.query(`count by (alertname) (last_over_time(ALERTS{alertname=~"Hawser.*"}[1d]))`))
 }
 
-// checkWarnings is stricter than counting repeats, because a node repeats most warnings only once an hour. It
-// allows only the hint about a rejected origin, which is a warning only in the first hour of a process.
+// checkWarnings is stricter than counting repeats, because a node repeats most warnings only once an hour.
 func (s *site) checkWarnings(lines []string) {
-	if i := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "origin not allowed") }); i >= 0 {
-		lines = slices.Delete(lines, i, i+1)
-	}
 	if len(lines) > 0 {
 		s.t.Errorf("a healthy node has logged warnings:\n%s", strings.Join(lines, "\n"))
 	}

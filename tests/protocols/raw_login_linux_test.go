@@ -119,7 +119,10 @@ paths:
 	} {
 		n.header = http.Header{"Origin": {origin}}
 		wantStatus("demo/a", want)
-		wantStatus("demo/home", 403)
+		if want == 101 {
+			want = 400 // the origin passes on every path, but this one needs hawser's subprotocol
+		}
+		wantStatus("demo/home", want)
 	}
 	// A JWT of another issuer.
 	n.header = http.Header{"Authorization": {"Bearer eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJqIn0.c2ln"}}

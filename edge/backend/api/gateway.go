@@ -16,6 +16,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/origin"
 	"hawser/proto/support/channelrule"
 	"hawser/proto/trace"
 )
@@ -188,7 +189,7 @@ func (a *Access) findGateway(r *http.Request) (g Gateway, method string) {
 }
 
 func (s *Server) authenticateWith(g Gateway, r *http.Request) (*Key, error) {
-	if r.Header.Get("Origin") != "" {
+	if origin.IsFromBrowser(r.Header.Get("Origin")) {
 		return nil, errFromBrowser
 	}
 	var unknown string

@@ -14,6 +14,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/names"
+	"hawser/proto/origin"
 	"hawser/proto/support/pathprefix"
 	"hawser/proto/support/spell"
 	"hawser/proto/trace"
@@ -245,7 +246,7 @@ func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) 
 
 // authenticate checks the caller's API key and stores it in x.key.
 func (s *Server) authenticate(x *exchange, r *http.Request) error {
-	if r.Header.Get("Origin") != "" {
+	if origin.IsFromBrowser(r.Header.Get("Origin")) {
 		return errFromBrowser
 	}
 	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")

@@ -79,7 +79,8 @@ func (dg *Diagnosis) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	}
 	malformed := func() uint64 {
 		downgraded := dg.deps.Edge.DowngradedHandshakes() // read first, so that the other counters include it
-		return m.RefusedCount(admission.RefuseBadRequest) + m.RefusedCount(admission.RefuseNotWebSocket) - downgraded
+		return m.RefusedCount(admission.RefuseBadRequest) + m.RefusedCount(admission.RefuseNotWebSocket) +
+			m.RefusedCount(admission.RefusePlaintext) - downgraded
 	}
 	handshake(host.Strong, dg.deps.Edge.DowngradedHandshakes,
 		"because they lack the Upgrade header or HTTP/1.1; check that the proxy forwards WebSocket upgrades")

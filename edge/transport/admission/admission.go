@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"hawser/edge/protocols"
+	"hawser/proto/support/refusals"
 )
 
 // MaxHeld is the maximum number of refused sockets that are held open until their request
@@ -42,7 +43,7 @@ type Admission struct {
 	limiter       Limiter                   // may be nil
 	recorder      Recorder
 	log           *slog.Logger
-	origins       *originLog
+	refusals      *refusals.Log
 	created       time.Time
 
 	proxyLogged sync.Once
@@ -96,7 +97,7 @@ type Config struct {
 // New returns an Admission with no connections.
 func New(c Config, r Recorder, log *slog.Logger) *Admission {
 	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, endpoints: c.Endpoints, recorder: r, log: log,
-		created: time.Now(), origins: &originLog{log: log}, perIP: make(map[netip.Addr]int), limiter: c.Limiter, perTenant: make(map[string]int)}
+		created: time.Now(), refusals: refusals.NewLog(log), perIP: make(map[netip.Addr]int), limiter: c.Limiter, perTenant: make(map[string]int)}
 	a.heldFiles = a.files + (c.Files-a.files)/4 // refused sockets that are held open may use a quarter of the reserved descriptors
 	a.catchingUp, a.refusesClient, a.raw = c.IsCatchingUp, c.RefusesClient, c.Raw
 	a.isBackend, a.isGateway, a.tenant = c.IsBackend, c.IsGateway, c.Tenant

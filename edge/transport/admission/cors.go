@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"hawser/proto/origin"
 )
@@ -25,6 +24,7 @@ func mayIdentifyUser(headers []string) bool {
 // response. If the origin is not allowed, it responds with a refusal and returns false.
 func (a *Admission) AllowOrigin(w http.ResponseWriter, r *http.Request) bool {
 	if OpensStream(r) && a.lacksOrigins(r, tenantOf(r)) {
+		a.LogRefusal(r, RefuseNotReady)
 		a.RefuseStream(w, r, RefuseNotReady)
 		return false
 	}
@@ -32,9 +32,7 @@ func (a *Admission) AllowOrigin(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	p := a.policyOf(tenantOf(r))
-	if page := r.Header.Get("Origin"); !isEmbedded(r) {
-		a.origins.logRejection(p, page, r.Host, time.Now())
-	}
+	a.logOrigin(p, r)
 	p.refusal().Respond(w)
 	return false
 }
@@ -43,7 +41,7 @@ func (a *Admission) AllowOrigin(w http.ResponseWriter, r *http.Request) bool {
 // false if the page's origin is not allowed.
 func (a *Admission) setCORS(h http.Header, r *http.Request) bool {
 	tenant := tenantOf(r)
-	p, page := a.policyOf(tenant), r.Header.Get("Origin")
+	p, page := a.policyOf(tenant), pageOf(r)
 	h.Set("Vary", "Origin")
 	h.Set("Cache-Control", "no-store")
 	if !p.allows(r) || isEmbedded(r) {
@@ -63,7 +61,7 @@ func (a *Admission) setCORS(h http.Header, r *http.Request) bool {
 // as an <img> or a link. Browsers send such a request without an Origin header, but may
 // include cookies.
 func isEmbedded(r *http.Request) bool {
-	return r.Header.Get("Origin") == "" && r.Header.Get("Sec-Fetch-Site") == "cross-site"
+	return pageOf(r) == "" && r.Header.Get("Sec-Fetch-Site") == "cross-site"
 }
 
 // allowsCredentials reports whether an allowed origin may send cookies. It returns false

@@ -28,8 +28,7 @@
 //     accept rate.
 //   - A registered tenant's limits apply as soon as the request has arrived. See
 //     Admission.admitTenant for how a flood for one tenant is kept from affecting the others.
-//   - Up to 20 rejected origins are logged per hour. After that, one notice is logged to
-//     indicate that logging is paused.
+//   - Refusals are logged by the rule of package refusals.
 //
 // # Invariants
 //

@@ -42,7 +42,7 @@ func (a *Admission) Enter(from netip.Addr, descriptor int) (in Entry, ok bool) {
 	}
 	if in.Remote, in.refusal = a.countIn(remote, descriptor); in.refusal != nil {
 		if ok = a.canHoldRefused(descriptor); !ok { // a refused socket that stays open may still be admitted, so Refuse records the refusal later
-			a.recordRefusal(in.refusal, func() netip.Addr { return from })
+			a.recordRefusal(nil, in.refusal, func() netip.Addr { return from })
 		}
 		return in, ok
 	}
@@ -77,7 +77,7 @@ func (a *Admission) applyClientLimit(in *Entry, client netip.Addr) {
 // that is passed in.
 func (a *Admission) Refuse(in *Entry, r *http.Request, refusal *Refusal) []byte {
 	refusal = cmp.Or(in.refusal, refusal)
-	a.recordRefusal(refusal, func() netip.Addr { return in.from })
+	a.recordRefusal(r, refusal, func() netip.Addr { return in.from })
 	a.countDowngraded(r, refusal)
 	return a.finalResponse(r, refusal)
 }
@@ -95,11 +95,12 @@ func (a *Admission) countDowngraded(r *http.Request, refusal *Refusal) {
 // They have already been recorded as RefuseNotWebSocket or RefuseBadRequest.
 func (a *Admission) DowngradedHandshakes() uint64 { return a.downgraded.Load() }
 
-// recordRefusal counts a refused handshake and logs it at debug level.
-func (a *Admission) recordRefusal(refusal *Refusal, from func() netip.Addr) {
+// recordRefusal counts a refused handshake and logs it. The debug level has a line for each one. r may be nil.
+func (a *Admission) recordRefusal(r *http.Request, refusal *Refusal, from func() netip.Addr) {
 	a.recorder.Refused(refusal)
 	a.recordShedding(refusal)
+	a.logRefusal(r, refusal, from)
 	if a.log.Enabled(context.Background(), slog.LevelDebug) {
-		a.log.Debug("handshake refused", "remote", from(), "reason", refusal.Reason, "status", refusal.Status, "err", refusal.Message)
+		a.log.Debug("handshake refused", "remote", from(), "reason", refusal.Reason, "status", refusal.Status, "err", cmp.Or(refusal.problem, refusal.Message))
 	}
 }

@@ -13,16 +13,20 @@ type uncounted struct{}
 
 func (uncounted) Refused(*Refusal) {}
 
-// TestRefusedLine verifies that the debug log entry for a refusal contains the address and
-// the reason. If debug logging is off, the address must not be looked up.
+// TestRefusedLine verifies that the debug log has the address and the reason of every refusal. If
+// debug logging is off, the address of a repeated refusal must not be looked up.
 func TestRefusedLine(t *testing.T) {
 	for _, level := range []slog.Level{slog.LevelDebug, slog.LevelInfo} {
 		var text bytes.Buffer
 		a := New(Config{}, uncounted{}, slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: level})))
 		asked := false
-		a.recordRefusal(RefuseOrigin, func() netip.Addr { asked = true; return netip.MustParseAddr("192.0.2.1") })
+		for range 2 {
+			text.Reset()
+			asked = false
+			a.recordRefusal(nil, RefusePerIP, func() netip.Addr { asked = true; return netip.MustParseAddr("192.0.2.1") })
+		}
 		debug := level == slog.LevelDebug
-		if line := text.String(); asked != debug || debug != strings.Contains(line, "remote=192.0.2.1 reason=origin status=403") {
+		if line := text.String(); asked != debug || debug != strings.Contains(line, "remote=192.0.2.1 reason=per_ip status=429") {
 			t.Errorf("%v: got %q, asked %v", level, line, asked)
 		}
 	}

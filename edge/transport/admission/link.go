@@ -190,7 +190,7 @@ func (a *Admission) routeStream(r *http.Request) (Request, *Refusal) {
 // Refuse records a refusal and writes it to w. For status 503, it also asks the client to
 // close the connection, so that a retry can reach another node.
 func (l *Link) Refuse(w http.ResponseWriter, r *http.Request, refusal *Refusal) {
-	l.admission.recordRefusal(refusal, func() netip.Addr { return l.Client(r) })
+	l.admission.recordRefusal(r, refusal, func() netip.Addr { return l.Client(r) })
 	l.admission.countDowngraded(r, refusal)
 	if refusal.stripped != nil {
 		r = refusal.stripped

@@ -37,7 +37,7 @@ func newOriginPolicy(l Limits) *originPolicy {
 // only rule for WebSockets, event streams and other requests. The check only protects browser users from
 // other sites' pages, so other programs are allowed.
 func (p *originPolicy) allows(r *http.Request) bool {
-	page := r.Header.Get("Origin")
+	page := pageOf(r)
 	if page == "" {
 		// Browsers omit the header only from a GET request for the page's own origin. Such a page is
 		// foreign only after DNS rebinding, which matters only if Limits.Open is set.
@@ -89,15 +89,13 @@ func isOwnOrigin(header, host string) bool {
 	return o.Scheme == "https"
 }
 
-// isFromBrowser reports whether a browser could have sent an Origin header. Browsers send "null" or
-// scheme://host[:port] (RFC 6454 §6.2), whereas devices also send a bare name or a URL with a path.
-// It does not use origin.Parse, because browsers accept host names that net/url rejects.
-func isFromBrowser(header string) bool {
-	// The RFC allows a list, and proxies join repeated headers.
-	first, _, _ := strings.Cut(strings.ReplaceAll(header, ",", " "), " ")
-	_, host, hasScheme := strings.Cut(first, "://")
-	isSchemeAndHost := hasScheme && !strings.ContainsAny(host, "/?#")
-	return first == origin.Null.String() || isSchemeAndHost
+// pageOf returns the origin of the web page that has sent r. It returns "" if r has no Origin header, or
+// one that no browser can send.
+func pageOf(r *http.Request) string {
+	if header := r.Header.Get("Origin"); origin.IsFromBrowser(header) {
+		return header
+	}
+	return ""
 }
 
 // isOwnHost reports whether a Host header contains a name that an attacker cannot control.
@@ -105,4 +103,15 @@ func (p *originPolicy) isOwnHost(header string) bool {
 	name := (&url.URL{Host: header}).Hostname()
 	return origin.LocalHost(header) ||
 		slices.ContainsFunc(p.hosts, func(own string) bool { return strings.EqualFold(own, name) })
+}
+
+// String describes the allowed origins for log messages.
+func (p *originPolicy) String() string {
+	switch {
+	case len(p.rules) > 0:
+		return strings.Join(p.texts, ", ")
+	case p.open:
+		return "pages on the same host, but only if the host name is local (such as localhost)"
+	}
+	return "pages on the same host"
 }

@@ -2,13 +2,11 @@ package admission
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 )
 
 // admitsPage reports whether a page may connect. It fails the test unless all transports agree.
@@ -132,64 +130,34 @@ func TestOwnOrigin(t *testing.T) {
 	}
 }
 
-func TestIsFromBrowser(t *testing.T) {
-	for header, want := range map[string]bool{
-		"https://app.example.org":                     true,
-		"http://[::1]:8080":                           true,
-		"https://a{b.example.org":                     true, // net/url rejects this host, but browsers accept it
-		"https://a,b.example.org":                     true,
-		"https://a.example.org https://b.example.org": true,
-		"null, null":                                  true,
-		"chrome-extension://abc":                      true,
-		"file://":                                     true,
-		"null":                                        true,
-		"":                                            false,
-		"localhost":                                   false,
-		"192.0.2.1:8080":                              false,
-		"Charger 1.0":                                 false,
-		"https://code.example.org/someone/Library": false,
-		"ws://ws.example.org/":                     false,
-	} {
-		if got := isFromBrowser(header); got != want {
-			t.Errorf("%q: got %v, want %v", header, got, want)
+// TestOriginOfAProgram verifies that an origin that no browser can send counts as a missing one.
+func TestOriginOfAProgram(t *testing.T) {
+	limits := Limits{Origins: []string{"https://app.example.org"}}
+	for _, header := range []string{"wss://ws.example.org", "ws://other.example:8080", "device", "https://a.example/b"} {
+		if !admitsPage(t, limits, header, "ws.example.org:443") {
+			t.Errorf("%s was refused", header)
 		}
 	}
 }
 
-// TestRefusedPageIsLogged verifies that a rejected origin is logged once, with the setting
-// to change. Client input must neither flood the log nor send control characters to a
-// terminal.
+// TestRefusedPageIsLogged verifies that each rejected origin is logged once, with the setting to
+// change, and again after that setting has changed.
 func TestRefusedPageIsLogged(t *testing.T) {
 	var text bytes.Buffer
-	l := &originLog{log: slog.New(slog.NewTextHandler(&text, nil))}
-	p, now := newOriginPolicy(Limits{Origins: []string{"https://app.example.org"}}), time.Unix(1e9, 0)
-	lines := func() int { return strings.Count(text.String(), "\n") }
-	for range 3 {
-		l.logRejection(p, "http://localhost:5173", "app.example.org", now)
-	}
-	got := text.String()
-	if lines() != 1 || !strings.Contains(got, "level=WARN") || !strings.Contains(got, "edge.origins") ||
-		!strings.Contains(got, "origin=http://localhost:5173") ||
-		!strings.Contains(got, "allowed=https://app.example.org") {
-		t.Errorf("got %s, want one line with the origin and the setting", got)
-	}
-	l.logRejection(p, "x\x1b[2J\u202e\u009b"+strings.Repeat("x", 10_000), "\r\nlevel=ERROR", now)
-	if got := text.String(); lines() != 2 || strings.ContainsAny(got, "\x1b\r\u202e\u009b") || len(got) > 1500 {
-		t.Errorf("got %q, want it quoted and short", got)
-	}
-	for n := range 10_000 {
-		l.logRejection(p, fmt.Sprintf("https://%d.example", n), "x", now)
-	}
-	if lines() != maxLoggedOrigins+1 {
-		t.Errorf("got %d lines, want %d and one that says that there are more", lines(), maxLoggedOrigins)
-	}
-	l.logRejection(p, "https://later.example", "x", now.Add(originLogInterval))
-	l.logRejection(newOriginPolicy(Limits{}), "https://later.example", "x", now.Add(originLogInterval))
-	if lines() != maxLoggedOrigins+3 {
-		t.Errorf("got %d lines, want one more an hour later, and one after a change of the setting", lines())
-	}
-	last := strings.Split(text.String(), "\n")[maxLoggedOrigins+1:]
-	if !strings.Contains(last[0], "level=INFO") || !strings.Contains(last[1], "level=WARN") {
-		t.Errorf("got %q, want a warning only after the change of the setting", last)
+	a := New(Config{}, uncounted{}, slog.New(slog.NewTextHandler(&text, nil)))
+	for _, allowed := range []string{"https://app.example.org", "https://www.example.org"} {
+		a.Set(Limits{Origins: []string{allowed}})
+		for _, page := range []string{"http://localhost:5173", "http://localhost:3000", "null"} {
+			text.Reset()
+			r := &http.Request{Host: "ws.example.org", Header: http.Header{"Origin": {page}}}
+			for range 3 {
+				a.checkOrigin(r, "demo")
+			}
+			got := text.String()
+			if strings.Count(got, "\n") != 1 || !strings.Contains(got, "edge.origins") ||
+				!strings.Contains(got, "origin="+page) || !strings.Contains(got, "allowed="+allowed) {
+				t.Errorf("got %s, want one line with %s and the setting", got, page)
+			}
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/codec"
+	"hawser/proto/support/status"
 )
 
 // These refusals apply to raw paths. The status and the message come from the failed login.
@@ -51,7 +52,7 @@ func checkRaw(request Request, allowed []string) (Request, *Refusal) {
 // Approve logs in the client of a raw path, and stores the result in r.Raw. It does not block. It
 // calls done exactly once, on any goroutine, with nil if the handshake may be accepted.
 func (a *Admission) Approve(r *Request, remote string, done func(*Refusal)) {
-	raw, isBrowser := r.Raw, isFromBrowser(r.HTTP.Header.Get("Origin"))
+	raw, isBrowser := r.Raw, pageOf(r.HTTP) != ""
 	// For a path's own hooks; other hooks receive only the listed headers.
 	headers := append(slices.Clone(a.PassHeaders(r.Tenant)), "Authorization")
 	h := ports.Handshake{Token: r.Token, Remote: remote, Header: SelectHeaders(r.HTTP, headers), Path: r.Path, Raw: raw}
@@ -96,6 +97,7 @@ func loginRefusal(err error, isBrowser bool) *Refusal {
 	if failed.Temporary {
 		refusal = RefuseLoginUnavailable.withMessage(failed.Message)
 	}
+	refusal.problem = status.LogText(err, failed.Message)
 	if failed.Code >= 400 && failed.Code <= 599 {
 		refusal.Status = int(failed.Code)
 	}

@@ -27,6 +27,8 @@ type Refusal struct {
 	wait      time.Duration // the retry delay with sub-second precision; if 0, RetryAfter is used
 	challenge string        // the WWW-Authenticate header for status 401; the default is Bearer
 	url       string        // base URL of the node to redirect to
+	problem   string        // replaces Message in the log
+	advice    string        // replaces the log's usual advice for Reason
 	stripped  *http.Request // the request without its path prefix, which selects the protocol of the response
 }
 
@@ -55,6 +57,12 @@ func (r *Refusal) withMessage(sentence string) *Refusal {
 	c := *r
 	c.Message = sentence
 	return &c
+}
+
+// withAdvice sets the likely cause and the remedy for the log. It returns r.
+func (r *Refusal) withAdvice(text string) *Refusal {
+	r.advice = text
+	return r
 }
 
 // These are the refusals for a handshake, listed in the order in which the server checks
@@ -150,7 +158,7 @@ func (r *Refusal) disconnectFrames(protocol codec.Protocol) []byte {
 // to read an HTTP error. A browser, which sends Origin, never can. JavaScript runtimes hide the
 // response too, but other clients need its status and headers, except after a wrong path prefix.
 func (r *Refusal) needsCloseFrame(request *http.Request) bool {
-	return r.Close != 0 && (request.Header.Get("Origin") != "" || r.Reason == RefusePrefix.Reason)
+	return r.Close != 0 && (pageOf(request) != "" || r.Reason == RefusePrefix.Reason)
 }
 
 // finalResponse returns the bytes to send to a refused client. The argument is nil if no

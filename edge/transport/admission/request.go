@@ -61,8 +61,9 @@ func parseRequest(head []byte) (*http.Request, *Refusal) {
 	reader.buffered.Reset(&reader.source)
 	r, err := http.ReadRequest(&reader.buffered)
 	if err != nil || r.ProtoMajor != 1 {
-		return nil, RefuseBadRequest
+		return nil, cmp.Or(CheckStart(head), RefuseBadRequest)
 	}
+	MergeSlashes(r)
 	return r, nil
 }
 
@@ -146,10 +147,8 @@ func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 	if a.RefusesClient(!isRaw) {
 		return Request{HTTP: r}, RefuseNotReady
 	}
-	if isDevice := isRaw && !isFromBrowser(r.Header.Get("Origin")); !isDevice {
-		if refusal := a.checkOrigin(r, tenant); refusal != nil {
-			return Request{HTTP: r}, refusal
-		}
+	if refusal := a.checkOrigin(r, tenant); refusal != nil {
+		return Request{HTTP: r}, refusal
 	}
 	if isRaw {
 		return checkRaw(Request{HTTP: r, Tenant: tenant, Path: path, Protocol: rawProtocol}, allowed)
@@ -234,9 +233,9 @@ func checkUpgrade(r *http.Request) *Refusal {
 	case !r.ProtoAtLeast(1, 1): // HTTP/1.0 does not support upgrades (RFC 9110 §7.8)
 		return RefuseBadRequest.withMessage(
 			"a WebSocket handshake requires HTTP/1.1; if you use nginx, set proxy_http_version 1.1",
-		)
+		).withAdvice(forwardUpgrades)
 	case r.Host == "":
-		return RefuseBadRequest
+		return RefuseBadRequest.withMessage("the handshake lacks the Host header")
 	case r.Method != http.MethodGet:
 		return RefuseMethod
 	case !hasToken(r.Header.Values("Connection"), "upgrade"), !hasToken(r.Header.Values("Upgrade"), "websocket"),

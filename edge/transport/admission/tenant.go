@@ -3,7 +3,6 @@ package admission
 import (
 	"net/http"
 	"strings"
-	"time"
 )
 
 // Tenant holds the handshake settings of one tenant. It is immutable.
@@ -44,20 +43,19 @@ func (a *Admission) policyOf(tenant string) *originPolicy {
 // lacksOrigins reports whether r comes from a web page while its tenant's origins are unknown. The page
 // must not connect yet, because a node to which the client is relayed does not check the origins again.
 func (a *Admission) lacksOrigins(r *http.Request, tenant string) bool {
-	return r.Header.Get("Origin") != "" && a.findTenant(tenant) == UnknownTenant
+	return pageOf(r) != "" && a.findTenant(tenant) == UnknownTenant
 }
 
 // checkOrigin checks the origin of a WebSocket handshake, in which a browser always sends one.
 func (a *Admission) checkOrigin(r *http.Request, tenant string) *Refusal {
-	page := r.Header.Get("Origin")
-	if page == "" {
+	if pageOf(r) == "" {
 		return nil
 	}
 	if a.lacksOrigins(r, tenant) {
 		return RefuseNotReady
 	}
 	if p := a.policyOf(tenant); !p.allows(r) {
-		a.origins.logRejection(p, page, r.Host, time.Now())
+		a.logOrigin(p, r)
 		return p.refusal()
 	}
 	return nil

@@ -22,12 +22,12 @@ var refuseFilter = admission.NewRefusal(400, "bad_request", `the "filter" parame
 func (s *Server) serveReadOnlyStream(w http.ResponseWriter, r *http.Request, tenant string) {
 	query := r.URL.Query()
 	if refusal := checkQuery(query); refusal != nil {
-		refusal.Respond(w)
+		s.admission.Reject(w, r, refusal)
 		return
 	}
 	options, ok := readOptions(query)
 	if !ok {
-		refuseFilter.Respond(w)
+		s.admission.Reject(w, r, refuseFilter)
 		return
 	}
 	// EventSource polyfills send the last event ID as a query parameter, and so do web

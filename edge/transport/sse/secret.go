@@ -59,11 +59,7 @@ func (s *Server) authorize(c *inbox, body []byte) ([]byte, error) {
 		c.usesSecret.Store(true)
 		s.recorder.StreamCommand(ProofSecret)
 		return commands, nil
-	case found, c.usesSecret.Load():
-	case s.config.Load().RequireSecret:
-		s.secretWarning.Do(func() {
-			s.log.Warn("rejected an event stream command that did not include the stream's secret; update the client's SDK, or set edge.stream_secret to \"optional\"", "tenant", c.tenant)
-		})
+	case found, c.usesSecret.Load(), s.config.Load().RequireSecret:
 	default:
 		s.recorder.StreamCommand(ProofName)
 		s.secretWarning.Do(func() {

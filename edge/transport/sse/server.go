@@ -82,7 +82,7 @@ type Server struct {
 	largest  atomic.Int64           // the highest MaxMessageBytes so far
 	handlers atomic.Int64           // number of open streams that net/http writes
 
-	secretWarning rate.Sometimes // rate limiter for warnings about commands without a secret
+	secretWarning rate.Sometimes // rate limiter for warnings about accepted commands without a secret
 
 	mu  sync.Mutex
 	all map[string]*inbox // guarded by mu; the streams that accept commands, by name
@@ -117,7 +117,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodOptions: // a web page cannot read the status of a failed CORS preflight request
 		admission.RespondToPreflight(w, r)
 	case refusal != nil:
-		refusal.Respond(w)
+		s.admission.Reject(w, r, refusal)
 	case r.Method == http.MethodGet:
 		s.serveReadOnlyStream(w, r, tenant)
 	default:
@@ -145,16 +145,16 @@ func (s *Server) servePost(w http.ResponseWriter, r *http.Request, tenant string
 	_, commands, hasSecret := cutSecret(body)
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)), len(commands) > limit:
-		refuseCommands.Respond(w)
+		s.admission.Reject(w, r, refuseCommands)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		refuseSlowBody.Respond(w)
+		s.admission.Reject(w, r, refuseSlowBody)
 	case err != nil:
-		refuseBadBody.Respond(w)
+		s.admission.Reject(w, r, refuseBadBody)
 	case name == "":
 		s.serve(w, r, tenant, body, nil)
 	case !hasSecret && !matchesOpener(name, r):
 		s.recorder.StreamCommand(ProofRejected)
-		refuseNoSecret.Respond(w)
+		s.admission.Reject(w, r, refuseNoSecret)
 	default:
 		s.serveCommands(w, r, tenant, name, body)
 	}
@@ -171,11 +171,11 @@ func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, n
 	case err == nil:
 		w.WriteHeader(http.StatusNoContent)
 	case !errors.Is(err, ErrNoStream):
-		refuseBusy.Respond(w)
+		s.admission.Reject(w, r, refuseBusy)
 	case s.config.Load().RequireSecret && !hasSecret: // infer why the commands were rejected, because the node serving the stream does not report a reason
-		refuseNoSecret.Respond(w)
+		s.admission.Reject(w, r, refuseNoSecret)
 	default:
-		refuseNoStream.Respond(w)
+		s.admission.Reject(w, r, refuseNoStream)
 	}
 }
 
@@ -199,20 +199,26 @@ func (s *Server) Command(tenant, name string, body []byte) error {
 	return c.receiver.Receive(commandFrame(c.protocol, commands))
 }
 
+// postpone logs a temporary refusal, and sends it in a form after which the client tries again.
+func (s *Server) postpone(w http.ResponseWriter, r *http.Request, refusal *admission.Refusal) {
+	s.admission.LogRefusal(r, refusal)
+	s.admission.RefuseStream(w, r, refusal)
+}
+
 // serve opens an event stream. Unless the engine adopts the socket, it blocks until the stream ends.
 // The follower argument is nil for a POST request.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, commands []byte, f *follower) {
 	control := http.NewResponseController(w)
 	if s.admission.Draining() {
-		s.admission.RefuseStream(w, r, admission.RefuseDraining)
+		s.postpone(w, r, admission.RefuseDraining)
 		return
 	}
 	if s.admission.RefusesClient(f == nil) {
-		s.admission.RefuseStream(w, r, admission.RefuseNotReady)
+		s.postpone(w, r, admission.RefuseNotReady)
 		return
 	}
 	if err := errors.Join(control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})); err != nil {
-		s.admission.RefuseStream(w, r, refuseBusy)
+		s.postpone(w, r, refuseBusy)
 		return
 	}
 	name := newName(s.config.Load().Node, r)

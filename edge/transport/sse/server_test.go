@@ -84,7 +84,8 @@ func TestCommandsComeInOrder(t *testing.T) {
 // TestBodyErrors verifies that other errors in reading the request body are not reported as
 // "too large".
 func TestBodyErrors(t *testing.T) {
-	s := New(Config{Node: "n1", MaxMessageBytes: 128}, Deps{})
+	a := admission.New(admission.Config{}, nil, slog.New(slog.DiscardHandler))
+	s := New(Config{Node: "n1", MaxMessageBytes: 128}, Deps{Admission: a})
 	for want, body := range map[int]io.Reader{
 		http.StatusRequestTimeout:        iotest.ErrReader(os.ErrDeadlineExceeded),
 		http.StatusBadRequest:            iotest.ErrReader(io.ErrUnexpectedEOF),

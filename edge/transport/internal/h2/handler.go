@@ -88,6 +88,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if l.Counted.ViaProxy() {
 		r = r.WithContext(admission.WithProxy(r.Context()))
 	}
+	admission.MergeSlashes(r)
 	var request admission.Request
 	refusal := l.Counted.Check(resp, r)
 	if refusal == nil && headerBytes(r) > h.maxHeaderBytes() {
