@@ -311,7 +311,7 @@ func (c *Conn) step(e session.Event) {
 		defer c.reportIfRefused(e) // deferred so that the degraded notice follows the error reply
 	}
 	c.shard.outstanding.complete(c, e.Completes())
-	queued := c.queuedCommands(e)
+	queued, hidesReplies := c.queuedCommands(e), c.logFailure(e)
 	scratch := effectPool.Get().(*effects)
 	before := c.session.State()
 	c.useSettings()
@@ -321,7 +321,7 @@ func (c *Conn) step(e session.Event) {
 	flush := false
 	for _, effect := range scratch.list {
 		if r, ok := effect.(session.Reply); ok && r.Message.GetError() != nil {
-			c.reportRefusal(e, queued, r.Message)
+			c.reportRefusal(e, queued, r.Message, hidesReplies)
 		}
 		c.shard.outstanding.track(c, effect)
 		if !c.rejectOverLimit(effect) {
@@ -587,6 +587,7 @@ func (c *Conn) close(e session.Close) {
 		c.system.directory.markKicked(c, c.system.clock.Now())
 	}
 	c.failStreams(e.Code)
+	c.logClose(e.Code)
 	row := cause.Of(e.Code)
 	disconnect, closing := c.lastFrames(&clientv1.ServerMessage{Body: &clientv1.ServerMessage_Disconnect{
 		Disconnect: &clientv1.Disconnect{Code: uint32(row.Code), Reason: row.Name, Reconnect: row.Reconnect(),

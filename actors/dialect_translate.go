@@ -52,6 +52,7 @@ func (c *Conn) translate(call func(ports.Translator, *ports.Translation)) *ports
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	call(t.translator, out)
+	c.logTranslated(out.Refusals)
 	return out
 }
 

@@ -40,9 +40,9 @@ func (c *Conn) queuedCommands(e session.Event) []*clientv1.ClientMessage {
 	return nil
 }
 
-// reportRefusal traces and records the error reply m. The command that failed is among the queued
-// commands, or is identified by e.
-func (c *Conn) reportRefusal(e session.Event, queued []*clientv1.ClientMessage, m *clientv1.ServerMessage) {
+// reportRefusal traces, records and logs the error reply m. The command that failed is among the queued
+// commands, or is identified by e. For isHidden, see logFailure.
+func (c *Conn) reportRefusal(e session.Event, queued []*clientv1.ClientMessage, m *clientv1.ServerMessage, isHidden bool) {
 	if queued != nil {
 		e = session.Received{Messages: queued}
 	}
@@ -55,6 +55,9 @@ func (c *Conn) reportRefusal(e session.Event, queued []*clientv1.ClientMessage, 
 		command = "refresh"
 	} else if c.system.isTracing() {
 		c.trace("command refused", "command", command, "channel", clipText(channel), "code", failed.Code, "err", failed.Message)
+	}
+	if !isHidden {
+		c.logReply(command, channel, failed)
 	}
 	if !c.session.IsOpen() {
 		return

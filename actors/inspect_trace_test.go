@@ -36,7 +36,7 @@ func (l *logLines) take() string {
 
 // TestDebugLines verifies that a debug line is logged for each accepted, rejected or closed
 // connection and for each rejected command. The lines must not contain data or tokens.
-// Nothing is logged at info level.
+// These lines are not logged at info level.
 func TestDebugLines(t *testing.T) {
 	log, level := new(logLines), new(slog.LevelVar)
 	w := newWorld(t, func(c *Config) { c.Rules = []Rule{{Pattern: "open", Subscribe: Allow}} })

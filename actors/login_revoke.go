@@ -88,6 +88,7 @@ func (c *Conn) rejectRevoked(e session.Verified) bool {
 	}
 	c.traceToken(e)
 	if e.Err == errTokenRevoked && !e.Refresh {
+		c.logError("connect", "", e.Err)
 		c.step(session.Disconnect{Code: cause.TokenExpired, RetryAfter: c.system.config.RetryAfter})
 	} else {
 		c.step(e)

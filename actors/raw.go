@@ -247,7 +247,10 @@ func (c rawConn) failSubscription(channel string, err error) {
 }
 
 // Report implements ports.RawConn.
-func (c rawConn) Report(err error) { c.record("message", "", err) }
+func (c rawConn) Report(err error) {
+	c.record("message", "", err)
+	c.logError("message", "", err)
+}
 
 func (c rawConn) record(command, channel string, err error) {
 	failed := session.ErrorMessageFor(0, err).GetError()

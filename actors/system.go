@@ -24,6 +24,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/refusals"
 )
 
 // Deps holds the dependencies of a System. A field is required unless its comment allows
@@ -121,6 +122,7 @@ type System struct {
 	clock         ports.Clock
 	after         func(time.Duration, func()) // see Deps.After
 	log           *slog.Logger
+	refusalLog    *refusals.Log
 	start         time.Time
 	shutdown      func() // stops the protoactor runtime; idempotent
 	actors        *actor.ActorSystem
@@ -224,6 +226,7 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		recorder:       deps.Recorder,
 		clock:          deps.Clock,
 		log:            deps.Logger,
+		refusalLog:     refusals.NewLog(deps.Logger),
 		start:          deps.Clock.Now(),
 		random:         deps.Random,
 		jitter:         deps.Jitter,

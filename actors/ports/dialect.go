@@ -135,10 +135,24 @@ type Translation struct {
 	// Farewell, if not nil, replaces the dialect's Farewell. It applies if the message passed to
 	// ToClient is "disconnect".
 	Farewell *Farewell
+	// Refusals are logged for the operator. They need not include the session's own errors.
+	Refusals []Refusal
 	// Async, if not nil, is called after the other results have been applied. It starts work
 	// that may complete later, such as verifying a token. That work must call resume exactly
 	// once. The function passed to resume runs like a method of the Translator.
 	Async func(resume func(func(*Translation)))
+}
+
+// Refusal describes something that a translator has refused without asking the session.
+type Refusal struct {
+	Command string // one of a fixed set of names; may be empty
+	Channel string // may be empty
+	Message string // the cause and the remedy, without credentials; text from the client must be quoted
+}
+
+// Refuse adds a refusal for the log.
+func (t *Translation) Refuse(command, channel, message string) {
+	t.Refusals = append(t.Refusals, Refusal{command, channel, message})
 }
 
 // Send adds a message for the client.

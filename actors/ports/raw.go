@@ -73,7 +73,7 @@ type RawConn interface {
 	ExpireAfter(lifetime time.Duration)
 	// Reply sends the messages of one response to the client, even if they exceed the outbox limit.
 	Reply(messages []session.RawMessage)
-	// Report records a failed message for "hawser session get" and for live traces.
+	// Report records a failed message for "hawser session get", for live traces and for the log.
 	Report(err error)
 	// Close is like Kick, but takes effect before it returns.
 	Close(code cause.Code)

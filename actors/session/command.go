@@ -62,6 +62,25 @@ func DescribeCommand(e Event, id uint32) (command, channel string) {
 	return "", ""
 }
 
+// DescribeDecision is like DescribeCommand for the command that waits for the decision with the given ticket.
+func (s *Session) DescribeDecision(ticket uint32) (command, channel string) {
+	if s.transient == nil {
+		return "", ""
+	}
+	for _, q := range s.transient.decisions {
+		switch {
+		case q.ticket != ticket:
+		case q.subscribe != nil:
+			return "subscribe", q.channel
+		case q.update != nil:
+			return "update", q.channel
+		default:
+			return "publish", q.channel
+		}
+	}
+	return "", ""
+}
+
 // PendingDecisions returns the commands that are waiting for the backend to authorize them.
 // Only the id, the kind and the channel of each command are guaranteed to be set.
 func (s *Session) PendingDecisions() (commands []*clientv1.ClientMessage) {

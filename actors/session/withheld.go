@@ -29,5 +29,6 @@ func (s *Session) restrictSubscribe(m *clientv1.Subscribe, selection *Selection,
 }
 
 func rejectWithheld(id uint32, what string) Reply {
-	return errorReply(id, 403, "the channel's namespace does not allow reading its "+what, false)
+	return errorReply(id, 403, "the channel's namespace does not allow reading its "+what+
+		"; add "+what+"_for_subscriber to centrifugo.namespaces, and for clients without a user also "+what+"_for_anonymous", false)
 }

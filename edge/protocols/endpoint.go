@@ -14,7 +14,8 @@ type Endpoint interface {
 	// Dialects returns every dialect that Match can select.
 	Dialects() []ports.Dialect
 	// HealthResponse returns the JSON with which a healthy node responds to a request for path. It
-	// returns false if path is not the protocol's health check or the protocol is not configured.
+	// returns false if path is not the protocol's health check. It responds even if the protocol is
+	// not configured, because deployment tools use the same paths.
 	HealthResponse(path string) (body string, ok bool)
 }
 

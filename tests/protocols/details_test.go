@@ -81,12 +81,13 @@ func TestProtocolDetails(t *testing.T) {
 
 func testHealthPaths(t *testing.T, n trustNode) {
 	plain := harness.Start(t, harness.Setup{})
+	testkit.Eventually(t, "the node is ready", plain.Ready)
 	for path, want := range map[string]string{"/up": `{"health":"OK"}`, "/health": "{}"} {
 		if status, body, err := harness.Get("http://" + n.Edge + path); status != http.StatusOK || body != want {
 			t.Errorf("%s: got %d %s, %v, want %s", path, status, body, err, want)
 		}
-		if status, _, err := harness.Get("http://" + plain.Edge + path); status != http.StatusNotFound {
-			t.Errorf("%s without its protocol: got %d, %v, want 404", path, status, err)
+		if status, body, err := harness.Get("http://" + plain.Edge + path); status != http.StatusOK || body != want {
+			t.Errorf("%s without its protocol: got %d %s, %v, want %s", path, status, body, err, want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (t *translator) translateCommand(c *protocol.Command, out *ports.Translatio
 // translateRequest translates a command that follows the connect command.
 func (t *translator) translateRequest(c *protocol.Command, out *ports.Translation) {
 	run := func(k kind, m *clientv1.ClientMessage) { t.run(&call{clientID: c.Id, kind: k}, m, out) }
-	switch refusal := t.checkNamespace(c); {
+	switch refusal := t.checkNamespace(c, out); {
 	case refusal != nil:
 		t.send(&protocol.Reply{Id: c.Id, Error: refusal}, out)
 	case c.Send != nil:

@@ -82,7 +82,7 @@ func (e *Endpoint) Dialects() []ports.Dialect { return []ports.Dialect{e.json, e
 
 // HealthResponse implements protocols.Endpoint.
 func (e *Endpoint) HealthResponse(path string) (body string, ok bool) {
-	return "{}", path == "/health" && e.json.tenant() != ""
+	return "{}", path == "/health"
 }
 
 // asksForProtobuf reports whether the client selects protobuf, by URL or by subprotocol.

@@ -5,25 +5,35 @@ import (
 
 	"github.com/centrifugal/protocol"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 )
 
 // checkNamespace returns an error if the namespace forbids a command, whatever the channel's rule allows.
-func (t *translator) checkNamespace(c *protocol.Command) *protocol.Error {
+// It logs each missing permission, including those without which a subscription continues.
+func (t *translator) checkNamespace(c *protocol.Command, out *ports.Translation) *protocol.Error {
+	policy := t.dialect.policy()
 	for _, channel := range channelsOf(c) {
-		if e := t.dialect.policy().CheckName(channel); e != nil {
+		if e := policy.CheckName(channel); e != nil {
+			out.Refuse("", channel, e.Message)
 			return &protocol.Error{Code: e.Code, Message: e.Message}
 		}
 	}
-	denied := t.dialect.countDeniedReads(c, t.hasUser)
-	switch {
-	case denied > 0 && t.phase == phaseConnecting && t.dialect.countDeniedReads(c, true) < denied:
+	denied := findDeniedReads(policy, c, t.hasUser)
+	if len(denied) > 0 && t.phase == phaseConnecting && len(findDeniedReads(policy, c, true)) < len(denied) {
 		// The login may yet supply a user.
 		return &protocol.Error{Code: errorInternal, Message: "the login has not completed; try again", Temporary: true}
-	case denied > 0 && c.Subscribe == nil: // a subscription continues without these options
-		return &protocol.Error{Code: errorPermissionDenied, Message: "permission denied"}
+	}
+	for _, r := range denied {
+		e := policy.ExplainRead(r.what, r.channel, t.hasUser)
+		if c.Subscribe == nil {
+			out.Refuse(r.what, r.channel, e.Message)
+			return &protocol.Error{Code: e.Code, Message: e.Message}
+		}
+		out.Refuse("subscribe", r.channel, "the subscription continues without "+r.option+": "+e.Message)
 	}
 	return nil
 }
@@ -48,21 +58,35 @@ func channelsOf(c *protocol.Command) (channels []string) {
 	return channels
 }
 
-// countDeniedReads returns how many of a command's requests for history and presence are not permitted.
-func (d *Dialect) countDeniedReads(c *protocol.Command, hasUser bool) (n int) {
-	policy, s := d.policy(), c.Subscribe
-	for _, denied := range []bool{
-		s != nil && s.Recover && !policy.MayRecover(s.Channel, hasUser),
-		s != nil && s.JoinLeave && !policy.MayRead("presence", s.Channel, hasUser),
-		c.History != nil && !policy.MayRead("history", c.History.Channel, hasUser),
-		c.Presence != nil && !policy.MayRead("presence", c.Presence.Channel, hasUser),
-		c.PresenceStats != nil && !policy.MayRead("presence", c.PresenceStats.Channel, hasUser),
-	} {
-		if denied {
-			n++
+// read is a request for the "history" or the "presence" of a channel.
+type read struct {
+	what, channel string
+	option        string // the option of a subscribe command that needs the permission
+}
+
+// findDeniedReads returns a command's requests for history and presence that are not permitted.
+func findDeniedReads(policy *centrifugoproxy.Policy, c *protocol.Command, hasUser bool) (denied []read) {
+	check := func(r read) {
+		if !policy.MayRead(r.what, r.channel, hasUser) {
+			denied = append(denied, r)
 		}
 	}
-	return n
+	if s := c.Subscribe; s != nil && s.Recover && !policy.MayRecover(s.Channel, hasUser) {
+		denied = append(denied, read{"history", s.Channel, "recovery"})
+	}
+	if s := c.Subscribe; s != nil && s.JoinLeave {
+		check(read{"presence", s.Channel, "join and leave events"})
+	}
+	if c.History != nil {
+		check(read{what: "history", channel: c.History.Channel})
+	}
+	if c.Presence != nil {
+		check(read{what: "presence", channel: c.Presence.Channel})
+	}
+	if c.PresenceStats != nil {
+		check(read{what: "presence", channel: c.PresenceStats.Channel})
+	}
+	return denied
 }
 
 // restrictSubscription removes the options that the channel's namespace does not permit, and applies

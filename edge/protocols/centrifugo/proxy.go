@@ -165,7 +165,7 @@ func (d *Dialect) ask(
 		case err != nil:
 			done(nil, outageError{err})
 		case response.IsRefusal():
-			done(nil, refuse(p, id, response))
+			done(nil, status.Denial(refuse(p, id, response)))
 		default:
 			for _, name := range response.Result.IgnoredFields() {
 				d.settings.Load().log.Warn(`a Centrifugo proxy has set "`+name+
@@ -179,7 +179,7 @@ func (d *Dialect) ask(
 
 // refuse passes a refusal to a Centrifugo client unchanged. It returns the error for the session,
 // which is also what the clients of other protocols receive.
-func refuse(p ports.Peer, id uint32, r *centrifugoproxy.Response) error {
+func refuse(p ports.Peer, id uint32, r *centrifugoproxy.Response) status.Error {
 	e, disconnect := r.Error, r.Disconnect
 	if disconnect != nil {
 		e = &centrifugoproxy.Error{Message: disconnect.Reason, Temporary: disconnect.Reconnects()}

@@ -49,6 +49,7 @@ func (t *translator) subscribe(id uint32, r *protocol.SubscribeRequest, out *por
 	if r.Tf != nil {
 		var err *protocol.Error
 		if s.command.Filter, err = conditionsOf(r.Tf, false); err != nil {
+			out.Refuse("subscribe", r.Channel, err.Message)
 			t.send(&protocol.Reply{Id: id, Error: err}, out)
 			return
 		}

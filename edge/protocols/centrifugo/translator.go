@@ -200,7 +200,11 @@ func (t *translator) send(r *protocol.Reply, out *ports.Translation) {
 	}
 }
 
+// fail sends and logs an error that the session has not seen.
 func (t *translator) fail(clientID, code uint32, message string, out *ports.Translation) {
+	if code != errorUnrecoverablePosition { // a gap is not the client's mistake
+		out.Refuse("", "", message)
+	}
 	if clientID == 0 { // a send command has no reply
 		return
 	}
@@ -212,6 +216,7 @@ func (t *translator) fail(clientID, code uint32, message string, out *ports.Tran
 
 // rejectConnection closes the connection of a client that has violated the protocol.
 func (t *translator) rejectConnection(why string, out *ports.Translation) {
+	out.Refuse("", "", why)
 	t.phase, out.Close, out.Commands = phaseClosing, cause.BadRequest, nil
 	t.ensureWork().farewell = explain(cause.BadRequest, why)
 }

@@ -56,7 +56,7 @@ func (d *Dialect) Dialects() []ports.Dialect { return []ports.Dialect{d} }
 
 // HealthResponse implements protocols.Endpoint. The path and the response are those of Reverb.
 func (d *Dialect) HealthResponse(path string) (body string, ok bool) {
-	return `{"health":"OK"}`, path == "/up" && d.apps.Len() > 0
+	return `{"health":"OK"}`, path == "/up"
 }
 
 // Match implements protocols.Endpoint. It accepts a URL without a version, because other servers

@@ -79,7 +79,7 @@ func (t *translator) advance(r *request, reply ports.Reply, out *ports.Translati
 func (t *translator) handleSubscribed(r *request, s *clientv1.Subscribed, replayed int, out *ports.Translation) {
 	if s.GetState() {
 		t.unsubscribe(r.Channel, out)
-		refuseSubscription(r.Channel, &clientv1.Error{Code: status.BadRequest, Message: "this protocol does not support state channels"}, out)
+		denySubscription(r.Channel, &clientv1.Error{Code: status.BadRequest, Message: "this protocol does not support state channels"}, out)
 		return
 	}
 	if kind := KindOf(r.Channel); (kind == Private || kind == Presence) && t.findJoined(r.Channel) < 0 {
@@ -140,7 +140,7 @@ func (t *translator) handleFailure(r *request, e *clientv1.Error, out *ports.Tra
 		refuseSubscription(r.Channel, e, out)
 	case KindOf(r.Channel) == Public && e.GetCode() == status.Forbidden && strings.Contains(e.GetMessage(), session.TokenRequired):
 		t.close(r)
-		refuseSubscription(r.Channel, &clientv1.Error{Code: status.Forbidden, Message: needsToken}, out)
+		denySubscription(r.Channel, &clientv1.Error{Code: status.Forbidden, Message: needsToken}, out)
 	default:
 		t.close(r)
 		refuseSubscription(r.Channel, e, out)
@@ -149,6 +149,18 @@ func (t *translator) handleFailure(r *request, e *clientv1.Error, out *ports.Tra
 
 // needsToken replaces the advice to check the token, because a Pusher client has none.
 const needsToken = `the server's rule for this channel has "subscribe: token"; set public_channels for the app, or add a rule with "subscribe: allow"`
+
+// refuse sends and logs an error that the session has not seen.
+func refuse(command string, code uint16, message string, out *ports.Translation) {
+	out.Refuse(command, "", message)
+	out.Send(newError(code, message))
+}
+
+// denySubscription is like refuseSubscription, but also logs the error, because it is not the session's.
+func denySubscription(channel string, e *clientv1.Error, out *ports.Translation) {
+	out.Refuse("subscribe", channel, e.GetMessage())
+	refuseSubscription(channel, e, out)
+}
 
 func refuseSubscription(channel string, e *clientv1.Error, out *ports.Translation) {
 	reportSubscriptionError("cannot subscribe to", channel, e, out)

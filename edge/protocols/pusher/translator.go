@@ -64,7 +64,7 @@ func (t *translator) FromClient(payload []byte, out *ports.Translation) {
 	case t.app() == nil: // the rules that protected the app's channels were removed with it
 		out.Close = cause.Forbidden
 	case err != nil:
-		out.Send(newError(0, err.Error()))
+		refuse("", 0, err.Error(), out)
 	case f.event == "pusher:ping":
 		out.Run(&clientv1.ClientMessage{Id: t.nextID(), Body: &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}})
 	case f.event == "pusher:pong":
@@ -77,13 +77,13 @@ func (t *translator) FromClient(payload []byte, out *ports.Translation) {
 	case strings.HasPrefix(f.event, clientPrefix):
 		t.publish(f, out)
 	default:
-		out.Send(newError(0, fmt.Sprintf(`unknown event %q: the name of a client event must start with "client-"`, names.Clip(f.event))))
+		refuse("", 0, fmt.Sprintf(`unknown event %q: the name of a client event must start with "client-"`, names.Clip(f.event)), out)
 	}
 }
 
 func (t *translator) subscribe(a arguments, out *ports.Translation) {
 	if err := names.CheckChannel(a.channel); err != nil {
-		out.Send(newError(0, "cannot subscribe: "+err.Error()))
+		refuse("subscribe", 0, "cannot subscribe: "+err.Error(), out)
 		return
 	}
 	r := &request{Step: stepSubscribe, Channel: a.channel}
@@ -91,10 +91,10 @@ func (t *translator) subscribe(a arguments, out *ports.Translation) {
 	case t.findSubscribing(a.channel) != nil:
 		return // the response to the earlier event also answers this one
 	case len(a.auth)+len(a.channelData) > maxSignedBytes:
-		refuseSubscription(a.channel, &clientv1.Error{Code: 413, Message: fmt.Sprintf(`"channel_data" exceeds %d bytes`, maxSignedBytes)}, out)
+		denySubscription(a.channel, &clientv1.Error{Code: 413, Message: fmt.Sprintf(`"channel_data" exceeds %d bytes`, maxSignedBytes)}, out)
 		return
 	case t.countRequests(stepSubscribe, stepListMembers) >= int(t.maxChannels):
-		refuseSubscription(a.channel, &clientv1.Error{Code: 429, Message: fmt.Sprintf("too many subscriptions (limit %d per connection)", t.maxChannels)}, out)
+		denySubscription(a.channel, &clientv1.Error{Code: 429, Message: fmt.Sprintf("too many subscriptions (limit %d per connection)", t.maxChannels)}, out)
 		return
 	case kind != Public && kind != User:
 		r.Auth, r.Signed = a.auth, a.channelData
@@ -125,9 +125,9 @@ func (t *translator) findJoined(channel string) int {
 func (t *translator) signIn(a arguments, out *ports.Translation) {
 	switch {
 	case len(a.auth)+len(a.userData) > maxSignedBytes:
-		out.Send(newError(codeUnauthorized, fmt.Sprintf(`cannot sign in: "user_data" exceeds %d bytes`, maxSignedBytes)))
+		refuse("signin", codeUnauthorized, fmt.Sprintf(`cannot sign in: "user_data" exceeds %d bytes`, maxSignedBytes), out)
 	case t.countRequests(stepSignIn) > 0:
-		out.Send(newError(0, "cannot sign in: another sign-in is in progress"))
+		refuse("signin", 0, "cannot sign in: another sign-in is in progress", out)
 	default:
 		t.open(&request{Step: stepSignIn, Auth: a.auth, Signed: a.userData}, out)
 	}
@@ -152,6 +152,7 @@ func (t *translator) publish(f frame, out *ports.Translation) {
 		t.open(&request{Step: stepPublish, event: &ClientEvent{Channel: f.channel, Event: f.event, Data: data, User: t.joined[i].User}}, out)
 		return
 	}
+	out.Refuse("publish", f.channel, reason)
 	refuseEvent(reason, out)
 }
 

@@ -35,12 +35,6 @@ var Permissions = []string{
 	"presence_for_client", "presence_for_subscriber", "presence_for_anonymous",
 }
 
-var (
-	errUnknownChannel = &Error{Code: 102, Message: "unknown channel"}
-	errDenied         = &Error{Code: 103, Message: "permission denied"}
-	errBadName        = &Error{Code: 107, Message: "bad request"}
-)
-
 const privatePrefix = "$"
 
 // split returns the namespace of a channel and the remainder of its name.
@@ -74,11 +68,12 @@ func (p *Policy) CheckName(channel string) *Error {
 	name, rest := split(channel)
 	switch n := p.Namespaces[name]; {
 	case n == nil && p.Namespaces[""] != nil && !p.hasOwnRule(channel): // the list is complete
-		return errUnknownChannel
+		return errUnknownNamespace(name)
 	case n == nil:
-	case n.Regex != nil && !n.Regex.MatchString(rest),
-		n.Regex == nil && strings.ContainsFunc(channel, func(r rune) bool { return r > unicode.MaxASCII }):
-		return errBadName
+	case n.Regex != nil && !n.Regex.MatchString(rest):
+		return errMismatch(name)
+	case n.Regex == nil && strings.ContainsFunc(channel, func(r rune) bool { return r > unicode.MaxASCII }):
+		return errNotASCII(name)
 	}
 	return nil
 }
@@ -92,7 +87,10 @@ func (p *Policy) hasOwnRule(channel string) bool {
 }
 
 // IsUnknown reports whether the channel has neither a namespace nor its own rule.
-func (p *Policy) IsUnknown(channel string) bool { return p.CheckName(channel) == errUnknownChannel }
+func (p *Policy) IsUnknown(channel string) bool {
+	e := p.CheckName(channel)
+	return e != nil && e.Code == codeUnknownChannel
+}
 
 // Lists reports whether the policy has the channel's namespace.
 func (p *Policy) Lists(channel string) bool {
@@ -117,16 +115,17 @@ func (p *Policy) Decide(kind Kind, channel, user string, isSubscriber bool) (v V
 	case n == nil && proxy == nil:
 		return v, false
 	case kind == Subscribe && strings.HasPrefix(channel, privatePrefix):
+		v.Refusal = errPrivate
 	case kind == Subscribe && boundary >= 0 && n.has("user_limited_channels"):
-		if user != "" && slices.Contains(strings.Split(channel[boundary+1:], ","), user) {
-			return v, true
+		if user == "" || !slices.Contains(strings.Split(channel[boundary+1:], ","), user) {
+			v.Refusal = errOtherUser
 		}
 	case proxy != nil:
-		return Verdict{Ask: proxy}, true
-	case n.permits(string(kind), user != "", isSubscriber):
-		return v, true
+		v.Ask = proxy
+	case !n.permits(string(kind), user != "", isSubscriber):
+		v.Refusal = errLacks(name, string(kind), n.missing(string(kind), user != "", isSubscriber))
 	}
-	return Verdict{Refusal: errDenied}, true
+	return v, true
 }
 
 // MayRead reports whether the channel's namespace lets a subscriber read its "history" or its "presence".
@@ -134,6 +133,12 @@ func (p *Policy) MayRead(what, channel string, hasUser bool) bool {
 	name, _ := split(channel)
 	n := p.Namespaces[name]
 	return n == nil || n.permits(what, hasUser, true)
+}
+
+// ExplainRead returns the error for a client for which MayRead is false.
+func (p *Policy) ExplainRead(what, channel string, hasUser bool) *Error {
+	name, _ := split(channel)
+	return errLacks(name, what, p.Namespaces[name].missing(what, hasUser, true))
 }
 
 // MayRecover is like MayRead for the publications that a subscriber has missed.
@@ -154,4 +159,20 @@ func (n *Namespace) permits(action string, hasUser, isSubscriber bool) bool {
 		return true
 	}
 	return isSubscriber && n.has(action+"_for_subscriber")
+}
+
+// missing names the permissions without which permits is false.
+func (n *Namespace) missing(action string, hasUser, isSubscriber bool) string {
+	var all []string
+	switch {
+	case n.permits(action, true, isSubscriber):
+	case isSubscriber:
+		all = append(all, action+"_for_subscriber")
+	default:
+		all = append(all, action+"_for_client")
+	}
+	if !hasUser && !n.has(action+"_for_anonymous") {
+		all = append(all, action+"_for_anonymous")
+	}
+	return strings.Join(all, " and ")
 }

@@ -36,3 +36,27 @@ func TestChannelWithItsOwnRuleIsKnown(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalNamesItsCause(t *testing.T) {
+	p := Policy{Namespaces: map[string]*Namespace{
+		"":      {},
+		"users": {Allow: []string{"subscribe_for_client", "user_limited_channels", "publish_for_subscriber"}},
+	}}
+	for _, c := range []struct {
+		kind                Kind
+		channel, user, want string
+	}{
+		{Subscribe, "news", "ann", `"" lacks subscribe_for_client;`},
+		{Subscribe, "news", "", "lacks subscribe_for_client and subscribe_for_anonymous;"},
+		{Subscribe, "users:a", "", `"users" lacks subscribe_for_anonymous;`},
+		{Subscribe, "$users:a", "ann", "requires a subscription token"},
+		{Subscribe, "users:a#bob", "ann", "does not list the client's user"},
+		{Subscribe, "users:é", "ann", "not ASCII"},
+		{Subscribe, "usres:a", "ann", `"usres" is not in centrifugo.namespaces`},
+		{Publish, "users:a", "ann", "lacks publish_for_client;"},
+	} {
+		if v, _ := p.Decide(c.kind, c.channel, c.user, false); v.Refusal == nil || !strings.Contains(v.Refusal.Message, c.want) {
+			t.Errorf("%+v: got %+v", c, v.Refusal)
+		}
+	}
+}

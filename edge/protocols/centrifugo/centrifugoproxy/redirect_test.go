@@ -46,7 +46,7 @@ func TestRedirectApprovesOnlyWhatTheBackendHasSeen(t *testing.T) {
 			Kind:     c.kind,
 			URL:      fmt.Sprintf("%s/%d?body=%s", server.URL, c.status, url.QueryEscape(c.body)),
 			Timeout:  time.Minute,
-			Statuses: map[int]Response{c.listed: {Error: errDenied}},
+			Statuses: map[int]Response{c.listed: {Error: errPrivate}},
 		}
 		pool.Use([]*Proxy{p})
 		outcome := make(chan string, 1)
