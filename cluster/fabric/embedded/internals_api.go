@@ -31,6 +31,9 @@ func (h *apiHold) begin(s *server.Server) {
 		return
 	}
 	takeOwnSubscriptions(list, list.Match(apiExample))
+	// The restart replaces the API's queues, which earlier requests have read without a lock. Those requests have then
+	// locked a queue, and so does this call, which therefore orders their reads before the replacement.
+	s.Ipqueuesz(&server.IpqueueszOptions{})
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.list = list
