@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,21 +77,29 @@ func (r *review) compareNewest(ctx context.Context, info *jetstream.StreamInfo, 
 	return nil
 }
 
-// findDivergence compares the replica's last message from before an election with the leader's.
+// findDivergence waits until the replica has applied or erased the entries in its Raft log, and then compares it with
+// the leader. Uncommitted entries matter too. If a voter has forgotten a term, that term can be used twice, and the
+// replica then applies its own entry in place of the leader's.
 func (r *review) findDivergence(ctx context.Context, info *jetstream.StreamInfo, elected time.Time, lastBefore uint64) (divergence, error) {
-	replica := r.verdict.replica
-	group := replica.group()
+	group := r.verdict.replica.group()
 	if group == nil {
 		return notDiverged, errNoGroup
 	}
-	_, committed, _ := group.Progress()
-	err := awaitReplica(ctx, reviewRequestTimeout, func() bool { // the Raft log may have messages that the stream's files lack
-		_, _, applied := group.Progress()
-		return applied >= committed
+	end, _, _ := group.Progress()
+	unsettled := awaitReplica(ctx, streams.CheckTimeout, func() bool {
+		index, _, applied := group.Progress()
+		return applied >= min(end, index)
 	})
-	if err != nil {
-		return notDiverged, err
+	found, err := r.compareLastMessage(ctx, info, elected, lastBefore)
+	if unsettled != nil && found != diverged {
+		return notDiverged, cmp.Or(r.awaitAcknowledgment(info), unsettled) // the replica may be ignoring its leader
 	}
+	return found, err
+}
+
+// compareLastMessage compares the replica's last message from before an election with the leader's.
+func (r *review) compareLastMessage(ctx context.Context, info *jetstream.StreamInfo, elected time.Time, lastBefore uint64) (divergence, error) {
+	replica := r.verdict.replica
 	seq, storedAt, err := lastMessageBefore(replica.store, elected)
 	if err != nil {
 		return notDiverged, replica.explain(err)
@@ -117,7 +126,7 @@ func (r *review) findDivergence(ctx context.Context, info *jetstream.StreamInfo,
 	}
 	// If a limit has removed the leader's message, an intact replica removes its own when it has caught up.
 	if awaitReplica(ctx, reviewRequestTimeout, func() bool { return !replica.has(seq) }) == nil {
-		return r.findDivergence(ctx, info, elected, lastBefore)
+		return r.compareLastMessage(ctx, info, elected, lastBefore)
 	}
 	if ctx.Err() != nil || !replica.IsServing() || replica.state().LastSeq < info.State.LastSeq {
 		return notDiverged, errCatchingUp

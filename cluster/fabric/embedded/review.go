@@ -103,7 +103,7 @@ func (r *review) run(ctx context.Context) error {
 	// A copy omits the messages that later ones have displaced, so it is complete only when it has those too.
 	hasCaughtUp := func() bool { return v.replica.state().LastSeq >= info.State.LastSeq }
 	if err := awaitReplica(ctx, streams.CheckTimeout, hasCaughtUp); err != nil {
-		return err
+		return cmp.Or(r.awaitAcknowledgment(info), err) // it may be ignoring its leader
 	}
 	own, err := r.examineOwn(ctx)
 	if err != nil || !v.advance(generation, own) {
