@@ -237,27 +237,62 @@ func TestOvercommittedMemoryStreamsOutlastARestart(t *testing.T) {
 	}
 }
 
-// The first server elects a leader with the second one, which is behind. The third has the confirmed messages.
+func (p *poweredServer) awaitTenure(d time.Duration) {
+	testkit.Eventually(p.t, "the leader has been in office for long enough", func() bool {
+		info := p.info(nil)
+		return info.TimeStamp.Sub(time.Unix(0, streams.LeadershipOf(info).ElectedAt())) > d
+	})
+}
+
+// The first server elects a leader with the second one, which is behind. The third has the confirmed message.
 func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
-	all := startReplicated(t)
-	awaitSameMessages(t, all, all[0].publish("synced", 3))
-	awaitAllTrusted(all)
-	for _, p := range all {
-		p.stop()
+	// A follower learns from the next heartbeat that a message is committed. Until then, a new leader can erase it without a trace.
+	for name, knowsCommit := range map[string]bool{"committed": true, "only acknowledged": false} {
+		t.Run(name, func(t *testing.T) {
+			all := startReplicated(t)
+			replica := func(i int) Replica { return listReplicas(all[i].server)[poweredStream] }
+			awaitSameMessages(t, all, all[0].publish("synced", 3))
+			awaitAllTrusted(all)
+			for _, p := range all {
+				p.stop()
+			}
+			restore := all[0].saveStore()
+			startAndElect(all[0], all[2])
+			group := replica(2).group()
+			testkit.Eventually(t, "the first server leads", func() bool {
+				_ = group.StepDown() // fails on a follower
+				return replica(0).group().Leader()
+			})
+			last := all[0].publish("unsynced", 1)
+			testkit.Eventually(t, "the third server has it", func() bool { return !knowsCommit || replica(2).state().LastSeq == last })
+			group.Stop()
+			all[2].stop()
+			all[0].stop()
+			restore()
+			startAndElect(all[:2]...)
+			// In an equal term, the third server would have the longest log, and could win the next election with its message.
+			leadsLaterTerm := func(p *poweredServer) bool {
+				g := listReplicas(p.server)[poweredStream].group()
+				if g.Term() <= group.Term() {
+					_ = g.StepDown() // fails on a follower
+				}
+				return g.Leader() && g.Term() > group.Term()
+			}
+			testkit.Eventually(t, "a later term has begun", func() bool { return slices.ContainsFunc(all[:2], leadsLaterTerm) })
+			all[1].awaitTenure(2 * time.Second) // longer than a report may take, and shorter than streams.InquiryPatience
+			all[2].start()
+			if all[1].epoch() == "" {
+				t.Error("the stream has its old epoch")
+			}
+			last = all[1].publish("new", 8)
+			// A replica that ignores its leader is replaced only after strandedTime.
+			testkit.Within(t, strandedPatience, "the third replica is trusted", func() bool {
+				v := all[2].witness.find(poweredStream)
+				return v != nil && v.IsServing()
+			})
+			awaitSameMessages(t, all, last)
+		})
 	}
-	restore := all[0].saveStore()
-	startAndElect(all[0], all[2])
-	all[0].publish("unsynced", 3)
-	testkit.Eventually(t, "the third server has them", func() bool { return listReplicas(all[2].server)[poweredStream].state().LastSeq == 6 })
-	all[0].stop()
-	all[2].stop()
-	restore()
-	startAndElect(all[:2]...)
-	all[2].start()
-	if all[1].epoch() == "" {
-		t.Error("the stream has its old epoch")
-	}
-	awaitSameMessages(t, all, all[1].publish("new", 8))
 }
 
 func TestReplicaWithLostElectionsIsReplaced(t *testing.T) {

@@ -236,6 +236,7 @@ func (v *verdict) report(q *streams.ReplicaQuery) streams.ReplicaReport {
 	return streams.ReplicaReport{
 		Loss:        v.loss,
 		IsHarmless:  q.Term != 0 && q.Term == v.provenTerm,
+		IsLate:      isFollower && q.Tenure > time.Since(group.Created()),
 		IsCopying:   isCopying,
 		IsStarting:  isStarting,
 		IsComparing: !v.isCompared,

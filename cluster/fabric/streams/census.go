@@ -13,6 +13,8 @@ type census struct {
 	uncompared                         int // the replicas that are intact unless their comparison with the leader fails
 	harmless                           int // the replicas whose loss followed the election
 	assumed                            int // the intact replicas on servers that no node embeds
+	late                               int // the replicas without a loss that were started after the election
+	hasSuspectVoter                    bool
 	isLeaderIntact                     bool
 	leader                             *Witness // nil until the leader has been counted
 	ids                                []string // of all reported losses
@@ -30,6 +32,7 @@ func (c *census) add(w Witness) {
 		c.harmless++
 	case r.Loss != "" && !isAccountedFor:
 		c.suspect++
+		c.hasSuspectVoter = c.hasSuspectVoter || !r.IsLate
 	case r.IsStarting && !isAccountedFor:
 		c.silent++
 	case r.IsComparing && !w.HasNoVerdict() && !isAccountedFor:
@@ -46,16 +49,27 @@ func (c *census) add(w Witness) {
 	}
 	if r.Loss != "" {
 		c.ids = append(c.ids, r.Loss)
+	} else if r.IsLate && !r.IsStarting { // it has been counted as intact or uncompared
+		c.late++
 	}
 	if r.IsComparing && w.HasNoVerdict() { // any other replica serves no reads meanwhile
 		c.comparing++
 	}
 }
 
+// countUseless returns the number of replicas whose comparison proves nothing. If a suspect has helped to elect the leader,
+// that leader may have erased a confirmed message that a late replica had acknowledged, but not yet applied.
+func (c *census) countUseless() int {
+	if c.hasSuspectVoter {
+		return c.late
+	}
+	return 0
+}
+
 // isProven reports whether the leader has every confirmed message. That holds if every quorum that can have confirmed one
 // includes an intact replica.
 func (c *census) isProven(isPatient bool) bool {
-	intact := c.intact
+	intact := c.intact - c.countUseless()
 	if isPatient && c.suspect > 0 {
 		intact -= c.assumed // these servers may have lost power too, and have no route to this one yet
 	}
@@ -69,6 +83,7 @@ func (c *census) isProven(isPatient bool) bool {
 func (c *census) isConclusive() bool {
 	worst := *c
 	worst.suspect++
+	worst.hasSuspectVoter = true
 	return worst.isProven(true) && !c.needsComparison && c.leader != nil
 }
 
@@ -96,7 +111,7 @@ func (c *census) outcome(isPatient bool) outcome {
 		return askAgain
 	case isValid:
 		return keepEpoch
-	case c.suspect < quorum(c.replicas) && isPatient:
+	case c.suspect+c.countUseless() < quorum(c.replicas) && isPatient:
 		return askAgain
 	case c.suspect > 0:
 		return renewEpoch

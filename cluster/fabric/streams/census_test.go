@@ -19,6 +19,8 @@ func TestOutcomes(t *testing.T) {
 		late      = Witness{IsInContact: true, Report: ReplicaReport{IsComparing: true, Verdict: Unproven}}
 		starting  = Witness{IsInContact: true, Report: ReplicaReport{IsStarting: true, IsComparing: true, Verdict: Unproven}}
 		harmless  = Witness{IsInContact: true, Report: ReplicaReport{Loss: "new", IsHarmless: true}}
+		restarted = Witness{IsInContact: true, Report: ReplicaReport{IsLate: true, Verdict: Trusted}}
+		repaired  = Witness{IsInContact: true, Report: ReplicaReport{Loss: "new", IsLate: true}}
 		silent    = Witness{IsInContact: true, Err: context.DeadlineExceeded}
 		down      = Witness{Err: nats.ErrNoResponders}
 	)
@@ -36,6 +38,10 @@ func TestOutcomes(t *testing.T) {
 		{"two of five", []Witness{intact, intact, intact, lost, lost}, false, keepEpoch, keepEpoch},
 		{"another replica is down", []Witness{intact, lost, down}, false, askAgain, renewEpoch},
 		{"a replica has missed the election", []Witness{intact, lost, late}, false, askAgain, renewEpoch},
+		{"a replica has started after the election", []Witness{intact, lost, restarted}, false, renewEpoch, renewEpoch},
+		{"one of five has started after the election", []Witness{intact, intact, intact, lost, restarted}, false, keepEpoch, keepEpoch},
+		{"a restart and then a repair", []Witness{intact, repaired, restarted}, false, keepEpoch, keepEpoch},
+		{"a restart and then a loss", []Witness{intact, harmless, restarted}, false, keepEpoch, keepEpoch},
 		{"a report is delayed", []Witness{intact, lost, silent}, false, askAgain, renewEpoch},
 		{"the leader has lost writes", []Witness{lost, intact, late}, false, askAgain, renewEpoch},
 		{"two replicas are starting", []Witness{intact, starting, starting}, false, askAgain, keepEpoch},

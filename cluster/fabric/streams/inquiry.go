@@ -37,10 +37,12 @@ type Inquiry struct {
 
 	isReset, readsDirectly atomic.Bool
 
-	term     Leadership
-	created  time.Time // of the stream
-	began    time.Time // of the inquiry of term
-	isPassed bool
+	term    Leadership
+	created time.Time // of the stream
+	began   time.Time // of the inquiry of term
+	// electedBy is the earliest local time at which the leader of term is known to have been in office.
+	electedBy time.Time
+	isPassed  bool
 }
 
 // Reset makes the next Run ask the replicas even if the leader is unchanged. It does nothing if q is nil.
@@ -85,6 +87,10 @@ func (q *Inquiry) isDue(info *jetstream.StreamInfo) bool {
 	isRecreated := !info.Created.Equal(q.created) // a stream with one replica has no elections
 	if term := LeadershipOf(info); wasReset || isRecreated || term != q.term || q.began.IsZero() {
 		q.term, q.created, q.began, q.isPassed = term, info.Created, time.Now(), false
+		q.electedBy = q.began
+	}
+	if latest := time.Now().Add(-info.TimeStamp.Sub(time.Unix(0, q.term.since))); latest.Before(q.electedBy) {
+		q.electedBy = latest
 	}
 	return !q.isPassed
 }
@@ -145,7 +151,7 @@ func (q *Inquiry) poll(ctx context.Context, connection *nats.Conn, info *jetstre
 	count.needsComparison = q.IsReader && q.term.since != 0 && q.term.since == count.record.ElectedAt
 	query := ReplicaQuery{Stream: info.Config.Name, ElectedAt: count.record.ElectedAt, Term: q.term.since, HasLoss: !q.IsReader}
 	if query.Term != 0 {
-		query.Tenure = info.TimeStamp.Sub(time.Unix(0, query.Term))
+		query.Tenure = time.Since(q.electedBy)
 	}
 	for w := range AskReplicas(ctx, connection, q.Prefix, info, query) {
 		count.add(w)

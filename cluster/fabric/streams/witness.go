@@ -50,6 +50,8 @@ type ReplicaReport struct {
 	Loss string `json:"loss,omitempty"`
 	// IsHarmless is true if the loss cannot have affected the election of the leader in the query.
 	IsHarmless bool `json:"harmless,omitempty"`
+	// IsLate is true if the replica was started after the election of the leader in the query.
+	IsLate bool `json:"late,omitempty"`
 	// IsCopying is true while the replica is behind its Raft snapshot, and therefore cannot lead.
 	IsCopying bool `json:"copying,omitempty"`
 	// IsStarting is true until the replica knows whether it has a loss.
