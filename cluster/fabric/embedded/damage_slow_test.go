@@ -237,6 +237,20 @@ func TestOvercommittedMemoryStreamsOutlastARestart(t *testing.T) {
 	}
 }
 
+// awaitTermAfter makes the running servers pass the term of a stopped replica. That replica would otherwise have the
+// longest log of the latest term. It could then win the next election, and nothing would be lost.
+func awaitTermAfter(stopped server.RaftNode, running []*poweredServer) {
+	testkit.Eventually(running[0].t, "a later term has begun", func() bool {
+		return slices.ContainsFunc(running, func(p *poweredServer) bool {
+			g := listReplicas(p.server)[poweredStream].group()
+			if g.Term() <= stopped.Term() {
+				_ = g.StepDown() // fails on a follower
+			}
+			return g.Leader() && g.Term() > stopped.Term()
+		})
+	})
+}
+
 func (p *poweredServer) awaitTenure(d time.Duration) {
 	testkit.Eventually(p.t, "the leader has been in office for long enough", func() bool {
 		info := p.info(nil)
@@ -270,15 +284,7 @@ func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
 			all[0].stop()
 			restore()
 			startAndElect(all[:2]...)
-			// In an equal term, the third server would have the longest log, and could win the next election with its message.
-			leadsLaterTerm := func(p *poweredServer) bool {
-				g := listReplicas(p.server)[poweredStream].group()
-				if g.Term() <= group.Term() {
-					_ = g.StepDown() // fails on a follower
-				}
-				return g.Leader() && g.Term() > group.Term()
-			}
-			testkit.Eventually(t, "a later term has begun", func() bool { return slices.ContainsFunc(all[:2], leadsLaterTerm) })
+			awaitTermAfter(group, all[:2])
 			all[1].awaitTenure(2 * time.Second) // longer than a report may take, and shorter than streams.InquiryPatience
 			all[2].start()
 			if all[1].epoch() == "" {
@@ -318,6 +324,7 @@ func TestReplicaWithLostElectionsIsReplaced(t *testing.T) {
 	all[2].stop()
 	restore()
 	startAndElect(all[:2]...)
+	awaitTermAfter(group, all[:2])
 	all[2].start()
 	testkit.Within(t, strandedPatience, "the replica is repaired", func() bool { return all[2].TrustStats().Repairs > 0 })
 	awaitRepairs(t, all)
