@@ -14,6 +14,9 @@ func TestMergeSlashes(t *testing.T) {
 		"/ws/demo//a//b":   "/ws/demo//a//b",
 		"/%2Fapp/key":      "/%2Fapp/key",
 		"//":               "/",
+		"//api":            "//api",
+		"//%61pi/publish":  "//%61pi/publish",
+		"//apps/1/events":  "//apps/1/events",
 		"//up":             "/up",
 		"/connection/sse/": "/connection/sse/",
 	} {

@@ -38,5 +38,8 @@ func Find(r *http.Request, serves func(*http.Request) bool) (prefix string, stri
 // Explain returns the error message for a prefix. It names the prefix first, because the reason in a
 // WebSocket close frame is truncated.
 func Explain(prefix string) string {
+	if prefix == "/" {
+		return "the path starts with two slashes; remove one from the URL, or from the proxy's target"
+	}
 	return fmt.Sprintf("the path has the prefix %+q; remove it from the URL, or make the proxy strip it", prefix)
 }
