@@ -15,6 +15,8 @@ var (
 		"the token was issued before the backend demanded a new one")
 	errNoIssueTime = status.Permanent(status.Unauthorized,
 		`the backend has demanded a new token for this user, so the token needs an "iat" claim`)
+	errMayBeRevoked = status.Permanent(status.Unauthorized,
+		`the tenant's list of revoked tokens is full, so the token needs an "iat" claim or a lifetime of at most a day`)
 )
 
 // The values of Conn.issued other than these two are Unix seconds.
@@ -54,8 +56,8 @@ func (s *System) CloseRevoked(
 }
 
 // checkRevocation returns an error if the backend has revoked a token with the given
-// session.Identity.Issued. Times are compared in whole seconds, which is the usual precision of iat.
-func (s *System) checkRevocation(tenant, user string, issued time.Time) error {
+// fields of session.Identity. Times are compared in whole seconds, which is the usual precision of iat.
+func (s *System) checkRevocation(tenant, user string, issued, undatedExpiry time.Time) error {
 	list, supported := s.grants.(ports.TokenRevocations)
 	if !supported || issued.IsZero() {
 		return nil
@@ -68,11 +70,19 @@ func (s *System) checkRevocation(tenant, user string, issued time.Time) error {
 	case issued.Unix() >= cutoff.Unix():
 		list.NoteIssueTime(tenant, user, true)
 		return nil
-	case issued.Unix() == 0:
+	case issued.Unix() != 0:
+		return errTokenRevoked
+	case list.HasTokenDemand(tenant, user):
 		list.NoteIssueTime(tenant, user, false)
 		return errNoIssueTime
 	}
-	return errTokenRevoked
+	// The cutoff stands for the demands of unknown users. It spares a token that must be newer unless it is long-lived.
+	earliest := undatedExpiry.Add(-ports.UndatedLifetime)
+	if earliest.Before(cutoff) || earliest.After(s.clock.Now()) {
+		list.NoteIssueTime(tenant, user, false)
+		return errMayBeRevoked
+	}
+	return nil
 }
 
 // rejectRevoked reports whether it has rejected a verified token. A connecting client is treated as
@@ -82,7 +92,7 @@ func (c *Conn) rejectRevoked(e session.Verified) bool {
 	if e.Err != nil {
 		return false
 	}
-	e.Err = c.system.checkRevocation(c.tenant, e.Identity.User, e.Identity.Issued)
+	e.Err = c.system.checkRevocation(c.tenant, e.Identity.User, e.Identity.Issued, e.Identity.UndatedExpiry)
 	if e.Err == nil {
 		return false
 	}

@@ -322,11 +322,18 @@ type Grants interface {
 	IsGranted(g GrantScope, grant string) bool
 }
 
+// UndatedLifetime is the longest lifetime that is assumed for a token without iat if its user has no demand of their
+// own. It is a day, plus an hour for an issuer whose clock is ahead.
+const UndatedLifetime = 25 * time.Hour
+
 // TokenRevocations is an optional interface of Grants.
 type TokenRevocations interface {
 	// TokensRevokedAt returns when the backend last demanded a new token from a user, or the zero
 	// time. It must not block.
 	TokensRevokedAt(tenant, user string) time.Time
+	// HasTokenDemand reports whether the list names the user. If it does not, the result of TokensRevokedAt is a
+	// cutoff, which has replaced the oldest demands of the tenant. It must not block.
+	HasTokenDemand(tenant, user string) bool
 	// NoteIssueTime records whether the latest token of a user with revoked tokens had an iat claim.
 	// It is not called for a token whose iat precedes the demand. It must not block.
 	NoteIssueTime(tenant, user string, isPresent bool)
@@ -401,7 +408,11 @@ const (
 
 	// The presence event could not wait for a subscription that was being restored after a handover.
 	DropRestoring DropReason = "restoring"
+	// The client's frame could not wait for the removals that the node has missed, and the connection was closed.
+	DropHeld DropReason = "held"
 )
 
 // DropReasons lists every DropReason value.
-var DropReasons = [...]DropReason{DropSlow, DropClosed, DropPanic, DropOldest, DropConflated, DropMerged, DropRestoring}
+var DropReasons = [...]DropReason{
+	DropSlow, DropClosed, DropPanic, DropOldest, DropConflated, DropMerged, DropRestoring, DropHeld,
+}

@@ -14,7 +14,8 @@
 //     that time to its own clock, so a later login is not affected even if the clocks differ.
 //   - A cutoff is a single entry that replaces a tenant's oldest revocations or kicks when
 //     a list is full. It rejects everything that the replaced entries rejected. As a side
-//     effect, it also rejects other grants or resume tokens of the same age.
+//     effect, it also rejects other grants or tokens of the same age. The age of a token without
+//     iat is estimated from its expiry; see ports.UndatedLifetime.
 //
 // [Grants] checks grants and resume tokens for the actor system. [Lists] applies changes to
 // this node's sessions, writes the lists to disk and syncs with other nodes. Package

@@ -56,6 +56,9 @@ const (
 type revocationList struct {
 	blockList
 	isValid func(*clusterv1.Block) bool // immutable
+	// routineAge is the age above which a grantCutoff rejects no ordinary credential, and is therefore no overflow. It is
+	// 0 if there is no such age. It is immutable.
+	routineAge time.Duration
 }
 
 func newRevocationList(name, dir, file string) *revocationList {
@@ -245,7 +248,8 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	l.putCutoffs(tenant, c)
 	before := l.size
 	l.removeCovered(tenant, now)
-	if c.grant > 0 || c.resume > now.Add(-recentCutoff).UnixMilli() {
+	isRoutine := l.routineAge > 0 && c.grant <= now.Add(-l.routineAge).UnixMilli()
+	if c.grant > 0 && !isRoutine || c.resume > now.Add(-recentCutoff).UnixMilli() {
 		l.overflow.add(tenant, before-l.size)
 	}
 }

@@ -32,6 +32,15 @@ func (g *Grants) TokensRevokedAt(tenant, user string) time.Time {
 	return time.Time{}
 }
 
+// HasTokenDemand implements ports.TokenRevocations.
+func (g *Grants) HasTokenDemand(tenant, user string) bool {
+	l := g.tokens
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, found := l.get(tenant, keyInTenant(user, "", tokensChannel))
+	return found
+}
+
 // RevokeTokens makes this node reject the user's tokens from before a time in Unix milliseconds. It
 // closes the connections that depend on them, and returns their number after it has written the entry
 // to disk. It also reports whether the user is known to have tokens without iat.

@@ -88,3 +88,20 @@ func TestLockoutsAreLimited(t *testing.T) {
 		t.Errorf("got %q after the report should have ended", got)
 	}
 }
+
+// TestOnlyRecentDemandsOverflow expects an alert only if the cutoff can reject a short-lived token.
+func TestOnlyRecentDemandsOverflow(t *testing.T) {
+	for age, want := range map[time.Duration]bool{time.Hour: true, 26 * time.Hour: false} {
+		g, now := NewGrants(plainSealer{}, time.Minute, t.TempDir()), time.Now()
+		g.tokens.perTenant = 20
+		for i := range int64(21) {
+			g.tokens.merge([]*clusterv1.Block{newTokenDemand("demo", fmt.Sprint(i), now.Add(-age).UnixMilli()+i)}, now)
+		}
+		if _, overflowed := g.tokens.entryCounts(); (overflowed > 0) != want {
+			t.Errorf("demands from %v ago: got an overflow of %d", age, overflowed)
+		}
+		if g.HasTokenDemand("demo", "0") || !g.HasTokenDemand("demo", "20") {
+			t.Errorf("demands from %v ago: want only the oldest entries replaced", age)
+		}
+	}
+}
