@@ -277,7 +277,7 @@ func (c *cache) invalidate(tenant, user, session string) {
 	switch {
 	case user != "":
 		removeAll(owner{user: user})
-	case t.owners[owner{session: session}] != nil:
+	case session != "" && t.owners[owner{session: session}] != nil:
 		removeAll(owner{session: session})
 		removeAll(owner{}) // also removes the connect hook's response that admitted the session
 	default: // the session's user is unknown, so it could be any user

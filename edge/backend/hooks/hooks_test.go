@@ -423,6 +423,7 @@ func TestCache(t *testing.T) {
 			_, err := decide(c, ports.DecisionRequest{Subscribe: true, Tenant: "demo", User: "ann", Channel: "fickle"})
 			return err
 		}, 6},
+		{"the tenant forgotten", func() error { c.Invalidate("demo", "", ""); _, err := login(c, cookie("a")); return err }, 7},
 	}
 	for _, step := range steps {
 		if err := step.do(); asked.Load() != step.asked || err != nil && codeOf(err) != 402 {

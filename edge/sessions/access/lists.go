@@ -49,7 +49,7 @@ type Deps struct {
 	Grants  *Grants // if it is nil, only blocks are kept
 	Logger  *slog.Logger
 	// ClearDecisions discards the backend's cached authorization decisions for a user or an
-	// anonymous session.
+	// anonymous session, or for the whole tenant if both are empty.
 	ClearDecisions func(tenant, user, session string)
 	// BlockCutoff returns the time in Unix milliseconds before which the blocks under a name were
 	// made by a removed tenant. The result is math.MaxInt64 while the name is removed. The function

@@ -120,6 +120,14 @@ func (a *Lists) applyMissedRemovals(ctx context.Context, blocks []*clusterv1.Blo
 	if len(overflowed) == 0 {
 		return
 	}
+	if overflowed[allTenants] {
+		for _, c := range a.System.Snapshot() {
+			overflowed[c.Tenant()] = true
+		}
+	}
+	for tenant := range overflowed {
+		a.ClearDecisions(tenant, "", "") // the removed users are unknown, and must not reconnect with a cached approval
+	}
 	closed := a.System.CloseSelected(cause.TokenExpired, func(tenant string, _ codec.Protocol) bool {
 		return overflowed[tenant] || overflowed[allTenants]
 	})

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"hawser/actors"
 	"hawser/actors/ports"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -160,5 +161,23 @@ func TestRemovalsAreBounded(t *testing.T) {
 	g.expireRemovals(now.Add(MaxAbsence + g.activeFor()))
 	if size := a.Stats().Removals; size != 0 {
 		t.Errorf("%d entries have not expired", size)
+	}
+}
+
+func TestMissedOverflowClearsCachedApprovals(t *testing.T) {
+	full, now := newRemovalLists(t.TempDir(), true), time.Now()
+	full.Grants.removals.perTenant = 20
+	for i := range 30 {
+		storeEnd(full, fmt.Sprint(i), now.Add(time.Duration(i-60)*time.Second))
+	}
+	returning, isCleared := newRemovalLists(t.TempDir(), false), false
+	returning.System = new(actors.System) // has no connections
+	returning.BehindSince = func() time.Time { return now.Add(-time.Hour) }
+	returning.ClearDecisions = func(tenant, user, session string) { isCleared = tenant == "demo" && user+session == "" }
+	page, _ := full.Grants.removals.page("")
+	page = slices.DeleteFunc(page, func(b *clusterv1.Block) bool { return b.GetUser() != "" })
+	returning.applyMissedRemovals(t.Context(), page)
+	if !isCleared {
+		t.Error("a user whose removal was replaced can reconnect with a cached approval")
 	}
 }
