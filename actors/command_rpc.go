@@ -72,8 +72,11 @@ func (c *Conn) failStreams(code cause.Code) {
 }
 
 // hasRoom reports whether a streaming RPC may queue more bytes in the connection's outbox.
-// Three quarters of the outbox are reserved for publications.
+// Three quarters of the outbox are reserved for publications. A stream pauses while its responses are held.
 func (c *Conn) hasRoom(bytes int) bool {
+	if c.shard.heldConns.find(c) != nil {
+		return false
+	}
 	queued := c.out.Queued()
 	return queued == 0 || queued+bytes <= c.system.config.limits().OutboxBytes/4
 }

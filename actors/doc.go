@@ -21,7 +21,7 @@
 //   - system, config: the System, which is the package's entry point, and its settings
 //   - conn: a connection's actor and its supervision
 //   - login: authentication, the connect hook, renewal and revocation, and the opening of a session
-//   - command: the hooks, filters and RPC routes that a client's command passes through
+//   - command: the gate, hooks, filters and RPC routes that a client's command passes through
 //   - topics: the node's channels and their subscriber lists
 //   - shard: joins, flushes, timeouts and pings
 //   - fanout: the encoding of a publication, its delivery in slices, and the limit on backlogs
@@ -127,6 +127,7 @@
 //     unsolicited "subscribed" message that reports the gap.
 //   - Every client is notified when the node becomes degraded or recovers. It receives each
 //     notification once, in order.
+//   - While Deps.HoldsCommands is true, no command begins, and no result of a read reaches a client.
 //   - Only errors and pongs may precede the "connected" message.
 //   - Each successful Broker.Subscribe is matched by one Broker.Unsubscribe after the last
 //     subscriber has left.

@@ -206,6 +206,9 @@ func (h *Handover) freeze(c *Conn) *frozenConn {
 	if _, ok := c.translatorState(); !ok {
 		return nil
 	}
+	if c.shard.heldConns.find(c) != nil {
+		return nil // the new process would run the commands before it knows of the missed removals
+	}
 	f := &frozenConn{conn: c}
 	if journal, ok := h.system.journal.(ports.JournalCarrier); ok && c.journalHandle != nil {
 		f.journal = journal.ExportHandle(c.journalHandle)
@@ -232,7 +235,7 @@ func (h *Handover) Resume() {
 		delete(h.frozen, f.conn)
 		h.mu.Unlock()
 		for _, e := range f.postponed {
-			f.conn.handle(e)
+			f.conn.admit(e)
 		}
 	})
 	h.system.handover.Store(nil)
@@ -254,7 +257,7 @@ func (h *Handover) openGate() {
 	}
 }
 
-// dispatch passes an event to Conn.handle, unless a handover postpones it.
+// dispatch passes an event to Conn.admit, unless a handover postpones it.
 func (c *Conn) dispatch(e session.Event) {
 	if v, ok := e.(visit); ok {
 		v.run()
@@ -262,7 +265,7 @@ func (c *Conn) dispatch(e session.Event) {
 	}
 	h := c.system.handover.Load()
 	if h == nil {
-		c.handle(e)
+		c.admit(e)
 		return
 	}
 	h.mu.Lock()
@@ -272,7 +275,7 @@ func (c *Conn) dispatch(e session.Event) {
 		f.postponed = append(f.postponed, e)
 		return
 	}
-	if c.handle(e); settling {
+	if c.admit(e); settling {
 		h.updateBusy(c)
 	}
 }

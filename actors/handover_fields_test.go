@@ -68,7 +68,7 @@ func TestHandoverFields(t *testing.T) {
 				"delayedUsers passes",
 			dropped: "dirty flushScheduled actions pingFrame pings duePings lastSweep probeCredit lastProbed " +
 				"burst burstBytes " +
-				"fanouts sharedFetches ending refused marked stopping sweeping",
+				"fanouts sharedFetches ending refused marked stopping sweeping heldResults heldConns",
 		},
 	} {
 		decided := strings.Fields(d.carried + " " + d.rebuilt + " " + d.dropped)

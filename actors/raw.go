@@ -31,6 +31,8 @@ var _ ports.RawConn = rawConn{}
 type rawTask struct {
 	session.Event
 	run func()
+	// passesGate is true for a task that does nothing on the client's behalf; see Conn.passesGate.
+	passesGate bool
 }
 
 // raw returns the connection's dialect if the connection is on a raw path, and nil otherwise.

@@ -214,7 +214,7 @@ func (s *System) AwaitDeliveries(ctx context.Context, tenant, user, session stri
 func (s *System) AwaitActors(ctx context.Context, tenant, user, session string) {
 	for _, c := range s.directory.connsOf(ports.TraceTarget{Tenant: tenant, User: user, Session: session}) {
 		reached := make(chan struct{})
-		c.send(rawTask{run: func() { close(reached) }})
+		c.send(rawTask{run: func() { close(reached) }, passesGate: true})
 		if c.isDown() {
 			continue
 		}

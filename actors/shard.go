@@ -114,9 +114,12 @@ type shard struct {
 	marked   map[*Conn]bool // connections for which a move is a gap; see move_gap.go
 	passes   []onset        // the running pass of degraded notices, followed by the waiting ones
 	stopping bool
+	// The messages that wait because of Deps.HoldsCommands, oldest first.
+	heldResults []any
 
 	spawner     spawner
 	outstanding outstanding
+	heldConns   heldConns
 	sweeping    atomic.Bool // a message that starts a timeout sweep is in the mailbox
 
 	mu        sync.Mutex
@@ -169,7 +172,15 @@ func (s *shard) deliver(d *delivery) {
 // Receive implements actor.Actor.
 func (s *shard) Receive(ctx actor.Context) {
 	defer s.recoverPanic(ctx)
-	switch m := ctx.Message().(type) {
+	s.handle(ctx.Message())
+	s.system.enforceBacklogLimit()
+}
+
+func (s *shard) handle(message any) {
+	if s.holdIfResult(message) {
+		return
+	}
+	switch m := message.(type) {
 	case *delivery:
 		s.startDelivery(m)
 	case *fanout:
@@ -225,6 +236,8 @@ func (s *shard) Receive(ctx actor.Context) {
 		s.notifyDegraded(m.conn, onset{})
 	case sweep:
 		s.sweep(m.now)
+	case releaseHeld:
+		s.releaseHeld()
 	case pingTurn:
 		s.continuePings()
 	case stateQuery:
@@ -234,7 +247,6 @@ func (s *shard) Receive(ctx actor.Context) {
 	case *actor.Stopped:
 		close(s.done)
 	}
-	s.system.enforceBacklogLimit()
 }
 
 // recoverPanic keeps the shard running after a panic, because its subscribers would
@@ -517,6 +529,7 @@ func (s *shard) snapshot(dst []*Conn) []*Conn {
 // a goroutine whenever one fired.
 func (s *shard) sweep(now uint32) {
 	defer s.sweeping.Store(false)
+	s.releaseHeld()
 	s.sweepRejoins()
 	s.sweepMarks()
 	s.limitPinned(now)

@@ -165,6 +165,9 @@ func (s *shard) serveReader(r *stateReader) {
 			s.removeReader(c)
 			return
 		case r.message == nil:
+			if s.hold(r) { // the store may be ahead of the changes that it has reported
+				return
+			}
 			s.startMessage(r)
 		default:
 			s.putNextPart(r)

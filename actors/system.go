@@ -64,6 +64,10 @@ type Deps struct {
 	// MayLack reports whether the node may lack publications without history, and has not told its clients of a gap.
 	// A client that moves meanwhile gets a gap on those channels. MayLack must not block, and may be nil.
 	MayLack func() bool
+	// HoldsCommands reports whether the node may have missed the removal of a user. The clients' commands and their
+	// results then wait until ReleaseCommands or Tick finds it false. It is called for every event of a connection,
+	// so it must be cheap and must not block. It may be nil.
+	HoldsCommands func() bool
 	// Presence tracks the members of channels. If it is nil, presence commands fail with
 	// error 503.
 	Presence ports.Presence
@@ -137,6 +141,7 @@ type System struct {
 	unconfirmed    unconfirmedTakeovers
 	isHome         func(tenant, session string) bool                     // if nil, every session id is accepted
 	lacks          func() bool                                           // see Deps.MayLack
+	holdsCommands  func() bool                                           // may be nil
 	rejectsResume  func(session string, issuedHere, connected bool) bool // if nil, all clients may resume
 	presence       ports.Presence                                        // may be nil
 	journal        ports.Journal                                         // may be nil
@@ -162,6 +167,7 @@ type System struct {
 	moving         atomic.Int64  // number of connections that were asked to move to another node
 	stuck          atomic.Int64  // total bytes queued in all outboxes because their sockets are full
 	statePinned    atomic.Int64  // total size of the catch-up messages that clients of state channels are receiving
+	heldBytes      atomic.Int64  // total size of the frames that wait because of Deps.HoldsCommands
 	stateCaches    stateCaches
 	refusals       recent.Notes[[]Refusal] // by session, newest first
 	unheard        recent.Notes[time.Time] // by channel; see UnheardChannel
@@ -236,6 +242,7 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		fence:          deps.Fence,
 		isHome:         deps.IsHome,
 		lacks:          deps.MayLack,
+		holdsCommands:  deps.HoldsCommands,
 		rejectsResume:  deps.RejectsResume,
 		presence:       deps.Presence,
 		journal:        deps.Journal,
@@ -664,6 +671,8 @@ type Stats struct {
 	StuckBytes int `metric:"hawser_actors_stuck_bytes"`
 	// Size of the large recoveries, history pages and presence lists that have not been sent to their clients yet, in bytes.
 	ReplyBytes int `metric:"hawser_actors_reply_bytes"`
+	// Size of the clients' commands that are waiting because the node may have missed the removal of a user, in bytes.
+	HeldBytes int `metric:"hawser_actors_held_bytes"`
 	// Size of the in-memory cache of recent publications (hot buffers), in bytes. Reconnecting clients recover missed
 	// publications from this cache.
 	HotBytes int `metric:"hawser_actors_hot_bytes"`
@@ -680,6 +689,7 @@ func (s *System) Stats() Stats {
 		Channels:   s.topics.count(),
 		StuckBytes: int(s.stuck.Load()),
 		ReplyBytes: s.replies.used(),
+		HeldBytes:  int(s.heldBytes.Load()),
 		HotBytes:   s.hot.Bytes(),
 		Moving:     int(s.moving.Load()),
 	}

@@ -181,7 +181,11 @@ func (s *Session) handleHistoryRead(e HistoryRead, out []Effect) []Effect {
 		return append(out, errorReplyFor(e.ID, e.Err))
 	}
 	h := e.History
-	if rule, _ := s.config.rule(h.GetChannel()); !rule.Sender {
+	rule, _ := s.config.rule(h.GetChannel())
+	if s.flags&flagUnsubscribed != 0 && !s.mayRead(rule, h.GetChannel()) { // the page may be newer than the removal
+		return append(out, s.rejectRead(e.ID, "reading the history of", rule, h.GetChannel()))
+	}
+	if !rule.Sender {
 		h = withoutSenders(h)
 	}
 	if e.Filter != nil {

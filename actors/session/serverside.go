@@ -149,6 +149,7 @@ func (s *Session) serverUnsubscribe(e ServerUnsubscribe, out []Effect) []Effect 
 	if i < 0 {
 		return s.cancelPendingSubscribe(e, out)
 	}
+	s.flags.set(flagUnsubscribed, s.inFlight > 0)
 	sub := s.subs[i]
 	s.removeSubscription(i)
 	if sub.joined {

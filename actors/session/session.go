@@ -24,9 +24,10 @@ const (
 type flags uint8
 
 const (
-	flagInvited    flags = 1 << iota // the client was invited to move to another node but may stay
-	flagRestricted                   // see SetRestricted
-	flagByLogin                      // the connect hook approved this connection
+	flagInvited      flags = 1 << iota // the client was invited to move to another node but may stay
+	flagRestricted                     // see SetRestricted
+	flagByLogin                        // the connect hook approved this connection
+	flagUnsubscribed                   // the backend has ended a subscription while a request was in flight
 )
 
 func (f *flags) set(flag flags, on bool) {

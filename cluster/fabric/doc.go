@@ -12,7 +12,7 @@
 //   - internal/bus manages NATS connections, subscriptions, requests and messages between
 //     nodes.
 //   - peers decides when the node accepts publications without history.
-//   - absence holds the deliveries while the node may have missed the removal of a user.
+//   - absence holds deliveries and commands while the node may have missed the removal of a user.
 //   - history maintains and reads the JetStream streams of channels with history.
 //   - state stores the keys of state channels.
 //   - journal records the start and end of every client connection.

@@ -42,12 +42,7 @@ func (f *Fabric) Fetch(
 		done(nil, false, nil)
 		return
 	}
-	f.ordered.Fetch(s, tenant, channel, since, func(pubs []*clientv1.Publication, recovered bool, err error) {
-		if len(pubs) > 0 { // which is never the case on the caller's goroutine
-			f.absence.HoldMessage()
-		}
-		done(pubs, recovered, err)
-	})
+	f.ordered.Fetch(s, tenant, channel, since, done)
 }
 
 // History reads one page of a channel's history. The query selects one of the following:

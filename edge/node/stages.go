@@ -267,14 +267,15 @@ func (s *clusterStage) openSessions() (*sessionStage, error) {
 	}
 	s.components.AddClosing(component.BeforeActors, "routes", routes)
 
+	clientBroker, clientStates := s.broker.GuardClients(tracedBroker, brokers.ActorStates())
 	conns, err := sessions.Open(s.env, sessions.Deps{
 		Watchdog:      &s.watchdog,
 		IsHandingOver: s.handover.IsCommitted,
 		Export:        s.handover.ExportActors,
 		Rules:         s.protocols.NewRuleFeed(),
 		Ports: actors.Deps{
-			Broker:        tracedBroker,
-			States:        brokers.ActorStates(),
+			Broker:        clientBroker,
+			States:        clientStates,
 			Presence:      members.Service(),
 			Dialects:      append(s.protocols.Dialects(), rawPaths.Dialects()...),
 			Journal:       s.telemetry.Exporter().Journal(s.recorder.Port(s.env.Config())),
@@ -288,6 +289,7 @@ func (s *clusterStage) openSessions() (*sessionStage, error) {
 			Grants:        placement.Grants(),
 			RejectsResume: evacuator.RejectsResume,
 			MayLack:       s.broker.MayLack,
+			HoldsCommands: s.broker.Fabric().Absence().HoldsCommands,
 			IsHome:        placement.Placer().IsHome,
 			Fence:         s.regions.WrapFence(placement.Fence()),
 			IsCutOff:      s.regions.CutOffCheck(),

@@ -3,16 +3,22 @@
 package guards
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"hawser/edge/node/config"
+	"hawser/sim/testbed/wsclient"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -24,7 +30,7 @@ edge: {accept_rate: 0, ping_interval: 10m, pong_timeout: 5m, origins: ["*"], rat
 cluster: {placement: accept}
 hooks: {url: %[2]q, timeout: 8s}
 centrifugo: {tenant: ` + centrifugoTenant + `, token_secret: "` + centrifugoSecret + `"}
-pusher: {cache_age: 0s, apps: [{id: pusher, key: pusher, secret_file: %[1]s/pusher.secret}]}
+pusher: {cache_age: 0s, apps: [{id: pusher, key: pusher, secret_file: %[1]s/pusher.secret, client_events: true}]}
 paths: [{path: raw, raw: text}]
 channels:
   - {pattern: "live.>", subscribe: allow}
@@ -32,10 +38,14 @@ channels:
   - {pattern: "board.>", subscribe: allow, class: state}
   - {pattern: "room.>", subscribe: allow, presence: true}
   - {pattern: "presence-*", subscribe: token, presence: true}
+  - {pattern: "` + saidChannel + `", subscribe: token, publish: allow, publish_to: channel, class: history}
 `
 
 // secretText starts everything that is sent after the removals.
 const secretText = "secret-"
+
+// saidChannel is the channel to which the clients publish. Pusher clients need a private channel.
+const saidChannel = "private-said"
 
 // A removal takes the access of one client away.
 type removal struct {
@@ -91,6 +101,8 @@ var pusherMember = &entrance{tenant: "pusher", client: &clientProtocol{connect: 
 var removals = []removal{
 	{"no removal", webSocket, func(*victim) {}, "", true},
 	{"no removal of a Pusher client", pusher, func(*victim) {}, "", true},
+	{"no removal of a raw client", rawPath, func(*victim) {}, "", true},
+	{"block of an HTTP stream", httpStream, callAPI("block", `USER,"for_ms":600000`), "forbidden", false},
 	{"disconnect", webSocket, callAPI("disconnect", "USER"), "kicked", false},
 	{"disconnect of a session", webSocket, callAPI("disconnect", `"session":ID`), "kicked", false},
 	{"disconnect with a code", rawPath, callAPI("disconnect", `USER,"code":4001,"reason":"bye"`), "close 4001.*bye", false},
@@ -117,7 +129,7 @@ var removals = []removal{
 }
 
 // TestRemovalsReachAnAbsentNode removes clients while their node is stalled and evicted. They must receive nothing
-// that is sent afterward, and all other clients must receive everything.
+// that is sent afterward, and their later commands must not run. All other clients must receive everything.
 func TestRemovalsReachAnAbsentNode(t *testing.T) {
 	for name, nodes := range map[string]int{"core node": 3, "client node": 4} {
 		t.Run(name, func(t *testing.T) { testAbsentNode(t, nodes) })
@@ -125,7 +137,8 @@ func TestRemovalsReachAnAbsentNode(t *testing.T) {
 }
 
 func testAbsentNode(t *testing.T, nodes int) {
-	w, cluster := startAbsentWorld(t, nodes)
+	hookCalls := new(wsclient.Transcript)
+	w, cluster := startAbsentWorld(t, nodes, hookCalls)
 	absent := cluster.Nodes[nodes-1]
 	far := &region{Process: absent.Process}
 	newCell := func(e *entrance) *cell {
@@ -161,6 +174,16 @@ func testAbsentNode(t *testing.T, nodes int) {
 		t.Error("a disconnected session has resumed on another node")
 	}
 	sendSecrets(c, victims)
+	var posting sync.WaitGroup
+	defer posting.Wait()
+	for _, v := range victims {
+		switch {
+		case v.removal.entrance == httpStream: // the request waits for the node
+			posting.Go(v.sendCommands)
+		case v.isSpared || v.end != "":
+			v.sendCommands()
+		}
+	}
 	absent.Signal(syscall.SIGCONT)
 	absent.Up = true
 
@@ -173,12 +196,17 @@ func testAbsentNode(t *testing.T, nodes int) {
 	}
 	c.wantReceived(victims[0].client, secretText+"state")
 	c.wantReceived(victims[0].client, secretText+"member")
+	c.wantReceived(victims[0].client, `{"id":201,"subscribed"`)
+	c.wantReceived(victims[2].client, secretText+"reply")
 	for _, v := range victims {
 		v.checkOutcome()
 	}
 	mover.connection().awaitEnd()
 	cluster.AwaitRing()
 	testkit.Eventually(t, "the node is ready", absent.Ready)
+	for _, v := range victims {
+		v.checkWrites(hookCalls)
+	}
 	if !resume(c, far, mover.user, later) {
 		t.Error("a login right after the disconnect cannot resume")
 	}
@@ -187,13 +215,20 @@ func testAbsentNode(t *testing.T, nodes int) {
 	}
 }
 
-func startAbsentWorld(t *testing.T, nodes int) (*world, *harness.Cluster) {
+func startAbsentWorld(t *testing.T, nodes int, hookCalls *wsclient.Transcript) (*world, *harness.Cluster) {
+	hooks := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // the node ignores the response to an incomplete request
+		hookCalls.Record(string(body))
+		response, _ := rawResponse(body)
+		io.WriteString(w, cmp.Or(response, "{}"))
+	}))
+	t.Cleanup(hooks.Close)
 	w := &world{dir: t.TempDir()}
 	w.write(t, "pusher.secret", harness.Secret)
 	testkit.ExpectNodes(t, nodes)
 	cluster := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
-		Config: fmt.Sprintf(absentConfig, w.dir, startHooks(t)),
+		Config: fmt.Sprintf(absentConfig, w.dir, hooks.URL),
 		Errors: harness.EvictionErrors,
 		Own: func(n *harness.Node) []string {
 			return []string{
@@ -221,6 +256,12 @@ func connectVictim(c *cell, r removal, node *region) *victim {
 	for _, channel := range channels {
 		c.awaitAllowed("the subscription to "+channel, func() outcome { return v.subscribe(channel, "") })
 	}
+	if p, ok := v.client.(*pusherClient); ok {
+		c.awaitAllowed("the private subscription", func() outcome { return p.subscribe(saidChannel, saidChannel) })
+	}
+	if p, ok := v.client.(publisher); ok {
+		c.awaitAllowed("a publication", func() outcome { return p.publish(saidChannel, "early") })
+	}
 	if match := sessionID.FindStringSubmatch(v.connection().text()); match != nil {
 		v.session = match[1]
 	}
@@ -235,16 +276,45 @@ func sendSecrets(c *cell, victims []*victim) {
 				"Authorization", "Bearer "+config.DevAppKey))
 		})
 	}
-	for _, e := range []*entrance{webSocket, pusher, centrifugo, rawPath} {
+	for _, e := range []*entrance{webSocket, httpStream, pusher, centrifugo, rawPath} {
 		call(e.tenant, "publish", `"channel":"live.a","data":"`+secretText+`live"`)
 		call(e.tenant, "publish", `"channel":"kept.a","data":"`+secretText+`kept"`)
 	}
 	call(c.tenant, "update", `"channel":"board.a","ops":[{"op":"set","key":"k","data":"`+secretText+`state"}]`)
+	call(c.tenant, "update", `"channel":"board.b","ops":[{"op":"set","key":"k","data":"`+secretText+`snapshot"}]`)
 	c.connect(login{user: secretText + "member", secret: harness.Secret}, "room.a")
 	for _, v := range victims {
 		if v.isSpared || v.end != "" {
 			call(v.tenant, "send", v.expand(`USER,"data":"`+secretText+`direct"`))
 		}
+	}
+}
+
+// sendCommands reads and writes in the client's protocol, and does not wait for the replies.
+func (v *victim) sendCommands() {
+	write, said := v.connection().write, "said-"+v.user
+	switch v.client.(type) {
+	case *pusherClient:
+		write(fmt.Sprintf(`{"event":"client-said","channel":%q,"data":%q}`, saidChannel, said))
+	case rawClient:
+		write(fmt.Sprintf(`{"context":%q,"replies":[{"text":"%sreply"}]}`, said, secretText))
+	default:
+		write(fmt.Sprintf(`{"id":200,"publish":{"channel":%q,"data":%q}}`, saidChannel, said))
+		write(`{"id":201,"subscribe":{"channel":"board.b"}}`)
+		write(`{"id":202,"history":{"channel":"kept.a","limit":10}}`)
+		write(`{"id":203,"presence":{"channel":"room.a"}}`)
+	}
+}
+
+func (v *victim) checkWrites(hookCalls *wsclient.Transcript) {
+	var stored string
+	v.awaitAllowed("history", func() outcome {
+		stored = post(v.t, "http://"+v.east.app+"/v1/history", fmt.Sprintf(`{"tenant":%q,"channel":%q}`, v.tenant, saidChannel),
+			"Authorization", "Bearer "+config.DevAppKey)
+		return outcomeOf(stored)
+	})
+	if !v.isSpared && strings.Contains(stored+strings.Join(hookCalls.Since(0), "\n"), "said-"+v.user) {
+		v.t.Errorf("%s: a later message of the client has been stored or has reached the backend", v.removal.name)
 	}
 }
 

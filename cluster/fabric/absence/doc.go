@@ -1,4 +1,4 @@
-// Package absence holds a node's deliveries while it may have missed the removal of a user.
+// Package absence holds a node's deliveries and its clients' commands while it may have missed the removal of a user.
 //
 // A call that removes a user succeeds without a node only if the node is marked as down in the ring, and the
 // caller has not heard its heartbeats for a term, which is normally 3 seconds. A node is marked as down
@@ -16,12 +16,13 @@
 //
 // # Rules
 //
-//  1. Deliveries wait while the node is behind.
+//  1. Deliveries and commands wait while the node is behind.
 //  2. A node without a lease cannot tell a partition from the failure of the other nodes. After it has fetched
 //     the lists of the nodes that it hears, it therefore delivers presence events. If it accepts publications,
-//     it also delivers messages. Both wait again in the next round.
+//     it also delivers messages and runs commands. Otherwise, it is cut off: after a further term, it runs
+//     commands, but does not let them reach the cluster. All of these wait again in the next round.
 //  3. A lane can be ahead of the heartbeats, so a message from a silent peer begins a new round too.
-//  4. No delivery waits longer than MaxHold. After such a timeout, none waits for the rest of the round, nor
+//  4. Nothing waits longer than MaxHold. After such a timeout, nothing waits for the rest of the round, nor
 //     for the following 30 seconds, so that the holds do not prolong an overload.
 //
 // The package starts no goroutine. Package directory fetches the lists.

@@ -57,11 +57,14 @@ type Watch struct {
 	behindSince time.Time // zero while the node is current
 	round       Round
 	hasFetched  bool            // the round has ended without a lease
+	fetchedAt   time.Time       // when the latest round ended
 	hasTimedOut bool            // a delivery has waited for MaxHold in this round
 	mutedUntil  time.Time       // no delivery waits before then
 	noticed     map[string]bool // the senders for which Notice has begun a round
 	expectUntil time.Time       // the heartbeat of a noticed sender is awaited until then
 	stats       Stats
+	// commandHeldAt is when HoldsCommands last returned true, or zero. That wait times out at commandDeadline.
+	commandHeldAt, commandDeadline time.Time
 }
 
 // A contact describes the latest process of a node.
@@ -79,10 +82,10 @@ type Round uint64
 // Stats holds the counters of a Watch.
 type Stats struct {
 	// Number of times that this node was out of contact for so long that it may have missed the removal of a user.
-	// It then fetches the access lists before it delivers further messages.
+	// It then fetches the access lists before it delivers further messages or runs commands.
 	Absences uint64 `metric:"hawser_node_absences_total"`
-	// Number of times that this node resumed its deliveries after an absence without having fetched the access
-	// lists. A user who was removed meanwhile may have received messages.
+	// Number of times that this node resumed its deliveries and commands after an absence without having fetched the
+	// access lists. A user who was removed meanwhile may have received or sent messages.
 	Timeouts uint64 `metric:"hawser_node_absence_timeouts_total"`
 }
 
@@ -218,9 +221,9 @@ func (w *Watch) Finish(r Round) {
 		if r != w.round {
 			return
 		}
-		w.hasFetched = true
+		w.hasFetched, w.fetchedAt = true, now
 		if now.Before(w.leaseEnd) { // the lease has lasted, or a new round would have begun
-			w.behindSince, w.mutedUntil = time.Time{}, time.Time{}
+			w.behindSince, w.mutedUntil, w.commandHeldAt = time.Time{}, time.Time{}, time.Time{}
 			clear(w.noticed)
 		}
 	})

@@ -212,3 +212,48 @@ func TestLongPause(t *testing.T) {
 		t.Error("the node does not count as behind")
 	}
 }
+
+// wantCommandHold asks as often as the actors do.
+func (r *rig) wantCommandHold(when string, want time.Duration) {
+	r.t.Helper()
+	began := time.Now()
+	for r.HoldsCommands() {
+		r.run(1)
+	}
+	if got := time.Since(began); got != want {
+		r.t.Errorf("%s: a command waited for %v, want %v", when, got, want)
+	}
+}
+
+func TestCommandsOfNodeThatIsCutOff(t *testing.T) {
+	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
+		r.wantCommandHold("a current node", 0)
+		r.run(10)
+		r.isAccepting = false
+		r.fetch()
+		r.wantCommandHold("the heartbeats may still be in the socket", r.term)
+		r.run(60)
+		r.wantCommandHold("a node that serves from memory", 0)
+		if !r.IsCutOff() || r.Stats().Timeouts != 0 {
+			r.t.Errorf("cut off: %v, with %d timeouts", r.IsCutOff(), r.Stats().Timeouts)
+		}
+		r.hear("n2", 0)
+		if !r.HoldsCommands() || r.IsCutOff() {
+			r.t.Error("commands do not wait after the lease has returned")
+		}
+		r.fetch()
+		r.wantCommandHold("after the fetch", 0)
+	})
+}
+
+func TestCommandHoldIsBounded(t *testing.T) {
+	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
+		r.run(10)
+		r.HoldsCommands()
+		r.run(60) // another stall does not use up the wait
+		r.wantCommandHold("a node that cannot fetch the lists", MaxHold)
+		if got := r.Stats().Timeouts; got != 1 {
+			r.t.Errorf("got %d timeouts, want 1", got)
+		}
+	})
+}

@@ -14,9 +14,10 @@ import (
 // fetchBackoff spaces the attempts to fetch the access lists after an absence.
 var fetchBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: 2 * time.Second}
 
-// absenceLoop fetches the access lists whenever the deliveries wait for them, until ctx is done.
+// absenceLoop fetches the access lists whenever deliveries and commands wait for them, until ctx is done.
 func (dr *Directory) absenceLoop(ctx context.Context) {
 	dr.absence.Enable()
+	defer dr.deps.System.ReleaseCommands()
 	defer dr.absence.Disable()
 	for failures := 0; ; {
 		var retry <-chan time.Time
@@ -25,6 +26,7 @@ func (dr *Directory) absenceLoop(ctx context.Context) {
 			failures = 0
 		case dr.fetchMissed(ctx):
 			dr.absence.Finish(round)
+			dr.deps.System.ReleaseCommands()
 		default:
 			retry = time.After(fetchBackoff.Delay(failures))
 			failures++
