@@ -98,15 +98,15 @@ func TestManualScreenshots(t *testing.T) {
 	}
 	b := newBrowser(t)
 	d := startDevCluster(t)
-	open := func(name, url string, height int) *Tab {
-		return b.open(command{Do: "open", Tab: name, URL: url, Scheme: "light", Width: 1200, Height: height})
+	open := func(name, url string, width, height int) *Tab {
+		return b.open(command{Do: "open", Tab: name, URL: url, Scheme: "light", Width: width, Height: height})
 	}
 	save := func(tab *Tab) {
 		tab.evaluate(`scrollTo(0, 0)`, nil)
 		tab.CheckProblems(nil)
 		b.do(command{Do: "window", Tab: tab.name, Value: filepath.Join(dir, tab.name+".png")}, nil)
 	}
-	demo, other := open("demo", "http://"+d.edge, 1050), open("other", "http://"+d.edge, 1050)
+	demo, other := open("demo", "http://"+d.edge, 1280, 800), open("other", "http://"+d.edge, 1280, 800)
 	for i, tab := range []*Tab{demo, other} {
 		tab.Wait(`#board[data-state="active"]`, "")
 		tab.Fill("#name", fmt.Sprint("Tab ", i+1))
@@ -125,7 +125,7 @@ func TestManualScreenshots(t *testing.T) {
 		runUntilCleanup(t, "bench", "echo", "--url", n.URL+"demo", "--admin=", "--nats=", "--conns=500",
 			"--rate=200", "--duration=2m")
 	}
-	console := open("console", d.Admin+"/console/", 730)
+	console := open("console", d.Admin+"/console/", 1200, 730)
 	console.Wait("body", "1,502")
 	console.evaluate(`new Promise((done) => setTimeout(done, 45000))`, nil) // the charts need some history
 	save(console)
