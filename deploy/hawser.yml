@@ -406,10 +406,10 @@ auth:
   # (shared)
   allow_anonymous: false
   # The secret for signing resume tokens. It must be at least 32 bytes long and
-  # identical on all nodes. If this setting is empty, the node generates a random
-  # secret. Sessions can then be resumed only on the same node, and only until that node
-  # restarts. After a change, each node accepts the tokens of the old secret until it is
-  # restarted or upgraded, so that connected clients keep their sessions. (shared)
+  # identical on all nodes. If this setting is empty, the node generates a random secret
+  # and keeps it in node.data_dir. Sessions can then be resumed only on the same node.
+  # After a change, each node accepts the tokens of the old secret until it is restarted
+  # or upgraded, so that connected clients keep their sessions. (shared)
   resume_secret: ""
   # The path of a file that contains the value of resume_secret. Leading and trailing
   # white space is ignored. (shared)
@@ -598,8 +598,9 @@ nats:
   # The embedded server's address for NATS connections from backends. Default
   # 127.0.0.1:4222. Any program that connects to this address can publish to every
   # tenant. A non-loopback address therefore requires credentials: either nats.user and
-  # nats.password, or nats.token. Without nats.tls, the credentials are sent
-  # unencrypted.
+  # nats.password, or nats.token. If they are missing and the YAML file gives only a
+  # port, such as :4222, the server listens on loopback. Without nats.tls, the
+  # credentials are sent unencrypted.
   listen: 127.0.0.1:4222
   # Selects how the embedded server uses TLS. Default off. With "required", the servers
   # encrypt their routes and authenticate each other with their node certificates.

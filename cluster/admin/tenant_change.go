@@ -235,6 +235,9 @@ func (s *Server) putCommand(
 	if err != nil {
 		return nil, invalidSettings(err)
 	}
+	if err := settings.CheckPlaceholders(stored); err != nil {
+		return nil, invalidSettings(err)
+	}
 	settings.Identity = stored.Identity
 	if !ring.IsRegistered(old) {
 		settings.Identity = s.chooseIdentity(name, old)

@@ -48,6 +48,13 @@ func StoredID(dir string) string {
 	return id.Node
 }
 
+// LastRanBefore reports whether dir belongs to a node that was last run by a release before 0.MINOR.0.
+// The minor version must be at least 7.
+func LastRanBefore(dir string, minor uint32) bool {
+	id, err := loadIdentity(dir)
+	return err == nil && id.CheckedVersion+1 < minor // each release records the one before it
+}
+
 // StoredClusterID returns the ID of the cluster whose ring is stored in dir. It returns "" if dir
 // has no readable ring.
 func StoredClusterID(dir string) string { return storedState(dir).GetClusterId() }

@@ -71,6 +71,9 @@ func FromRecord(r *clusterv1.TenantRecord) *Tenant {
 	if json.Unmarshal(r.GetDocument(), &t.Settings) != nil {
 		t.Settings = Settings{Suspended: true, Reason: unreadable}
 	}
+	if found := t.placeholders(); len(found) > 0 {
+		t.placeholderKey = found[0].key
+	}
 	return t
 }
 

@@ -27,6 +27,8 @@ type Tenant struct {
 	// Version increases with every change to the tenant.
 	Version uint64 `json:"version"`
 	Settings
+
+	placeholderKey string // a setting whose secret is a placeholder, or ""; set by FromRecord
 }
 
 // Settings holds the properties of a tenant that an operator can change.

@@ -28,6 +28,7 @@ import (
 	"hawser/edge/node/monitors"
 	"hawser/edge/node/placing"
 	"hawser/edge/node/readiness"
+	"hawser/edge/node/resumesecret"
 	"hawser/edge/node/sessions"
 	"hawser/edge/node/settings"
 	"hawser/edge/node/tenancy"
@@ -55,6 +56,9 @@ type localStage struct {
 
 // openLocal opens the components that need no other node.
 func (w *wiring) openLocal(ctx context.Context) (*localStage, error) {
+	if err := w.settings.KeepMisreadings(); err != nil {
+		return nil, err
+	}
 	w.components.Add("settings", w.settings)
 	meter := tenancy.NewMeter(w.env, tenancy.MeterDeps{
 		Tenants: &w.registered,
@@ -219,6 +223,10 @@ func (s *clusterStage) openSessions() (*sessionStage, error) {
 		return nil, err
 	}
 
+	generated := resumesecret.Open(s.env, s.handover.ResumeSecret())
+	s.components.Add("resume secret", generated)
+	s.handover.CarryResumeSecret(generated.Secret())
+
 	placement, err := placing.Open(s.env, placing.Deps{
 		Web:          s.web,
 		Member:       s.member,
@@ -226,7 +234,7 @@ func (s *clusterStage) openSessions() (*sessionStage, error) {
 		Broker:       s.broker,
 		Tenants:      &s.registered,
 		Credentials:  s.credentials,
-		ResumeSecret: s.handover.ResumeSecret(),
+		ResumeSecret: generated.Secret(),
 		Started:      s.handover.StartTime(),
 		System:       s.later.system.Load,
 		Edge:         s.later.edge.Load,

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/authority"
 	"hawser/cluster/peer"
+	"hawser/edge/node/resumesecret"
 	"hawser/edge/node/setup"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
@@ -254,6 +255,7 @@ func TestInitKeepsSingleNode(t *testing.T) {
 	old.serve()
 	key, before := old.read("api-key"), old.read("hawser.yml")
 	old.callAPI(key, "publish", setupPublication)
+	generated := old.read("hawser-data/" + resumesecret.FileName)
 
 	_, stderr, code := old.setUp(t, "init")
 	if code == 0 || !strings.Contains(stderr, "stop it first") || old.read("node.env") != strings.TrimSpace(env) {
@@ -278,6 +280,9 @@ func TestInitKeepsSingleNode(t *testing.T) {
 	}
 	if second.read("secret") != old.read("secret") {
 		t.Error("the secret for client tokens was not passed on")
+	}
+	if second.read("secrets/resume.secret") != generated {
+		t.Error("the cluster does not use the generated resume secret, so the clients have lost their sessions")
 	}
 	restoreLostCluster(t, second)
 }

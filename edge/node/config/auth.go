@@ -98,8 +98,8 @@ type Auth struct {
 	AllowAnonymous bool `yaml:"allow_anonymous" reload:"live"`
 	// ResumeSecret is the secret for signing resume tokens. It must be at least 32 bytes
 	// long and identical on all nodes. If this setting is empty, the node generates a
-	// random secret. Sessions can then be resumed only on the same node, and only until
-	// that node restarts. After a change, each node accepts the tokens of the old secret until
+	// random secret and keeps it in node.data_dir. Sessions can then be resumed only on the
+	// same node. After a change, each node accepts the tokens of the old secret until
 	// it is restarted or upgraded, so that connected clients keep their sessions.
 	ResumeSecret Secret `yaml:"resume_secret" reload:"live"`
 	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m. A

@@ -118,6 +118,8 @@ type Config struct {
 	Ignored []string `yaml:"-"`
 	// Overridden lists those of the ignored keys whose credentials were changed in the node's own sources.
 	Overridden []string `yaml:"-"`
+	// UnknownTags lists the values in the node's own sources that YAML has taken for a tag.
+	UnknownTags []Misreading `yaml:"-"`
 	// IsDev is true for a node that "hawser dev" runs. See WithDevDefaults.
 	IsDev bool `yaml:"-"`
 	// Revoked lists the credentials that the cluster has revoked, oldest first. Validate rejects them.

@@ -20,6 +20,9 @@ func LoadDocument(s Sources) (d settings.Document, unstored []string, err error)
 	l := collect(s)
 	l.isDocument = true
 	c := l.apply(Default(), storedKeys())
+	for _, tag := range l.tags {
+		l.fail(tag.origin, "%s", tag)
+	}
 	if l.problems = append(l.problems, l.missing...); len(l.problems) > 0 {
 		return d, nil, l.err()
 	}

@@ -75,6 +75,9 @@ func ParseShared(text string, unredact func(value string) (string, error)) (Conf
 	if err != nil || root == nil || isNull(root) {
 		return c, err
 	}
+	if err := CheckYAMLTags(root); err != nil {
+		return c, err
+	}
 	if unredact != nil {
 		if err := convertScalars(root, unredact); err != nil {
 			return c, err

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"hawser/edge/observe/otlp"
+	"hawser/proto/support/secret"
 	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
@@ -85,6 +86,7 @@ func collect(s Sources) *loader {
 	l.addEnvFile(s.EnvFile, s.Environ)
 	l.addEnviron(s.Environ)
 	l.addFlags(s.Flags)
+	l.addEmbeddedTags()
 	return l
 }
 
@@ -93,6 +95,7 @@ func load(s Sources) (*loader, Config, error) {
 	l := collect(s)
 	if s.Foreign {
 		c := l.apply(s.Base, l.keys).withTLSDir()
+		l.refuseMisreadings(c, l.tags)
 		return l, c, l.err()
 	}
 	l.expandPort(s.Environ)
@@ -107,6 +110,8 @@ func load(s Sources) (*loader, Config, error) {
 	for _, note := range notes {
 		l.warn("OpenTelemetry: " + note)
 	}
+	c.NATS.Listen, c.UnknownTags = l.narrowNATS(c.NATS), l.tags
+	l.refuseMisreadings(c, c.Misreadings())
 	if len(l.problems) == 0 {
 		l.check(c)
 	}
@@ -179,6 +184,7 @@ type loader struct {
 	isDocument bool      // see findBesideFile
 	missing    []problem // errors for missing files, kept separately so that validation still runs
 	warn       func(string)
+	tags       []Misreading // the unknown YAML tags in all sources
 
 	applying string              // Key.Path of the setting that is being applied
 	found    map[string][]string // paths of the files that each setting refers to, by Key.Path
@@ -265,6 +271,7 @@ func (l *loader) addFile(path string, input io.Reader) {
 	l.lines = strings.Split(text, "\n")
 	f := &fileLoader{loader: l, path: path}
 	f.addRoot(root)
+	l.addTags(root, "", f.originAt)
 }
 
 // readText returns the contents of a file, or those of "input" if that is not nil.
@@ -347,7 +354,8 @@ var variable = regexp.MustCompile(`\$\{[A-Za-z_][A-Za-z0-9_]*\}`)
 
 func (f *fileLoader) addSetting(key Key, line int, value *yaml.Node) {
 	value = deref(value)
-	if value.Kind == yaml.ScalarNode && variable.MatchString(value.Value) {
+	isRealSecret := key.Type == typeSecret && !secret.IsPlaceholder(value.Value)
+	if value.Kind == yaml.ScalarNode && variable.MatchString(value.Value) && !isRealSecret {
 		f.fail(f.originAt(line), "%s: %s is not expanded in this file; set the environment variable %s instead",
 			key.Path, variable.FindString(value.Value), key.Env)
 		return
@@ -450,19 +458,37 @@ func (l *loader) set(s setting, field reflect.Value) error {
 	if err := decode(s.value, reflect.ValueOf(&path).Elem()); err != nil || path == "" {
 		return err
 	}
-	secret, err := l.readSecret(s.key.Path, path)
-	field.SetString(secret)
+	text, err := l.readSecret(s.key.Path, path)
+	field.SetString(text)
 	return err
 }
 
 // check validates c and records the origin of each invalid value.
 func (l *loader) check(c Config) {
 	for _, bad := range c.check() {
-		s := l.settings[bad.settingKey()] // zero if the key has its default value
-		from := s.origin
-		if s.value != nil {
-			from = s.originAt(bad.line(s.value))
-		}
-		l.fail(from, "%w", bad)
+		l.fail(l.originOf(bad), "%w", bad)
 	}
+}
+
+// originOf returns the source of an invalid value.
+func (l *loader) originOf(bad *KeyError) origin {
+	s := l.settings[bad.settingKey()] // zero if the key has its default value
+	if s.value == nil {
+		return s.origin
+	}
+	return s.originAt(bad.line(s.value))
+}
+
+// narrowNATS returns the value of nats.listen. If a file gives only a port, and nothing gives credentials,
+// the server listens on loopback. The file of the container image thus also suits nodes without NATS backends.
+func (l *loader) narrowNATS(n NATS) string {
+	s := l.settings["nats.listen"]
+	lacksCredentials := n.URL == "" && n.User == "" && n.Token == ""
+	if !lacksCredentials || s.layer != layerFile || !strings.HasPrefix(n.Listen, ":") {
+		return n.Listen
+	}
+	local := "127.0.0.1" + n.Listen
+	l.warn(fmt.Sprintf("nats.listen %s: NATS has no credentials, so it listens only on %s; "+
+		"if your backends use NATS, set nats.token", n.Listen, local))
+	return local
 }

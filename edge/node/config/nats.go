@@ -12,7 +12,8 @@ type NATS struct {
 	// Listen is the embedded server's address for NATS connections from backends. Default
 	// 127.0.0.1:4222. Any program that connects to this address can publish to every tenant. A
 	// non-loopback address therefore requires credentials: either nats.user and nats.password, or
-	// nats.token. Without nats.tls, the credentials are sent unencrypted.
+	// nats.token. If they are missing and the YAML file gives only a port, such as :4222, the server
+	// listens on loopback. Without nats.tls, the credentials are sent unencrypted.
 	Listen string `yaml:"listen"`
 	// TLS selects how the embedded server uses TLS. Default off. With "required", the servers
 	// encrypt their routes and authenticate each other with their node certificates. Backends

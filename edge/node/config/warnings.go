@@ -84,7 +84,7 @@ func (c Config) Warnings() []string {
 	}
 	return slices.Concat(all, c.Auth.warnings(), c.publicSecretWarnings(), c.certificateWarnings(), c.webhookWarnings(),
 		c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings(),
-		c.revokedWarnings())
+		c.revokedWarnings(), c.misreadingWarnings())
 }
 
 // hasPlaceholderHash reports whether an admin.tokens entry contains the all-zero hash from

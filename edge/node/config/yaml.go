@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -24,7 +25,12 @@ func parseYAML(text string) (root *yaml.Node, line int, err error) {
 			return nil, line, errors.New(why)
 		}
 		if strings.Contains(err.Error(), "unknown anchor") { // the message quotes the value, which may be a secret
-			return nil, 0, errors.New("a value starts with *, but refers to an unknown anchor; put the value in quotes")
+			err = errors.New("a value starts with *, but refers to an unknown anchor; put the value in quotes")
+			line, _ := FindMissingQuotes(text)
+			return nil, line, err
+		}
+		if line, why := FindMissingQuotes(text); line > 0 {
+			return nil, line, errors.New(why)
 		}
 		return nil, 0, err
 	}
@@ -49,6 +55,43 @@ func FindTextMistake(text string) (line int, why string) {
 			return line, findInvisible(l)
 		case strings.HasPrefix(bare, "```"):
 			return line, "is a Markdown code fence; remove it"
+		}
+	}
+	return 0, ""
+}
+
+// reservedStart matches a value that starts with a character that has a meaning in YAML. The groups are the
+// text before the value, and that character.
+var reservedStart = regexp.MustCompile("(^ *|[:-] +|[\\[{,] *)([*!&%@`])")
+
+// maxQuoteTrials limits how often FindMissingQuotes parses a text.
+const maxQuoteTrials = 100
+
+// FindMissingQuotes returns the first line of an invalid YAML text on which a value needs quotes, such as
+// *.example.org, and a description of the mistake. It returns 0 if there is none.
+func FindMissingQuotes(text string) (line int, why string) {
+	lines, trials := strings.SplitAfter(text, "\n"), 0
+	failure := func(lines []string) string {
+		return fmt.Sprint(yaml.Unmarshal([]byte(strings.Join(lines, "")), new(yaml.Node)))
+	}
+	// The character may also be in a comment, in quotes or in a valid alias. It is the cause only if
+	// the error changes without it.
+	original := failure(lines)
+	for i, l := range lines {
+		if strings.HasPrefix(strings.TrimSpace(l), "#") {
+			continue
+		}
+		for _, at := range reservedStart.FindAllStringSubmatchIndex(l, -1) {
+			if trials++; trials > maxQuoteTrials {
+				return 0, ""
+			}
+			// Later lines are left out, because an error in them could be the same.
+			before := failure(lines[:i+1])
+			after := failure(append(lines[:i:i], l[:at[4]]+reservedStart.ReplaceAllString(l[at[4]:], "${1}x")))
+			if before == original && after != before {
+				return i + 1, fmt.Sprintf("has a value that starts with %s, which has a special meaning in YAML; "+
+					"put the value in quotes", l[at[4]:at[5]])
+			}
 		}
 	}
 	return 0, ""

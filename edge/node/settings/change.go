@@ -84,7 +84,7 @@ func (c *change) store(ctx context.Context) error {
 		c.outcome.Outcome = "unchanged"
 		return nil
 	}
-	if err := cmp.Or(c.checkReleases(), c.checkRevoked(d.Text)); err != nil {
+	if err := cmp.Or(c.checkReleases(), c.checkRevoked(d.Text), c.checkPlaceholders(d.Text)); err != nil {
 		return err
 	}
 	if v.IsStored {

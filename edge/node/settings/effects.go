@@ -99,6 +99,19 @@ func (c *change) checkRevoked(text string) error {
 	return nil
 }
 
+// checkPlaceholders returns an error if the text adds a placeholder. One that is already in use may stay,
+// so that it does not block other changes.
+func (c *change) checkPlaceholders(text string) error {
+	next, _ := config.ParseShared(text, nil) // as in compare
+	known := config.MisreadingIDs(c.current.Misreadings())
+	for _, m := range next.Misreadings() {
+		if !slices.Contains(known, m.ID) {
+			return api.Errorf(api.ReasonInvalid, "nothing was changed, because %s", m)
+		}
+	}
+	return nil
+}
+
 func revokedKeys(all []settings.Revocation) (keys []string) {
 	for _, r := range all {
 		keys = append(keys, r.Key)

@@ -80,6 +80,7 @@ func Open(env component.Env, deps Deps) *Service {
 		isConfirmed: !deps.Store.IsCatchingUp(),
 		nextInquiry: time.Now().Add(retryDelay),
 	}
+	deps.Store.forgetCorrected() // the node has locked its data directory by now
 	s.feed = deps.Member.OpenFeed(ring.Settings, func(_, _ []*clusterv1.TenantRecord) {
 		wakeup.Send(s.changed)
 	})

@@ -48,11 +48,15 @@ type version struct {
 	// document has the shared settings as they were when they were applied, because files can change afterward.
 	document    settings.Document
 	documentErr error
+	// misreadings are those of the running configuration and of the one that a restart would use.
+	misreadings []config.Misreading
 }
 
 func newVersion(c, asked config.Config, restart []string) *version {
 	v := &version{config: c, asked: asked, summary: summarize(c, restart)}
 	v.document, v.documentErr = asked.Document()
+	c.UnknownTags = nil // only those in the current files matter
+	v.misreadings = slices.Concat(c.Misreadings(), asked.Misreadings())
 	return v
 }
 
@@ -163,6 +167,7 @@ func (s *Store) install(asked config.Config, apply func(config.Config) error) er
 		s.fixed = c
 	}
 	s.current.Store(newVersion(c, asked, restart))
+	s.forgetCorrected()
 	s.log.Info("configuration reloaded", "changed", live, "needs_restart", restart, "settings_version", c.Version)
 	return nil
 }
@@ -233,7 +238,8 @@ func (s *Store) applyFileLimit(c config.Config) config.Config {
 }
 
 // Troubles reports a problem if an operator has set edge.max_connections higher than the open file limit
-// allows. Ignored keys are no problem, because each change to the stored settings outdates the files.
+// allows, or if the configuration is misread. Ignored keys are no problem, because each change to the stored
+// settings outdates the files.
 func (s *Store) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	v := s.current.Load()
 	asked, most := v.asked.Edge.MaxConnections, v.config.Edge.MaxConnections
@@ -244,7 +250,7 @@ func (s *Store) Troubles(time.Time) (all []*clusterv1.Trouble) {
 			Runbook: "clients-are-turned-away",
 		})
 	}
-	return all
+	return append(all, describeMisreadings(v.misreadings)...)
 }
 
 // ReportHeartbeat implements component.HeartbeatReporter.

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/membership"
 	"hawser/cluster/peer"
 	"hawser/edge/node/config"
+	"hawser/edge/node/resumesecret"
 )
 
 // unfinishedFile is in the configuration directory from the moment that Init has written the files
@@ -251,6 +252,11 @@ func addClusterSettings(j *journal, c config.Config, settings map[string]string)
 		return nil
 	}
 	settings["auth.resume_secret_file"] = resumeSecretFile
+	// With the secret that the node has generated, its clients keep their sessions.
+	secret, err := resumesecret.Read(c.Node.DataDir)
+	if err == nil && !exists(filepath.Join(j.dir, resumeSecretFile)) {
+		return j.createConfig(resumeSecretFile, []byte(secret))
+	}
 	return writeSecret(j, resumeSecretFile)
 }
 

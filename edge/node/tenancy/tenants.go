@@ -152,5 +152,8 @@ func (tn *Tenants) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	if keys != "" {
 		all = append(all, &clusterv1.Trouble{What: keys, Runbook: checkup.UnsureRunbook})
 	}
+	if found := set.DescribePlaceholders(); found != "" {
+		all = append(all, &clusterv1.Trouble{What: found, Runbook: checkup.CredentialsRunbook})
+	}
 	return all
 }

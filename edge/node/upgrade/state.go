@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"crypto/rand"
 	"fmt"
 	"maps"
 	"runtime/debug"
@@ -25,13 +24,14 @@ import (
 // Handover holds the state of a node that passes from one binary to the next.
 type Handover struct {
 	// Immutable after Inherit.
-	env          component.Env
-	process      *Process            // nil if the node cannot replace its process
-	previous     *handoverv1.Process // nil unless this process continues an earlier one
-	inherited    *pausev1.State      // the cluster's part of the previous state
-	inheritedAt  time.Time
-	startedAt    time.Time // see StartTime
-	resumeSecret string
+	env         component.Env
+	process     *Process            // nil if the node cannot replace its process
+	previous    *handoverv1.Process // nil unless this process continues an earlier one
+	inherited   *pausev1.State      // the cluster's part of the previous state
+	inheritedAt time.Time
+	startedAt   time.Time // see StartTime
+
+	resumeSecret string // inherited, or set by CarryResumeSecret while the components are being opened
 
 	leaving   atomic.Bool // connections that cannot be carried are being moved, so relayed clients are rejected
 	settled   bool        // the new process has passed a health check; owned by the caller of IsSettling
@@ -44,7 +44,7 @@ type Handover struct {
 
 // NewHandover returns the state of a node that has not inherited anything.
 func NewHandover(env component.Env) *Handover {
-	h := &Handover{env: env, outcomes: make(map[string]uint64), resumeSecret: rand.Text() + rand.Text()}
+	h := &Handover{env: env, outcomes: make(map[string]uint64)}
 	metrics.RegisterUpgrades(env.Registry, h.stats)
 	return h
 }
@@ -66,8 +66,11 @@ func (h *Handover) Cluster() *pausev1.State { return h.inherited }
 // MustStop reports whether the previous binary was asked to stop during the upgrade.
 func (h *Handover) MustStop() bool { return h.previous.GetStop() }
 
-// ResumeSecret returns the secret that signs resume tokens if auth.resume_secret is not set.
+// ResumeSecret returns the generated resume secret of the previous binary, or "" after a normal start.
 func (h *Handover) ResumeSecret() string { return h.resumeSecret }
+
+// CarryResumeSecret sets the generated resume secret that the next binary receives.
+func (h *Handover) CarryResumeSecret(secret string) { h.resumeSecret = secret }
 
 // IsLeaving reports whether the node is preparing a handover, and must not accept relayed clients.
 func (h *Handover) IsLeaving() bool { return h.leaving.Load() }

@@ -1,4 +1,5 @@
-// Package secret defines the type of confidential settings.
+// Package secret defines the type of confidential settings, and recognizes the placeholders that are
+// given instead of a secret by mistake.
 package secret
 
 import (

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	weborigin "hawser/proto/origin"
+	"hawser/proto/support/secret"
 )
 
 // PublicKeyFile is the name under which the configuration expects Translation.PublicKey.
@@ -230,13 +231,10 @@ func (t *translation) translateTokens() {
 	}
 }
 
-// placeholder matches the values that a deployment script usually replaces.
-var placeholder = regexp.MustCompile(`\$\{[A-Za-z_].*\}|^\$[A-Z][A-Z0-9]*_[A-Z0-9_]+$|^\{\{.*\}\}$`)
-
 // secret returns a credential, unless it is a placeholder, which anyone who has the file could use.
 func (t *translation) secret(path string) string {
 	text := t.text(path)
-	if placeholder.MatchString(text) {
+	if secret.IsPlaceholder(text) {
 		t.block(path, "left out, because the value is a placeholder; set "+t.variableOf(path)+
 			" to the real value, and translate again")
 		return ""

@@ -13,20 +13,30 @@ import (
 
 // ParseYAML decodes one YAML or JSON document into maps, slices and scalars.
 func ParseYAML(text string) (any, error) {
-	var value any
+	var document yaml.Node
 	d := yaml.NewDecoder(strings.NewReader(text))
-	if err := d.Decode(&value); err != nil && err != io.EOF {
+	if err := d.Decode(&document); err != nil && err != io.EOF {
 		return nil, explainYAML(text, err)
 	}
 	if err := d.Decode(new(any)); err != io.EOF {
 		return nil, explainYAML(text, errors.New("yaml: unexpected text after the first document"))
 	}
+	if err := config.CheckYAMLTags(&document); err != nil {
+		return nil, err
+	}
+	var value any
+	if err := document.Decode(&value); err != nil {
+		return nil, explainYAML(text, err)
+	}
 	return value, nil
 }
 
-// explainYAML replaces the parser's error if the text has a typical copy-and-paste mistake.
+// explainYAML replaces the parser's error if the text has a typical mistake.
 func explainYAML(text string, err error) error {
 	if line, why := config.FindTextMistake(text); line > 0 {
+		return fmt.Errorf("line %d %s", line, why)
+	}
+	if line, why := config.FindMissingQuotes(text); line > 0 {
 		return fmt.Errorf("line %d %s", line, why)
 	}
 	return err
