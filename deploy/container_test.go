@@ -28,6 +28,10 @@ func TestContainerFile(t *testing.T) {
 			t.Errorf("%s: want all interfaces, or no published port reaches it", address)
 		}
 	}
+	cfg, err = config.Load(config.Sources{Base: config.Default(), File: file, Environ: environ[:1]})
+	if err != nil || !config.IsLocal(cfg.NATS.Listen) {
+		t.Errorf("without a NATS token: got %v and nats.listen %q, want loopback", err, cfg.NATS.Listen)
+	}
 	const killed = 10 * time.Second // default timeout of "docker stop"
 	if cfg.Node.DrainTimeout >= killed {
 		t.Errorf("drain_timeout %v: want less than the %v of docker stop", cfg.Node.DrainTimeout, killed)

@@ -9,6 +9,7 @@
 //     Run "go test ./deploy -rewrite" to regenerate it after changing config.Config.
 //   - hawser-cluster.yml: an example configuration for a cluster of VMs.
 //   - hawser-container.yml: the configuration of the container image.
+//   - compose: Compose files for one node and for a cluster of three.
 //   - release: the command that builds the archives and container images.
 //   - pack.sh: a script that builds only the archive that cloud-init installs.
 //   - systemd, sysctl.d, cloud-init: the files that set up a node on a VM.

@@ -1,11 +1,11 @@
 # hawser-container.yml: the configuration of the container image, installed as
 # /etc/hawser/hawser.yml. Override keys with environment variables, such as
 # HAWSER_EDGE_ORIGINS for edge.origins, or mount your own file at that path. You must
-# provide a key for client tokens and credentials for NATS:
+# provide a key for client tokens. Only backends that use NATS need the second variable:
 #
 #   HAWSER_AUTH_HMAC_SECRET   a secret from "hawser token keygen" (or set another auth key)
-#   HAWSER_NATS_TOKEN         the token that backends use in nats://TOKEN@HOST:4222 (or set
-#                             HAWSER_NATS_URL to use an external NATS cluster)
+#   HAWSER_NATS_TOKEN         the token that backends use in nats://TOKEN@HOST:4222; without
+#                             credentials, NATS listens only on the container's loopback
 #
 # Data is stored in the volume /data, which is owned by user 65532. The volume also
 # stores the node's name, so a recreated container keeps its identity.

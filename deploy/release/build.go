@@ -167,6 +167,9 @@ func (b *build) files() ([]file, error) {
 		all = append(all, f)
 	}
 	err := fs.WalkDir(os.DirFS(b.root), "deploy", func(name string, entry fs.DirEntry, err error) error {
+		if strings.HasPrefix(name, "deploy/compose/") && entry.IsDir() && entry.Name() == "config" {
+			return fs.SkipDir // has the keys of someone who has run a Compose file in the checkout
+		}
 		if err != nil || !entry.Type().IsRegular() || strings.HasSuffix(name, ".go") ||
 			strings.HasPrefix(entry.Name(), ".") {
 			return err

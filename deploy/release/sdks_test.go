@@ -12,6 +12,8 @@ import (
 func TestVersionsAgree(t *testing.T) {
 	for name, pattern := range map[string]string{
 		"CHANGELOG.md":                           "\n## N",
+		"deploy/compose/cluster/compose.yml":     ":N\n",
+		"deploy/compose/single/compose.yml":      ":N\n",
 		"deploy/helm/hawser/Chart.yaml":          "\nversion: N\nappVersion: N\n",
 		"edge/client/js/package-lock.json":       "\n  \"version\": \"N\"",
 		"edge/client/js/src/options.ts":          `= "N"`,

@@ -9,7 +9,8 @@
 // HAWSER_TEST_INSTALL=1, which CI sets. They require git, and also npm and Node.js for the
 // JavaScript SDK, and Python with pip, setuptools and wheel for the Python SDK. The container
 // image runs under podman if it is available, or in a chroot if the user is root. The test log
-// shows which method was used.
+// shows which method was used. The Compose files are read with docker-compose, and their services
+// run under podman.
 //
 // Each node has two goroutines: one reads its log and one waits for it to exit.
 package install

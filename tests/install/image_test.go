@@ -20,6 +20,7 @@ import (
 	"hawser/edge/auth"
 	"hawser/edge/client"
 	"hawser/proto/support/freeport"
+	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
@@ -61,8 +62,30 @@ func TestImage(t *testing.T) {
 	deliver(t, n, secret, token)
 }
 
-// deliver publishes as a backend and verifies that a client receives the message.
+// deliver publishes as a NATS backend and verifies that a client receives the message.
 func deliver(t *testing.T, n *node, secret, natsToken string) {
+	t.Helper()
+	app, err := nats.Connect(n.nats, nats.Token(natsToken), nats.Timeout(testkit.Patience))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer app.Close()
+	receive(t, n.edge, secret, func() error { return app.Publish("hw.fire.demo.chat", []byte(`"hello"`)) })
+}
+
+// deliverOverHTTP is like deliver, but uses the HTTP API and the keys of "hawser config starter" in dir.
+func deliverOverHTTP(t *testing.T, dir, edge, api string) {
+	t.Helper()
+	key := func(name string) string { return strings.TrimSpace(harness.MustRead(t, filepath.Join(dir, name))) }
+	receive(t, edge, key("secret"), func() error {
+		run(t, dir, environ(), "curl", "--fail-with-body", "--silent", "--show-error", "http://"+api+"/v1/publish",
+			"-H", "Authorization: Bearer "+key("api-key"), "-d", `{"tenant":"demo","channel":"chat","data":"hello"}`)
+		return nil
+	})
+}
+
+// receive verifies that a client receives the message "hello" that the function publishes.
+func receive(t *testing.T, edge, secret string, publish func() error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -70,7 +93,7 @@ func deliver(t *testing.T, n *node, secret, natsToken string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := client.New(client.Config{URL: "ws://" + n.edge + "/ws/demo",
+	c, err := client.New(client.Config{URL: "ws://" + edge + "/ws/demo",
 		Token: func(context.Context, client.TokenReason) (string, error) { return token, nil }})
 	if err != nil {
 		t.Fatal(err)
@@ -85,12 +108,7 @@ func deliver(t *testing.T, n *node, secret, natsToken string) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	app, err := nats.Connect(n.nats, nats.Token(natsToken), nats.Timeout(testkit.Patience))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer app.Close()
-	if err := app.Publish("hw.fire.demo.chat", []byte(`"hello"`)); err != nil {
+	if err := publish(); err != nil {
 		t.Fatal(err)
 	}
 	select {

@@ -43,12 +43,14 @@ func TestContainerExamples(t *testing.T) {
 	command.Env = env
 	start(t, command).stop(t)
 
-	n := &node{edge: freeAddress(t), nats: freeAddress(t)}
+	edge, api := freeAddress(t), freeAddress(t)
 	run(t, dir, env, "sh", "-ec", harness.Example(t, containersPage, "--restart",
 		"docker run",
-		dockerRun+" --network=host -e HAWSER_CLUSTER_LISTEN=127.0.0.1:0 -e HAWSER_ADMIN_LISTEN="+freeAddress(t),
-		"-p 8080:8080", "-e HAWSER_EDGE_LISTEN="+n.edge,
-		"-p 127.0.0.1:4222:4222", "-e HAWSER_NATS_LISTEN="+n.nats))
+		dockerRun+" --network=host -e HAWSER_CLUSTER_LISTEN=127.0.0.1:0 -e HAWSER_NATS_LISTEN=127.0.0.1:0",
+		"-p 8080:8080 -p 127.0.0.1:8060:8060", "",
+		"=:8080", "="+edge,
+		"=:8060", "="+api,
+		"=:8090", "="+freeAddress(t)))
 	var compose struct{ Healthcheck struct{ Test []string } }
 	if err := yaml.Unmarshal([]byte(harness.Example(t, containersPage, "healthcheck")), &compose); err != nil {
 		t.Fatal(err)
@@ -58,8 +60,7 @@ func TestContainerExamples(t *testing.T) {
 			return p.command(append([]string{"exec", "hawser"}, check...)...).Run() == nil
 		})
 	}
-	secret := func(name string) string { return strings.TrimSpace(harness.MustRead(t, filepath.Join(dir, name))) }
-	deliver(t, n, secret("hmac.secret"), secret("nats.secret"))
+	deliverOverHTTP(t, dir, edge, api)
 }
 
 // TestCopyImage runs the manual's skopeo command with a directory in place of the registry.

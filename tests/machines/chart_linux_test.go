@@ -90,7 +90,7 @@ func (c chart) publish(t *testing.T, ordinal int) {
 func (c chart) install(t *testing.T) {
 	finish(t, c.helm("lint", "--strict", c.dir, "--set=image.repository=example"))
 	must(t, os.WriteFile(c.kubernetes.dir+"/values.yaml",
-		[]byte(c.example(t, "```yaml")+"drainSeconds: 20\nstorage: {className: fast}\n"), 0o600))
+		[]byte(c.example(t, "public_url")+"drainSeconds: 20\nstorage: {className: fast}\n"), 0o600))
 	// The kubelet has no API for exec.
 	install, status, _ := strings.Cut(c.example(t, "helm install"), "kubectl exec demo-hawser-0 -- hawser")
 	c.runScript(t, install)
