@@ -16,13 +16,13 @@ const variableName = `(?:[A-Z]{3,}\d{0,3}|[a-z]{3,}\d{0,3}|[A-Z][A-Z\d]*(?:_[A-Z
 
 // wholePlaceholder matches a value that consists of a placeholder.
 var wholePlaceholder = regexp.MustCompile(`^(?:` + strings.Join([]string{
-	`\$\$?(?:env:)?` + variableName,                   // shells
-	`\$\{[\w.:/ -]*\}|\$\{\w+:?[-?=+].*\}`,            // shells, Compose, Terraform and Spring
-	`\$\([\w ./~<|"'$-]+\)|` + "`\\w+ .+`",            // commands and Kubernetes
-	`\$?\{\{.*\}\}|\{%.*%\}|<%.*%>`,                   // Helm, Ansible, GitHub Actions and ERB
-	`[#%]?\{(?:\$|env\.)?` + variableName + `\}#?`,    // Caddy, Ruby and format strings
-	`%` + variableName + `%|%env\(.+\)%`,              // Windows and Symfony
-	`__` + variableName + `__|@` + variableName + `@`, // tokens for sed and Maven
+	`\$\$?(?:env:)?` + variableName,                      // shells
+	`\$\{[\w.:/ -]*\}|\$\{\w+\}.*\}|\$\{\w+:?[-?=+].*\}`, // shells, Compose, Terraform and Spring
+	`\$\([\w ./~<|"'$-]+\)|` + "`\\w+ .+`",               // commands and Kubernetes
+	`\$?\{\{.*\}\}|\{%.*%\}|<%.*%>`,                      // Helm, Ansible, GitHub Actions and ERB
+	`[#%]?\{(?:\$|env\.)?` + variableName + `\}#?`,       // Caddy, Ruby and format strings
+	`%` + variableName + `%|%env\(.+\)%`,                 // Windows and Symfony
+	`__` + variableName + `__|@` + variableName + `@`,    // tokens for sed and Maven
 	`<(?:` + variableName + `|[A-Za-z]+(?:[ _-][A-Za-z]+)+|path:.+)>`,
 	`(?:env|getenv|os\.[Gg]etenv|os\.environ(?:\.get)?|ENV)[(\[].+[)\]]|process\.env\.\w+`, // source code
 	`(?:op|ref\+\w+)://.+|vault:.+#.+|arn:aws:(?:secretsmanager|ssm):.+|ENC\[.+\]`,         // secret stores

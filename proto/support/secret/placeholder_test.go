@@ -7,7 +7,8 @@ import (
 
 func TestPlaceholders(t *testing.T) {
 	for _, text := range []string{
-		"${REVERB_APP_SECRET}", "${secret}", "${X}", "${SECRET:-default}", "${SECRET:?required}", "${env:SECRET}",
+		"${REVERB_APP_SECRET}", "${secret}", "${X}", "${SECRET:-default}", "${SECRET:?required}",
+		"${P1}-${P2}", "${env:SECRET}",
 		"${var.pusher_secret}", "${{ secrets.KEY }}", "$CENTRIFUGO_TOKEN_SECRET", "$SECRET", "$appSecret", "$app_key",
 		"$env:SECRET", "$(cat /run/secrets/key)", "$(openssl rand -hex 32)", "$(APP_KEY)", "`cat secret`",
 		"{{ .Values.secret }}", "{{secret}}", `<%= ENV["KEY"] %>`, "{$APP_KEY}", "{env.APP_KEY}", "#{APP_KEY}#",

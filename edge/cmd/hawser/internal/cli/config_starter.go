@@ -17,6 +17,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node/config"
 	"hawser/edge/protocols/centrifugo/centrifugoconfig"
+	"hawser/proto/support/secret"
 	"hawser/proto/textfile"
 )
 
@@ -141,6 +142,9 @@ func readAPIKey(path string, minBytes int) (string, error) {
 		return "", fmt.Errorf(
 			"%s exists but does not contain an API key of at least %d characters; remove or rename the file",
 			path, minBytes)
+	}
+	if secret.IsPlaceholder(words[0]) {
+		return "", fmt.Errorf("the API key in %s %s", path, secret.PlaceholderProblem)
 	}
 	return words[0], nil
 }

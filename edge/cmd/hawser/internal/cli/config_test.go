@@ -84,4 +84,10 @@ func TestStarterAPIKey(t *testing.T) {
 	if r := run("config", "starter", "--out", "third.yml"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "does not contain an API key") {
 		t.Errorf("got %+v, want a weak key to be rejected", r)
 	}
+	if err := os.WriteFile(config.StarterAPIKey, []byte("${AN_API_KEY_THAT_NOBODY_HAS_EXPANDED_AT_ANY_TIME}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if r := run("config", "starter", "--out", "third.yml"); !strings.Contains(r.Stderr, "is a placeholder") {
+		t.Errorf("got %+v, want a placeholder to be rejected", r)
+	}
 }

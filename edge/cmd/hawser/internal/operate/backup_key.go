@@ -1,10 +1,13 @@
 package operate
 
 import (
+	"errors"
+
 	"github.com/spf13/cobra"
 
 	"hawser/cluster/backup"
 	"hawser/edge/cmd/hawser/internal/command"
+	"hawser/proto/support/secret"
 	"hawser/proto/textfile"
 )
 
@@ -15,17 +18,27 @@ type keyReader func() (*backup.Key, error)
 
 func addEncryptionFlags(cmd *cobra.Command) keyReader {
 	cmd.Flags().String(passphraseFlag, "", "encrypt with the passphrase in this `file`, and include the node-wide secrets")
-	return addKeyFlag(cmd, "recipients-file", "encrypt to the age public keys in this `file`, and include the node-wide secrets", backup.ParseRecipients)
+	return addKeyFlag(cmd, "recipients-file", "encrypt to the age public keys in this `file`, and include the node-wide secrets",
+		backup.ParseRecipients, parseNewPassphrase)
 }
 
 func addDecryptionFlags(cmd *cobra.Command) keyReader {
 	cmd.Flags().String(passphraseFlag, "", "decrypt with the passphrase in this `file`")
-	return addKeyFlag(cmd, "identity-file", "decrypt with the age private keys in this `file`", backup.ParseIdentities)
+	return addKeyFlag(cmd, "identity-file", "decrypt with the age private keys in this `file`",
+		backup.ParseIdentities, backup.ParsePassphrase)
+}
+
+// parseNewPassphrase refuses a placeholder. Decryption accepts one, so that existing backups stay readable.
+func parseNewPassphrase(text string) (*backup.Key, error) {
+	if secret.IsPlaceholder(text) {
+		return nil, errors.New("the passphrase " + secret.PlaceholderProblem)
+	}
+	return backup.ParsePassphrase(text)
 }
 
 // addKeyFlag adds the alternative to passphraseFlag. An empty path is an error, so that an unset
 // variable in a script cannot turn the encryption off.
-func addKeyFlag(cmd *cobra.Command, name, usage string, parse func(string) (*backup.Key, error)) keyReader {
+func addKeyFlag(cmd *cobra.Command, name, usage string, parse, parsePassphrase func(string) (*backup.Key, error)) keyReader {
 	flags := cmd.Flags()
 	flags.String(name, "", usage)
 	return func() (key *backup.Key, err error) {
@@ -34,7 +47,7 @@ func addKeyFlag(cmd *cobra.Command, name, usage string, parse func(string) (*bac
 		case flags.Changed(name) && flags.Changed(passphraseFlag):
 			return nil, command.Usagef("--%s cannot be combined with --%s", name, passphraseFlag)
 		case flags.Changed(passphraseFlag):
-			name, parse = passphraseFlag, backup.ParsePassphrase
+			name, parse = passphraseFlag, parsePassphrase
 		case !flags.Changed(name):
 			return nil, nil
 		}
