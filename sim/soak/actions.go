@@ -240,9 +240,14 @@ func (r *run) crash(ctx context.Context, s Step) error {
 	return r.kill(ctx, nodes[:1], func() error { return r.hold(ctx, s) })
 }
 
-// loseQuorum checks that the remaining node serves all clients (P9).
+// loseQuorum checks P9. With external NATS, the remaining node serves all clients. With embedded NATS, it refuses
+// all publications.
 func (r *run) loseQuorum(ctx context.Context, s Step) error {
-	return r.kill(ctx, r.nodesFrom(s)[1:], func() error {
+	nodes := r.nodesFrom(s)
+	return r.kill(ctx, nodes[1:], func() error {
+		if !r.config.has(ExternalNATS) {
+			return r.holdWithoutMajority(ctx, s, nodes[0])
+		}
 		if err := r.hold(ctx, s); err != nil {
 			return err
 		}
@@ -252,6 +257,31 @@ func (r *run) loseQuorum(ctx context.Context, s Step) error {
 		}
 		return r.check(ctx, isLocal, settleTimeout)
 	})
+}
+
+// holdWithoutMajority checks that the last node of the first region stops being ready, and then confirms no publication.
+func (r *run) holdWithoutMajority(ctx context.Context, s Step, last *testbed.Node) error {
+	r.require(ctx, "P9", func() error {
+		if last.CheckReady(ctx) == nil {
+			return fmt.Errorf("%s is ready without a majority of the core nodes", last.ID)
+		}
+		return nil
+	})
+	ticks.Sleep(ctx, attemptTimeout) // earlier attempts end
+	before := map[*feed]uint64{}
+	for _, f := range r.feeds {
+		if f.region == r.regions[0] && !f.usesOutbox { // the database confirms the rows of the outbox
+			_, before[f] = f.Progress()
+		}
+	}
+	err := r.hold(ctx, s)
+	for f, was := range before {
+		if _, confirmed := f.Progress(); confirmed > was {
+			r.ledger.Report("P9", "%s has confirmed publication %d on %s without a majority of the core nodes",
+				last.ID, confirmed, f.Name)
+		}
+	}
+	return err
 }
 
 // kill kills nodes, calls during, and starts the nodes again.

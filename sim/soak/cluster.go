@@ -72,12 +72,6 @@ func (r *run) open(ctx context.Context) (err error) {
 	if err := r.addClientNodes(ctx); err != nil {
 		return err
 	}
-	for _, g := range r.regions {
-		err := retry(ctx, func() error { return testbed.DisableJitterDetector(ctx, testbed.Admin(g.Nodes()...)) })
-		if err != nil {
-			return err
-		}
-	}
 	if r.config.has(Regions) {
 		if err := retry(ctx, func() error { return r.linkRegions(ctx) }); err != nil {
 			return fmt.Errorf("link the regions: %w", err)

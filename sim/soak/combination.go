@@ -120,8 +120,7 @@ func (c Config) drawSteps(count int) {
 	var deck []Cause
 	for range count {
 		if len(deck) == 0 {
-			deck = slices.DeleteFunc(slices.Clone(drawnActions), func(a Cause) bool { return !c.allows(a) })
-			random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+			deck = c.shuffleActions(random)
 		}
 		s := Step{Action: deck[0], Node: random.IntN(60), Length: time.Duration(2+random.IntN(7)) * time.Second}
 		if among := c.overlaps(s.Action); len(among) > 0 && random.IntN(3) > 0 {
@@ -137,10 +136,28 @@ func (c Config) drawSteps(count int) {
 	}
 }
 
+// shuffleActions returns a deck of the actions that the features allow. With embedded NATS, the position of
+// LoseQuorum has its own random numbers, so that it does not affect the order of the other actions of a seed.
+func (c Config) shuffleActions(random *rand.Rand) []Cause {
+	stopsNATS := c.allows(LoseQuorum) && !c.has(ExternalNATS)
+	deck := slices.DeleteFunc(slices.Clone(drawnActions), func(a Cause) bool {
+		return !c.allows(a) || a == LoseQuorum && stopsNATS
+	})
+	random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+	if !stopsNATS {
+		return deck
+	}
+	position := rand.New(rand.NewPCG(c.Combination.Seed, 20)).IntN(len(deck) + 1)
+	return slices.Insert(deck, position, LoseQuorum)
+}
+
 // overlaps returns the operations that can run during a fault with the run's features.
 func (c Config) overlaps(fault Cause) []Cause {
 	if fault == Crash && c.Nodes == 1 {
 		return nil // no node is left to perform them
+	}
+	if fault == LoseQuorum && !c.has(ExternalNATS) {
+		return nil // they need publications, which fail without a majority of the core nodes
 	}
 	return slices.DeleteFunc(slices.Clone(operationsDuring[fault]), func(a Cause) bool {
 		needsReload := a == RotateKeys && !c.has(StoredSettings)
@@ -211,7 +228,7 @@ func (c Config) allows(action Cause) bool {
 		return c.has(StoredSettings) || c.allows(ChangePermission)
 	case AddHistory, AddState, RollBack:
 		return c.has(StoredSettings)
-	case Join:
+	case Join, LoseQuorum:
 		return c.Nodes > 1
 	case RotateSecret, RevokeKey:
 		return c.has(Tenants)
@@ -221,8 +238,6 @@ func (c Config) allows(action Cause) bool {
 		return c.has(Regions)
 	case CrashNATS:
 		return c.has(ExternalNATS)
-	case LoseQuorum: // embedded NATS would lose its own quorum too
-		return c.has(ExternalNATS) && c.Nodes > 1
 	}
 	return true
 }

@@ -17,6 +17,7 @@ var Suite = []Selection{
 	{14362, 3},
 	{10974, 3},
 	{1774, 5},
+	{4008, 4}, // kills all nodes but one of a cluster with client nodes
 	{3371, 4}, // revokes an API key
 	{8346, 2},
 	{14309, 3},
