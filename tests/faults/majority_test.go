@@ -34,7 +34,8 @@ func TestCoreOutages(t *testing.T) {
 }
 
 // loseCoreMajority kills two of three core nodes. Publications with and without history must then fail with an
-// error on the other nodes, and the ring must not change. Traffic must resume as soon as one of the two returns.
+// error on the other nodes, whose SDK clients stay connected, and the ring must not change. Traffic must resume as soon
+// as one of the two returns.
 func loseCoreMajority(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher, apiOf func(*harness.Node) string) {
 	t := c.T
 	c.AwaitReplicas()
@@ -46,6 +47,7 @@ func loseCoreMajority(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher
 	succeed, fail := allRespond(http.StatusOK), allRespond(http.StatusServiceUnavailable, http.StatusGatewayTimeout)
 	testkit.Eventually(t, "publications succeed before the fault", succeed)
 
+	hit := slices.Concat(w.ListenersOn(lost[0]), w.ListenersOn(lost[1]))
 	c.Crash(lost...)
 	for _, n := range c.Live() {
 		testkit.Eventually(t, n.ID+" is not ready", func() bool { return !n.Ready() })
@@ -54,6 +56,9 @@ func loseCoreMajority(c *harness.Cluster, w *harness.Crowd, p *harness.Publisher
 	before := survivor.MustView().State.GetVersion()
 	testkit.Eventually(t, "publications fail", fail)
 	testkit.Stays(t, 15*time.Second, "publications keep failing", fail) // beyond the release of the clients
+	if n := w.Count(func(l *harness.Listener) bool { return l.Disturbed() && !slices.Contains(hit, l) }); n > 0 {
+		t.Errorf("%d SDK clients of the running nodes saw a disconnect, want none", n)
+	}
 	_, err := survivor.AdminClient().SetWeight(testkit.Context(t), survivor.ID, 50)
 	wantReason(t, err, api.ReasonNoLeader)
 	if got := survivor.MustView().State.GetVersion(); got != before {

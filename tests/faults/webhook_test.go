@@ -3,11 +3,15 @@
 package faults
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,4 +75,35 @@ func TestWebhooksAreExact(t *testing.T) {
 	if twice := h.RepeatedChanges(); len(twice) > 0 {
 		t.Errorf("twice in a row: %q", twice)
 	}
+}
+
+// TestRefusedWebhooksStayIsolated verifies that a receiver that refuses all events of one user still gets those of another.
+func TestRefusedWebhooksStayIsolated(t *testing.T) {
+	t.Parallel()
+	var refused, accepted atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // a truncated body counts as neither
+		if bytes.Contains(body, []byte(`"deleted-user"`)) {
+			refused.Add(1)
+			w.WriteHeader(http.StatusInternalServerError)
+		} else if bytes.Contains(body, []byte(`"valid-user"`)) {
+			accepted.Add(1)
+		}
+	}))
+	t.Cleanup(server.Close)
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  1,
+		Config: harness.ClusterConfig + fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s]}]\n", server.URL, webhook.NewSecret()),
+		Args:   []string{"--auth.hmac_secret=" + harness.Secret},
+	})
+	n := c.Nodes[0]
+	testkit.Eventually(t, "the webhook begins", func() bool { return n.Log.Find(harness.WebhookBegins) != nil })
+	connect := func(user string) {
+		harness.DialSDK(t, n.Process, client.Config{Token: harness.TokenFunc(harness.MintToken(t, "--user="+user))})
+	}
+
+	connect("deleted-user")
+	testkit.Eventually(t, "the receiver refuses an event", func() bool { return refused.Load() > 0 })
+	connect("valid-user")
+	testkit.Eventually(t, "the later event of another user arrives", func() bool { return accepted.Load() > 0 })
 }
