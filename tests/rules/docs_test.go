@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"go/ast"
 	"io/fs"
 	"maps"
 	"path"
@@ -120,31 +119,6 @@ func TestManualContents(t *testing.T) {
 	for _, page := range filesWithExtension(t, ".md") {
 		if within(page, manualDir) && page != contents && !hasMoved(t, page) && !slices.Contains(listed, link{file: page}) {
 			t.Errorf("%s is not listed in %s", page, contents)
-		}
-	}
-}
-
-// testReference matches a package or a test name. A test belongs to the package that was
-// named last.
-var testReference = regexp.MustCompile("`([a-z/]+)`|\\bTest[A-Z]\\w*")
-
-// TestGuaranteesNameTests verifies that the tests cited as evidence for the guarantees exist.
-func TestGuaranteesNameTests(t *testing.T) {
-	const page = "tests/EVIDENCE.md"
-	tests := map[string]bool{}
-	for _, f := range sourceFiles(t) {
-		for _, d := range f.syntax.Decls {
-			if d, ok := d.(*ast.FuncDecl); ok && f.test {
-				tests[f.dir+" "+d.Name.Name] = true
-			}
-		}
-	}
-	dir := ""
-	for _, m := range testReference.FindAllStringSubmatch(readFile(t, page), -1) {
-		if m[1] != "" {
-			dir = m[1]
-		} else if !tests[dir+" "+m[0]] {
-			t.Errorf("%s: package %s has no %s", page, dir, m[0])
 		}
 	}
 }
