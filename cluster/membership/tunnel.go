@@ -2,9 +2,11 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
+	"syscall"
 	"time"
 
 	"hawser/cluster/direct"
@@ -62,6 +64,29 @@ func (t adminTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "http" || node == "" {
 		return t.plain.RoundTrip(r)
 	}
+	response, err := t.sendThroughTunnel(r, node)
+	// Clients take a refused connection as proof that the process has exited. An in-place upgrade
+	// also closes the peer port, but it keeps the admin port open.
+	if errors.Is(err, syscall.ECONNREFUSED) && acceptsConnections(r.Context(), r.URL.Host) {
+		return nil, errPeerPortClosed
+	}
+	return response, err
+}
+
+var errPeerPortClosed = errors.New("the node is running but its peer port is closed, for example during an in-place upgrade")
+
+// acceptsConnections reports whether a TCP port is open. It sends no data.
+func acceptsConnections(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: tunnelDialTimeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // nothing was written
+	return true
+}
+
+// sendThroughTunnel sends a request to a node's peer port, or in clear text if the node does not serve the tunnel.
+func (t adminTransport) sendThroughTunnel(r *http.Request, node string) (*http.Response, error) {
 	// The answer comes from an authenticated node, so the network cannot force clear text.
 	offer, err := t.member.requestPeer(r.Context(), http.MethodGet, node, pathTunnel, nil)
 	if err != nil {
