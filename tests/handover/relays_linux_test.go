@@ -58,7 +58,7 @@ func (n *node) connectRelayed(config *tls.Config) (c *harness.PlainClient) {
 	n.t.Helper()
 	testkit.Eventually(n.t, "a client is relayed", func() bool {
 		c = n.dial(n.t, config)
-		c.IgnoresMoves = true
+		c.IgnoresMoves, c.IgnoresDegraded = true, true
 		must(n.t, c.FinishHandshake(wsclient.Handshake(n.Edge, "")))
 		isRelayed := c.MustCall(n.t, `"connect":{}`).Connected.Node != n.id
 		if !isRelayed {
@@ -122,7 +122,13 @@ func TestPreviousRelease(t *testing.T) {
 		entry.install(binary)
 		entry.upgrade(0, 0)
 		relayed.MustCall(t, `"publish":{"channel":"room.1","data":1}`)
-		stream.want(`"publication"`)
+		event := stream.want()
+		for strings.Contains(event, `{"degraded":`) {
+			event = stream.want()
+		}
+		if !strings.Contains(event, `"publication"`) {
+			t.Fatalf("got the event %q, want the publication", event)
+		}
 		for r := (harness.Reply{}); r.Publication == nil; { // an upgrade may cause "degraded" notices
 			var err error
 			r, err = direct.Next()
@@ -139,6 +145,7 @@ func TestTLS12AndPreviousRelease(t *testing.T) {
 	entry, home := startRelay(t, old)
 	config := tls12(tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)
 	relayed, direct := entry.connectRelayed(config), home.dial(t, config)
+	direct.IgnoresDegraded = true
 	must(t, direct.FinishHandshake(wsclient.Handshake(home.Edge, "")))
 	direct.MustCall(t, `"connect":{}`)
 	entry.awaitKinds("carriable", map[string]float64{"relayed": 1})

@@ -17,6 +17,8 @@ type PlainClient struct {
 	Wire         *HeldConn
 	// IgnoresMoves makes Next skip the requests to move to another node.
 	IgnoresMoves bool
+	// IgnoresDegraded makes Next skip "degraded" notices, which the upgrade of a core node can cause.
+	IgnoresDegraded bool
 }
 
 // HeldConn can hold back the second half of a write, which splits a TLS record.
@@ -72,8 +74,9 @@ func (c *PlainClient) Call(format string, args ...any) (Reply, error) {
 func (c *PlainClient) Next() (Reply, error) {
 	for {
 		r, err := c.Raw.Next()
-		isIgnored := c.IgnoresMoves && strings.HasPrefix(r.Text, `{"move":`)
-		if !isIgnored {
+		isIgnoredMove := c.IgnoresMoves && strings.HasPrefix(r.Text, `{"move":`)
+		isIgnoredNotice := c.IgnoresDegraded && strings.HasPrefix(r.Text, `{"degraded":`)
+		if !isIgnoredMove && !isIgnoredNotice {
 			return r, err
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/sim/testbed"
 	"hawser/tests/harness"
@@ -80,12 +79,6 @@ func formCluster(t *testing.T, binary string, size int) *formedCluster {
 		}
 		c.serve(n)
 	}
-	must(t, testbed.DisableJitterDetector(testkit.Context(t), harness.NewAdmin(t, adminclient.Config{
-		URLs:     []string{"https://" + hosts[0] + ":8090"},
-		HTTP:     trusting(t, c.nodes[0].path("data/tls/ca.crt")),
-		Token:    c.secret("admin.token"),
-		Attempts: 20,
-	})))
 	c.checkDoctor()
 	c.logf("%d nodes have formed a cluster", size)
 	return c
