@@ -211,6 +211,10 @@ func TestSecondNodeFails(t *testing.T) {
 		Nodes:  1,
 		Config: growthConfig,
 		Errors: append(growthErrors, harness.EvictionErrors...),
+		NATS:   harness.ManualNATS, // the server of connectAndVanish has no certificate and no password
+		Own: func(n *harness.Node) []string {
+			return []string{"--nats.listen=" + n.Host + ":4222", "--nats.cluster_listen=" + n.Host + ":6222"}
+		},
 	})
 	first := c.Nodes[0]
 	testkit.Eventually(t, "the first node is ready", first.Ready)
