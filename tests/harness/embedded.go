@@ -86,6 +86,13 @@ func (e *embedding) flagsFor(n *Node) []string {
 	return e.nodes[n]
 }
 
+// NATSFlags returns the NATS settings and the certificate for a node that a test launches outside of a default cluster,
+// but that tries to join it.
+func (c *Cluster) NATSFlags(id string) []string {
+	c.T.Helper()
+	return c.embedding.flagsFor(&Node{ID: id, Host: Loopback()})
+}
+
 // NATSURL returns the URL with which a backend connects to NATS. With embedded NATS, it lists all running nodes.
 func (c *Cluster) NATSURL() string {
 	if c.config.URL != "" {

@@ -118,12 +118,11 @@ func wantRefusedJoin(c *harness.Cluster, binary string) {
 		Binary: binary,
 		Config: harness.ClusterConfig,
 		Errors: []string{"not in the cluster yet; retrying"},
-		Args: []string{
+		Args: append(c.NATSFlags("late"),
 			"--node.id=late",
-			"--nats.cluster_listen=" + harness.FreeAddresses(t, 1)[0],
-			"--cluster.join=http://" + c.Nodes[0].Process.Admin,
-			"--cluster.join_token=" + c.Secret,
-		},
+			"--cluster.join=http://"+c.Nodes[0].Process.Admin,
+			"--cluster.join_token="+c.Secret,
+		),
 	})
 	awaitLog(t, p, steps)
 	p.Kill()
