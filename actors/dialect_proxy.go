@@ -57,7 +57,7 @@ func (c *Conn) authenticateByProxy(e session.Authenticate, changes uint64, intro
 		}
 		login.Identity, login.Verified = verified, true
 		s.requestApproval(login, sessionID, func(id ports.Identity, epoch uint64, err error) {
-			id.Issued, id.UndatedExpiry, id.SessionID = verified.Issued, verified.UndatedExpiry, sessionID
+			id.Issued, id.SessionID = verified.Issued, sessionID
 			if !id.Expires.Equal(verified.Expires) { // the proxy must not extend a limit that the hook or a filter has set
 				renewal = nil
 			}

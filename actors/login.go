@@ -28,13 +28,12 @@ type (
 	// journalOpened is the result of Journal.Open.
 	journalOpened struct {
 		session.Event
-		id            uint32 // id of the client's command
-		expires       time.Time
-		issued        time.Time // copied from session.Open
-		undatedExpiry time.Time // copied from session.Open
-		epoch         uint64    // copied from session.Open
-		resumed       bool
-		from          string // for a resumed session, the node that issued the resume token; empty if unknown
+		id      uint32 // id of the client's command
+		expires time.Time
+		issued  time.Time // copied from session.Open
+		epoch   uint64    // copied from session.Open
+		resumed bool
+		from    string // for a resumed session, the node that issued the resume token; empty if unknown
 		// superseded is the resume token of a client that did not resume its session.
 		superseded string
 		greeting   *session.RawGreeting // copied from session.Open
@@ -97,7 +96,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 			return
 		}
 		s.requestApproval(login, sessionID, func(id ports.Identity, epoch uint64, err error) {
-			id.SignIn, id.Issued, id.UndatedExpiry = login.Identity.SignIn, login.Identity.Issued, login.Identity.UndatedExpiry
+			id.SignIn, id.Issued = login.Identity.SignIn, login.Identity.Issued
 			c.finishLogin(e, changes, session.Verified{Identity: id, Epoch: epoch, Err: err}, nil)
 		})
 	})
@@ -220,14 +219,13 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 	c.setExpiry(e.Expires)
 	c.setIssued(e.Issued)
 	result := journalOpened{
-		id:            e.ID,
-		expires:       e.Expires,
-		issued:        e.Issued,
-		undatedExpiry: e.UndatedExpiry,
-		epoch:         e.Epoch,
-		resumed:       resumed,
-		from:          from,
-		greeting:      e.Greeting,
+		id:       e.ID,
+		expires:  e.Expires,
+		issued:   e.Issued,
+		epoch:    e.Epoch,
+		resumed:  resumed,
+		from:     from,
+		greeting: e.Greeting,
 	}
 	if !resumed {
 		result.superseded = e.ResumeToken
@@ -290,7 +288,7 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return
 	}
-	if s.checkRevocation(c.tenant, c.user, e.issued, e.undatedExpiry) != nil {
+	if s.checkRevocation(c.tenant, c.user, e.issued) != nil {
 		// Check again; after a later revocation, CloseUser finds c in the directory.
 		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return

@@ -44,8 +44,7 @@ func (c *Conn) signIn(e session.Verified) (ok bool) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return false
 	}
-	// CloseRevoked could not find c until now.
-	if s.checkRevocation(c.tenant, c.user, e.Identity.Issued, e.Identity.UndatedExpiry) != nil {
+	if c.system.checkRevocation(c.tenant, c.user, e.Identity.Issued) != nil { // CloseRevoked could not find c until now
 		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return false
 	}

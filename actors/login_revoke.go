@@ -16,7 +16,7 @@ var (
 	errNoIssueTime = status.Permanent(status.Unauthorized,
 		`the backend has demanded a new token for this user, so the token needs an "iat" claim`)
 	errMayBeRevoked = status.Permanent(status.Unauthorized,
-		`the tenant's list of revoked tokens is full, so the token needs an "iat" claim or a lifetime of at most a day`)
+		`the tenant's list of revoked tokens is full, so the token needs an "iat" claim`)
 )
 
 // The values of Conn.issued other than these two are Unix seconds.
@@ -56,8 +56,8 @@ func (s *System) CloseRevoked(
 }
 
 // checkRevocation returns an error if the backend has revoked a token with the given
-// fields of session.Identity. Times are compared in whole seconds, which is the usual precision of iat.
-func (s *System) checkRevocation(tenant, user string, issued, undatedExpiry time.Time) error {
+// session.Identity.Issued. Times are compared in whole seconds, which is the usual precision of iat.
+func (s *System) checkRevocation(tenant, user string, issued time.Time) error {
 	list, supported := s.grants.(ports.TokenRevocations)
 	if !supported || issued.IsZero() {
 		return nil
@@ -72,17 +72,12 @@ func (s *System) checkRevocation(tenant, user string, issued, undatedExpiry time
 		return nil
 	case issued.Unix() != 0:
 		return errTokenRevoked
-	case list.HasTokenDemand(tenant, user):
-		list.NoteIssueTime(tenant, user, false)
+	}
+	list.NoteIssueTime(tenant, user, false)
+	if list.HasTokenDemand(tenant, user) {
 		return errNoIssueTime
 	}
-	// The cutoff stands for the demands of unknown users. It spares a token that must be newer unless it is long-lived.
-	earliest := undatedExpiry.Add(-ports.UndatedLifetime)
-	if earliest.Before(cutoff) || earliest.After(s.clock.Now()) {
-		list.NoteIssueTime(tenant, user, false)
-		return errMayBeRevoked
-	}
-	return nil
+	return errMayBeRevoked
 }
 
 // rejectRevoked reports whether it has rejected a verified token. A connecting client is treated as
@@ -92,7 +87,7 @@ func (c *Conn) rejectRevoked(e session.Verified) bool {
 	if e.Err != nil {
 		return false
 	}
-	e.Err = c.system.checkRevocation(c.tenant, e.Identity.User, e.Identity.Issued, e.Identity.UndatedExpiry)
+	e.Err = c.system.checkRevocation(c.tenant, e.Identity.User, e.Identity.Issued)
 	if e.Err == nil {
 		return false
 	}

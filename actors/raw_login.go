@@ -37,7 +37,7 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 	login := ports.LoginRequest{Tenant: tenant, Handshake: h}
 	ask := func() {
 		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
-			id.Issued, id.UndatedExpiry = login.Identity.Issued, login.Identity.UndatedExpiry
+			id.Issued = login.Identity.Issued
 			a.Identity, a.Epoch = id, epoch
 			if err == nil && !id.Greeting.Closes() {
 				err = s.checkIdentity(tenant, id)
@@ -79,7 +79,7 @@ func (s *System) checkIdentity(tenant string, id ports.Identity) error {
 	if id.User == "" && s.AuthenticatesByRPC() {
 		return errRawAnonymous
 	}
-	if err := s.checkRevocation(tenant, id.User, id.Issued, id.UndatedExpiry); err != nil {
+	if err := s.checkRevocation(tenant, id.User, id.Issued); err != nil {
 		return err
 	}
 	for _, channel := range id.Channels {

@@ -322,14 +322,10 @@ type Grants interface {
 	IsGranted(g GrantScope, grant string) bool
 }
 
-// UndatedLifetime is the longest lifetime that is assumed for a token without iat if its user has no demand of their
-// own. It is a day, plus an hour for an issuer whose clock is ahead.
-const UndatedLifetime = 25 * time.Hour
-
 // TokenRevocations is an optional interface of Grants.
 type TokenRevocations interface {
 	// TokensRevokedAt returns when the backend last demanded a new token from a user, or the zero
-	// time. It must not block.
+	// time if no demand is in effect. It must not block.
 	TokensRevokedAt(tenant, user string) time.Time
 	// HasTokenDemand reports whether the list names the user. If it does not, the result of TokensRevokedAt is a
 	// cutoff, which has replaced the oldest demands of the tenant. It must not block.

@@ -110,7 +110,6 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 		Trace:         s.transient.trace,
 		Expires:       e.Identity.Expires,
 		Issued:        e.Identity.Issued,
-		UndatedExpiry: e.Identity.UndatedExpiry,
 		Epoch:         e.Epoch,
 		SessionID:     e.Identity.SessionID,
 		Greeting:      e.Identity.Greeting,

@@ -50,7 +50,6 @@ type (
 		Trace         string // the client's traceparent, if any
 		Expires       time.Time
 		Issued        time.Time    // copied from Identity.Issued
-		UndatedExpiry time.Time    // copied from Identity.UndatedExpiry
 		Epoch         uint64       // copied from Verified.Epoch
 		SessionID     string       // copied from Identity.SessionID
 		Greeting      *RawGreeting // copied from Identity.Greeting

@@ -158,8 +158,6 @@ type Identity struct {
 	// Issued is the token's iat claim, or the start of 1970 if the token has none. It is zero if the
 	// identity does not come from a JWT.
 	Issued time.Time
-	// UndatedExpiry is the exp claim of a token without iat, and zero otherwise. Unlike Expires, no hook changes it.
-	UndatedExpiry time.Time
 	// Subscribe and Publish list the channel patterns (see names.Match) that the token
 	// grants access to. They apply to channels whose access level is ByToken.
 	Subscribe, Publish []string

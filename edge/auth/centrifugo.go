@@ -116,13 +116,12 @@ func (v *Verifier) VerifyCentrifugo(tenant, text string, done func(ports.Identit
 		return
 	}
 	id := ports.Identity{
-		User:          c.user,
-		Issued:        c.issueTime(),
-		UndatedExpiry: c.undatedExpiry(),
-		Expires:       r.sessionExpiry(claims{expires: c.validTo}),
-		Subscribe:     c.subscribe,
-		Publish:       c.publish,
-		Channels:      c.channels,
+		User:      c.user,
+		Issued:    c.issueTime(),
+		Expires:   r.sessionExpiry(claims{expires: c.validTo}),
+		Subscribe: c.subscribe,
+		Publish:   c.publish,
+		Channels:  c.channels,
 	}
 	v.attachClaims(r, t, &id, nil)
 	if info := v.compactInfo(c.info, true); info != nil {

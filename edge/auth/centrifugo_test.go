@@ -55,13 +55,10 @@ func TestCentrifugoClaims(t *testing.T) {
 		{claims: jwt.MapClaims{}},
 		{
 			claims: jwt.MapClaims{"sub": 17, "exp": now + 60, "aud": "centrifugo"},
-			want:   ports.Identity{User: "17", Expires: deadline(60), UndatedExpiry: time.Unix(now+60, 0)},
+			want:   ports.Identity{User: "17", Expires: deadline(60)},
 		},
-		{
-			claims: jwt.MapClaims{"exp": now + 60, "expire_at": now + 600},
-			want:   ports.Identity{Expires: deadline(600), UndatedExpiry: time.Unix(now+60, 0)},
-		},
-		{claims: jwt.MapClaims{"exp": now + 60, "expire_at": 0}, want: ports.Identity{UndatedExpiry: time.Unix(now+60, 0)}},
+		{claims: jwt.MapClaims{"exp": now + 60, "expire_at": now + 600}, want: ports.Identity{Expires: deadline(600)}},
+		{claims: jwt.MapClaims{"exp": now + 60, "expire_at": 0}},
 		{
 			claims: jwt.MapClaims{"info": map[string]int{"a": 1}, "meta": 2},
 			want:   ports.Identity{Claims: []byte(`{"a":1}`), Private: []byte(`{"meta":2}`)},
@@ -83,10 +80,7 @@ func TestCentrifugoClaims(t *testing.T) {
 		{claims: jwt.MapClaims{"iat": (now + 3600) * 1000}},
 		{claims: jwt.MapClaims{"exp": now * 1000}, reason: ReasonExpired},
 		{claims: jwt.MapClaims{"exp": nil}},
-		{
-			claims: jwt.MapClaims{"exp": strconv.FormatInt(now+60, 10)},
-			want:   ports.Identity{Expires: deadline(60), UndatedExpiry: time.Unix(now+60, 0)},
-		},
+		{claims: jwt.MapClaims{"exp": strconv.FormatInt(now+60, 10)}, want: ports.Identity{Expires: deadline(60)}},
 		{claims: jwt.MapClaims{"exp": strconv.FormatInt(now, 10)}, reason: ReasonExpired},
 		{claims: jwt.MapClaims{"nbf": strconv.FormatInt(now+3600, 10)}, reason: ReasonNotYet},
 		{claims: jwt.MapClaims{"nbf": (now + 3600) * 1000}, reason: ReasonNotYet},

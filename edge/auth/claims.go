@@ -46,14 +46,6 @@ func (c claims) issueTime() time.Time {
 	return c.issuedAt
 }
 
-// undatedExpiry returns the value for ports.Identity.UndatedExpiry.
-func (c claims) undatedExpiry() time.Time {
-	if c.issuedAt.IsZero() {
-		return c.expires
-	}
-	return time.Time{}
-}
-
 // claimNames holds the names of the custom claims that a provider uses for the user, the tenant
 // and the permissions.
 type claimNames struct {

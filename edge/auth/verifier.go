@@ -381,14 +381,7 @@ func (v *Verifier) checkToken(r *rules, t token, keys []key, want scope, now tim
 	if c.ignored != nil {
 		v.log.Warn("token contains a grant with an invalid channel name; ignoring the grant", "tenant", want.tenant, "err", c.ignored)
 	}
-	return ports.Identity{
-		User:          c.user,
-		Expires:       r.sessionExpiry(c),
-		Issued:        c.issueTime(),
-		UndatedExpiry: c.undatedExpiry(),
-		Subscribe:     c.subscribe,
-		Publish:       c.publish,
-	}, nil
+	return ports.Identity{User: c.user, Expires: r.sessionExpiry(c), Issued: c.issueTime(), Subscribe: c.subscribe, Publish: c.publish}, nil
 }
 
 // sessionExpiry returns the session's deadline for presenting a new token. It includes the

@@ -108,6 +108,7 @@ var removals = []removal{
 	{"disconnect with a code", rawPath, callAPI("disconnect", `USER,"code":4001,"reason":"bye"`), "close 4001.*bye", false},
 	{"block", centrifugo, callAPI("block", `USER,"for_ms":600000`), "close 3507", false},
 	{"new_token", webSocket, callAPI("refresh", `USER,"new_token":true`), "token_expired", false},
+	{"for_ms", webSocket, callAPI("refresh", `USER,"new_token":true,"for_ms":960000`), "token_expired", false},
 	{"unsubscribe", webSocket, callAPI("unsubscribe", `USER,"channels":["live.a","kept.a","board.a","room.a"]`), "", false},
 	{"terminate_connections", pusher, terminate, "close 4009", false},
 	{"terminate_connections of a member", pusherMember, terminate, "close 4009", false},

@@ -17,14 +17,55 @@ import (
 	"hawser/tests/harness"
 )
 
-// TestLogoutsLockNobodyOut overflows a list that has 49,999 logouts from the last 90 days.
+const day = 24 * time.Hour
+
+// TestLogoutsLockNobodyOut starts a node with the logouts of the last 90 days, and logs out three more users.
 func TestLogoutsLockNobodyOut(t *testing.T) {
-	const day = 24 * time.Hour
+	t.Run("expired", func(t *testing.T) {
+		node, c := startWithLogouts(t, 250_000, 16*time.Minute)
+		c.call(c.tenant, "refresh", `"user":"dan","new_token":true,"for_ms":1`)
+		c.call(c.tenant, "refresh", `"user":"eve","new_token":true`)
+		c.call(c.tenant, "refresh", `"user":"eve","new_token":true,"for_ms":1`)
+		if size := node.Metric("hawser_node_token_revocations"); size < 4 || size > 5 { // dan's entry may remain for a while
+			t.Errorf("the list has %v entries, want only the new demands", size)
+		}
+		checkTokens(t, node, c, []tokenCase{
+			{"a token without iat", "other", 0, time.Hour, true},
+			{"an old device token", "other", -100 * day, 300 * day, true},
+			{"a token without iat after a stored demand", "u0", 0, time.Hour, true},
+			{"a token without iat after a demand has expired", "dan", 0, time.Hour, true},
+			{"an old token during a demand", "ann", -time.Minute, time.Hour, false},
+			{"a token without iat during a demand", "ann", 0, time.Hour, false},
+			{"an old token after a permanent and a short demand", "eve", -time.Minute, time.Hour, false},
+		})
+	})
+	t.Run("permanent", func(t *testing.T) {
+		node, c := startWithLogouts(t, 49_999, 0)
+		if size := node.Metric("hawser_node_token_revocations"); size < 40_000 || size >= 50_000 {
+			t.Fatalf("the list has %v entries, so it has not overflowed", size)
+		}
+		checkTokens(t, node, c, []tokenCase{
+			{"a new token", "other", -time.Second, time.Hour, true},
+			{"a new token after a replaced demand", "u0", -time.Second, time.Hour, true},
+			{"an old token after a replaced demand", "u0", -100 * day, time.Hour, false},
+			{"a token without iat in its last hour", "u0", 0, time.Hour, false},
+			{"a long-lived token without iat", "u0", 0, 300 * day, false},
+		})
+	})
+}
+
+// startWithLogouts stores demands that last for the given time, or permanently if it is 0. It then logs out ann, bob and cid.
+func startWithLogouts(t *testing.T, users int, lasts time.Duration) (*harness.Process, *cell) {
+	t.Helper()
 	now, dir := time.Now(), t.TempDir()
 	var list strings.Builder
-	for i := range 49_999 {
+	for i := range users {
+		at, untilMs := now.Add(-90*day+time.Duration(i)*(89*day/time.Duration(users))), int64(math.MaxInt64)
+		if lasts != 0 {
+			untilMs = at.Add(lasts).UnixMilli()
+		}
 		fmt.Fprintf(&list, `{"tenant":%q,"user":"u%d","channel":"tokens","since_ms":%d,"until_ms":%d}`+"\n",
-			centrifugoTenant, i, now.Add(-90*day+time.Duration(i)*150*time.Second).UnixMilli(), int64(math.MaxInt64))
+			centrifugoTenant, i, at.UnixMilli(), untilMs)
 	}
 	must(t, os.WriteFile(filepath.Join(dir, "tokens.jsonl"), []byte(list.String()), 0o600))
 	node := harness.Start(t, harness.Setup{
@@ -43,29 +84,27 @@ channels: [{pattern: ">", subscribe: allow}]
 	w := &world{east: &region{Process: node, app: fmt.Sprint(node.Log.Find("application API listening")["app"])}}
 	c := w.newCell("logouts", centrifugo)
 	c.t = t
-	defer c.closeAll()
+	t.Cleanup(c.closeAll)
 	for _, user := range []string{"ann", "bob", "cid"} {
-		c.call(c.tenant, "refresh", `"user":%q,"new_token":true`, user)
+		c.call(c.tenant, "refresh", `"user":%q,"new_token":true,"for_ms":%d`, user, lasts.Milliseconds())
 	}
-	if size := node.Metric("hawser_node_token_revocations"); size >= 50_000 {
-		t.Fatalf("the list has %v entries, so it has not overflowed", size)
-	}
+	return node, c
+}
+
+type tokenCase struct {
+	name, user string
+	iat, exp   time.Duration // from now; an iat of 0 omits the claim
+	isAccepted bool
+}
+
+// checkTokens expects no alert, and presents each token in hawser's and in Centrifugo's protocol.
+func checkTokens(t *testing.T, node *harness.Process, c *cell, tests []tokenCase) {
+	t.Helper()
 	if got := node.Metric("hawser_node_revocations_overflow_total"); got != 0 {
 		t.Errorf("HawserAccessListFull would fire for %v entries", got)
 	}
-
-	for _, test := range []struct {
-		name, user string
-		iat, exp   time.Duration // from now; 0 omits the claim
-		isAccepted bool
-	}{
-		{"a new token", "other", -time.Second, time.Hour, true},
-		{"a token without iat", "other", 0, time.Hour, true},
-		{"a token without iat for a day", "other", 0, day, true},
-		{"a token without iat of a user who has logged out", "ann", 0, time.Hour, false},
-		{"a token whose entry was replaced", "u0", -100 * day, time.Hour, false},
-		{"a long-lived token without iat whose entry was replaced", "u0", 0, 2 * day, false},
-	} {
+	for _, test := range tests {
+		now := time.Now()
 		claims := jwt.MapClaims{"sub": test.user, "aud": c.tenant, "exp": now.Add(test.exp).Unix()}
 		if test.iat != 0 {
 			claims["iat"] = now.Add(test.iat).Unix()
@@ -77,7 +116,7 @@ channels: [{pattern: ">", subscribe: allow}]
 			if secret == harness.Secret {
 				protocols = []string{"hawser.v1.json"}
 			}
-			k := &commander{wire: openSocket(c, login{region: w.east}, path, protocols...)}
+			k := &commander{wire: openSocket(c, login{region: c.world.east}, path, protocols...)}
 			if got := k.command(`"connect":{"token":%q}`, token); (got == "") != test.isAccepted {
 				t.Errorf("%s on %s: want accepted: %v, got %q", test.name, path, test.isAccepted, got)
 			}

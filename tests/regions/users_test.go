@@ -163,6 +163,12 @@ func (s *userStory) revokeTokens(t *testing.T) {
 	again.wantClosed(t, cause.TokenExpired)
 	delete(s.tokens, "eve")
 	s.connect(t, s.west, "eve", "").Alive()
+
+	// A demand that expires at once closes the connection, and the other region then accepts the old token.
+	far = s.connect(t, s.west, "fay", "")
+	s.call(t, s.east, "refresh", `"user":"fay","new_token":true,"for_ms":1`, `{"sessions":1}`)
+	far.wantClosed(t, cause.TokenExpired)
+	s.connect(t, s.west, "fay", "").Alive()
 }
 
 func (s *userStory) failOver(t *testing.T) {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/apilimits"
 	"hawser/proto/support/ticks"
 )
 
@@ -44,8 +46,16 @@ func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 		return failedFuture(newError(400,
 			`"new_token" requires "user", and cannot be combined with "expires_ms" or "claims"`))
 	}
+	if limit := uint64(apilimits.MaxBlock.Milliseconds()); q.GetForMs() > limit {
+		return failedFuture(newError(400, fmt.Sprintf(
+			`"for_ms" is %d; it must be at most %d (366 days), or be omitted for a permanent demand`, q.GetForMs(), limit)))
+	}
 	return func(ctx context.Context) (proto.Message, error) {
 		cutoff := tokenCutoff(ctx)
+		var untilMs int64
+		if q.GetForMs() != 0 { // the newest revoked token is from just before the cutoff
+			untilMs = cutoff.UnixMilli() + int64(q.GetForMs())
+		}
 		if !ticks.Sleep(ctx, time.Until(cutoff)) { // otherwise the clients' new tokens would be rejected too
 			return nil, newError(503, "the call ended before the tokens were revoked; retry the request")
 		}
@@ -53,6 +63,7 @@ func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 			Tenant:         tenant,
 			User:           q.GetUser(),
 			RevokeTokensMs: cutoff.UnixMilli(),
+			RevokeUntilMs:  untilMs,
 			Refresh:        true,
 			ExpiresMs:      1,
 		})

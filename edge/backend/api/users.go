@@ -133,6 +133,9 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest, attempt Attempt
 	if q.GetNewToken() {
 		return s.demandToken(tenant, q)
 	}
+	if q.GetForMs() != 0 {
+		return failedFuture(newError(400, `"for_ms" requires "new_token"`))
+	}
 	if err := codec.CheckClaims(q.GetClaims()); err != nil {
 		return failedFuture(newError(400, err.Error()))
 	}

@@ -6,7 +6,7 @@
 //     revoked when the backend ends the subscription, so that a resumed session cannot
 //     restore the subscription.
 //   - A user's tokens are revoked, by their issue time, when the backend demands a new token.
-//     An operator can lift the demand.
+//     The demand is permanent unless the backend says when those tokens expire. An operator can lift it.
 //   - A kicked session is a session that an operator or the backend has ended. It cannot be
 //     resumed.
 //   - A removal is a disconnect that is kept for the nodes that were marked as down, because their
@@ -14,8 +14,7 @@
 //     that time to its own clock, so a later login is not affected even if the clocks differ.
 //   - A cutoff is a single entry that replaces a tenant's oldest revocations or kicks when
 //     a list is full. It rejects everything that the replaced entries rejected. As a side
-//     effect, it also rejects other grants or tokens of the same age. The age of a token without
-//     iat is estimated from its expiry; see ports.UndatedLifetime.
+//     effect, it also rejects other grants or resume tokens of the same age.
 //
 // [Grants] checks grants and resume tokens for the actor system. [Lists] applies changes to
 // this node's sessions, writes the lists to disk and syncs with other nodes. Package

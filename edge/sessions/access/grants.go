@@ -63,7 +63,7 @@ func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
 	}
 	g.removals = newRevocationList("removals", dir, removalsFile)
 	g.removals.isValid = isRemoval
-	g.tokens.routineAge = ports.UndatedLifetime
+	g.tokens.holdsDemands = true
 	g.SetWindow(window)
 	return g
 }

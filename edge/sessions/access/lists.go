@@ -180,6 +180,7 @@ func (a *Lists) Run(ctx context.Context, peers Peers) {
 		if a.Grants != nil {
 			a.Grants.extendRevocations(a.System, now)
 			a.Grants.expireRemovals(now)
+			a.Grants.expireTokenDemands(now)
 			a.Grants.resumes.expire()
 		}
 		if others := peers.OtherNodes(); len(others) > 0 {

@@ -53,12 +53,11 @@ const (
 // An entry's UntilMs is the latest possible issue time of a resume token for
 // an affected session. Nodes keep extending UntilMs as long as such a session exists. An
 // entry is active if it revokes a subscription and its UntilMs is still in the future.
+//
+// The list of token demands differs: the backend chooses UntilMs, and an entry expires at that time.
 type revocationList struct {
 	blockList
 	isValid func(*clusterv1.Block) bool // immutable
-	// routineAge is the age above which a grantCutoff rejects no ordinary credential, and is therefore no overflow. It is
-	// 0 if there is no such age. It is immutable.
-	routineAge time.Duration
 }
 
 func newRevocationList(name, dir, file string) *revocationList {
@@ -99,6 +98,7 @@ func (l *revocationList) load(now time.Time) error {
 	err := l.readFile(l.isValid)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.removeExpired(now)
 	l.removeCovered(allTenants, now)
 	for tenant := range l.tenants {
 		l.enforceLimits(tenant, now)
@@ -114,6 +114,9 @@ func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoke
 	for _, b := range blocks {
 		tenant, key := b.GetTenant(), keyOfEntry(b)
 		known, _ := l.get(tenant, key)
+		if l.isExpired(listEntryOf(b), now) {
+			continue
+		}
 		if !l.isValid(b) || l.cutoffsOf(tenant).isRedundant(key, listEntryOf(b), now) || !l.put(b) {
 			continue
 		}
@@ -125,6 +128,21 @@ func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoke
 		l.enforceLimits(tenant, now)
 	}
 	return revoked
+}
+
+// isExpired reports whether e is a token demand whose tokens have all expired.
+func (l *revocationList) isExpired(e entry, now time.Time) bool {
+	return l.holdsDemands && e.until <= now.UnixMilli()
+}
+
+// removeExpired removes the expired token demands, which need no cutoff. The caller holds mu.
+func (l *revocationList) removeExpired(now time.Time) {
+	if !l.holdsDemands {
+		return
+	}
+	for tenant := range l.tenants {
+		l.removeIf(tenant, func(_ string, e entry) bool { return l.isExpired(e, now) })
+	}
 }
 
 // cutoffs holds the times up to which a tenant's individual revocations have been replaced
@@ -186,6 +204,9 @@ func (l *revocationList) removeCovered(tenant string, now time.Time) {
 // whole list is full, entries are removed only from tenants that use more than an equal
 // share. The caller holds mu.
 func (l *revocationList) enforceLimits(tenant string, now time.Time) {
+	if l.sizeOf(tenant) > l.perTenant || l.size > l.capacity {
+		l.removeExpired(now)
+	}
 	if l.sizeOf(tenant) > l.perTenant {
 		l.shrink(tenant, l.perTenant-l.perTenant/20, now)
 	}
@@ -248,7 +269,7 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	l.putCutoffs(tenant, c)
 	before := l.size
 	l.removeCovered(tenant, now)
-	isRoutine := l.routineAge > 0 && c.grant <= now.Add(-l.routineAge).UnixMilli()
+	isRoutine := l.holdsDemands && c.grant <= now.Add(-recentCutoff).UnixMilli()
 	if c.grant > 0 && !isRoutine || c.resume > now.Add(-recentCutoff).UnixMilli() {
 		l.overflow.add(tenant, before-l.size)
 	}
@@ -256,7 +277,7 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 
 // recentCutoff is the age below which replacing entries with a resumeCutoff entry is
 // reported as an overflow. Replacing older entries is routine and affects only connections
-// that have been open for at least that long.
+// that have been open for at least that long. The same age applies to the cutoff of token demands.
 const recentCutoff = 24 * time.Hour
 
 // removeIdleTenants removes the least recently active tenants until the list has shrunk to

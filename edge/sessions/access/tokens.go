@@ -11,8 +11,8 @@ import (
 
 const (
 	tokensFile = "tokens.jsonl" // in node.data_dir
-	// tokensChannel takes the place of the channel in an entry that revokes a user's tokens. Such an
-	// entry never becomes inactive, because a token can have any lifetime.
+	// tokensChannel takes the place of the channel in an entry that revokes a user's tokens. Only the
+	// backend can give such an entry an expiry, because a token can have any lifetime.
 	tokensChannel = "tokens"
 	// liftMargin keeps a lifted entry from outranking a later demand from a node whose clock is behind.
 	liftMargin = time.Minute
@@ -25,7 +25,7 @@ func (g *Grants) TokensRevokedAt(tenant, user string) time.Time {
 	l := g.tokens
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e, _ := l.get(tenant, keyInTenant(user, "", tokensChannel))
+	e, _ := g.demandOf(tenant, user)
 	if at := max(e.since, l.cutoffsOf(tenant).grant); at > 0 && user != "" && !e.lifted {
 		return time.UnixMilli(at)
 	}
@@ -37,22 +37,50 @@ func (g *Grants) HasTokenDemand(tenant, user string) bool {
 	l := g.tokens
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, found := l.get(tenant, keyInTenant(user, "", tokensChannel))
+	_, found := g.demandOf(tenant, user)
 	return found
 }
 
-// RevokeTokens makes this node reject the user's tokens from before a time in Unix milliseconds. It
-// closes the connections that depend on them, and returns their number after it has written the entry
-// to disk. It also reports whether the user is known to have tokens without iat.
-func (a *Lists) RevokeTokens(tenant, user string, atMs int64) (sessions int, lacksIssueTime bool) {
+// demandOf returns the user's entry unless it has expired. The caller holds g.tokens.mu.
+func (g *Grants) demandOf(tenant, user string) (e entry, found bool) {
+	e, found = g.tokens.get(tenant, keyInTenant(user, "", tokensChannel))
+	if !found || g.tokens.isExpired(e, time.Now()) {
+		return entry{}, false
+	}
+	return e, true
+}
+
+func (g *Grants) isDemandLifted(tenant, user string) bool {
+	g.tokens.mu.Lock()
+	defer g.tokens.mu.Unlock()
+	e, _ := g.demandOf(tenant, user)
+	return e.lifted
+}
+
+func (g *Grants) expireTokenDemands(now time.Time) {
+	g.tokens.mu.Lock()
+	defer g.tokens.mu.Unlock()
+	g.tokens.removeExpired(now)
+}
+
+// RevokeTokens makes this node reject the user's tokens from before atMs. The demand expires at untilMs,
+// or never if that is 0. Both are Unix milliseconds. RevokeTokens closes the connections that depend on
+// the tokens, even if the demand has already expired, and returns their number after it has written the
+// entry to disk. It also reports whether the user is known to have tokens without iat.
+func (a *Lists) RevokeTokens(tenant, user string, atMs, untilMs int64) (sessions int, lacksIssueTime bool) {
 	isRepeat := false
 	if g := a.Grants; g != nil {
-		isRepeat = len(g.tokens.merge([]*clusterv1.Block{newTokenDemand(tenant, user, atMs)}, time.Now())) == 0
+		demand := newTokenDemand(tenant, user, atMs)
+		if untilMs > atMs {
+			demand.UntilMs = untilMs
+		}
+		isRepeat = len(g.tokens.merge([]*clusterv1.Block{demand}, time.Now())) == 0
 		defer a.saveList(&g.tokens.blockList)
 	}
 	return a.enforceTokenDemand(tenant, user, atMs, isRepeat)
 }
 
+// newTokenDemand returns a permanent demand.
 func newTokenDemand(tenant, user string, atMs int64) *clusterv1.Block {
 	return &clusterv1.Block{Tenant: tenant, User: user, Channel: tokensChannel, SinceMs: atMs, UntilMs: math.MaxInt64}
 }
@@ -87,7 +115,7 @@ func (a *Lists) applyMissedTokens(ctx context.Context, blocks []*clusterv1.Block
 
 func (a *Lists) enforceTokenDemand(tenant, user string, atMs int64, isRepeat bool) (sessions int, lacksIssueTime bool) {
 	g := a.Grants
-	if g != nil && g.TokensRevokedAt(tenant, user).IsZero() { // the demand has been lifted
+	if g != nil && g.isDemandLifted(tenant, user) {
 		g.lockouts.remove(tenant, user)
 		return 0, false
 	}
@@ -95,6 +123,9 @@ func (a *Lists) enforceTokenDemand(tenant, user string, atMs int64, isRepeat boo
 	sessions, lacksIssueTime = a.System.CloseRevoked(tenant, user, time.UnixMilli(atMs), isRepeat)
 	if g == nil {
 		return sessions, lacksIssueTime
+	}
+	if g.TokensRevokedAt(tenant, user).IsZero() { // an expired demand locks nobody out
+		return sessions, false
 	}
 	if lacksIssueTime {
 		g.lockouts.add(tenant, user)

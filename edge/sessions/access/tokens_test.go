@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,7 +92,7 @@ func TestLockoutsAreLimited(t *testing.T) {
 
 // TestOnlyRecentDemandsOverflow expects an alert only if the cutoff can reject a short-lived token.
 func TestOnlyRecentDemandsOverflow(t *testing.T) {
-	for age, want := range map[time.Duration]bool{time.Hour: true, 26 * time.Hour: false} {
+	for age, want := range map[time.Duration]bool{time.Hour: true, 25 * time.Hour: false} {
 		g, now := NewGrants(plainSealer{}, time.Minute, t.TempDir()), time.Now()
 		g.tokens.perTenant = 20
 		for i := range int64(21) {
@@ -102,6 +103,64 @@ func TestOnlyRecentDemandsOverflow(t *testing.T) {
 		}
 		if g.HasTokenDemand("demo", "0") || !g.HasTokenDemand("demo", "20") {
 			t.Errorf("demands from %v ago: want only the oldest entries replaced", age)
+		}
+	}
+}
+
+func newExpiringDemand(user string, at time.Time, d time.Duration) *clusterv1.Block {
+	b := newTokenDemand("demo", user, at.UnixMilli())
+	b.UntilMs = at.Add(d).UnixMilli()
+	return b
+}
+
+// TestExpiredDemandsLeaveNoTrace passes ten times the limit through the list, and then replays the demands as a sync does.
+func TestExpiredDemandsLeaveNoTrace(t *testing.T) {
+	g, now := NewGrants(plainSealer{}, time.Minute, t.TempDir()), time.Now()
+	g.tokens.perTenant = 20
+	var all []*clusterv1.Block
+	for i := range 200 {
+		at := now.Add(time.Duration(i-300) * time.Minute)
+		all = append(all, newExpiringDemand(fmt.Sprint(i), at, 16*time.Minute))
+		g.tokens.merge(all[i:], at)
+	}
+	if at := g.TokensRevokedAt("demo", "199"); !at.IsZero() || g.HasTokenDemand("demo", "199") {
+		t.Errorf("got %v from an expired demand or a cutoff", at)
+	}
+	g.expireTokenDemands(now)
+	g.tokens.merge(all, now)
+	if size, overflowed := g.tokens.entryCounts(); size != 0 || overflowed != 0 {
+		t.Errorf("got %d entries and an overflow of %d, want none", size, overflowed)
+	}
+}
+
+// TestDemandsNeverShorten merges a long demand and a later short one in both orders, and restarts after the short one.
+func TestDemandsNeverShorten(t *testing.T) {
+	now := time.Now()
+	short := newExpiringDemand("ann", now.Add(-time.Minute), 2*time.Minute)
+	for _, long := range []*clusterv1.Block{
+		newTokenDemand("demo", "ann", now.Add(-time.Hour).UnixMilli()),
+		newExpiringDemand("ann", now.Add(-time.Hour), 3*time.Hour),
+	} {
+		var digests [][]byte
+		for _, order := range [][]*clusterv1.Block{{long, short}, {short, long}} {
+			dir := t.TempDir()
+			g := NewGrants(plainSealer{}, time.Minute, dir)
+			g.tokens.merge(order, now)
+			if err := g.tokens.save(); err != nil {
+				t.Fatal(err)
+			}
+			g = NewGrants(plainSealer{}, time.Minute, dir)
+			if err := g.tokens.load(now.Add(time.Hour)); err != nil {
+				t.Fatal(err)
+			}
+			got := g.tokens.entries()
+			if len(got) != 1 || got[0].GetSinceMs() != short.GetSinceMs() || got[0].GetUntilMs() != long.GetUntilMs() {
+				t.Errorf("got %v from %v, want the later time and the later expiry", got, order)
+			}
+			digests = append(digests, g.tokens.digest())
+		}
+		if !slices.Equal(digests[0], digests[1]) {
+			t.Errorf("the digest depends on the order of %v and %v", long, short)
 		}
 	}
 }

@@ -100,7 +100,7 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 		}
 	}
 	if at := ask.GetRevokeTokensMs(); at != 0 {
-		sessions, lacksIssueTime := r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at)
+		sessions, lacksIssueTime := r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at, ask.GetRevokeUntilMs())
 		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions), TokensRevoked: true, TokensLackIat: lacksIssueTime}
 	}
 	if ask.GetLiftTokenDemand() {

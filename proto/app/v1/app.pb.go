@@ -1963,7 +1963,11 @@ type RefreshRequest struct {
 	// If true, the user's existing tokens stop working. The user's connections are
 	// closed with code 4401, and the clients resume their sessions with new tokens.
 	// It requires "user", and cannot be combined with "expires_ms" or "claims".
-	NewToken      bool `protobuf:"varint,6,opt,name=new_token,json=newToken,proto3" json:"new_token,omitempty"`
+	NewToken bool `protobuf:"varint,6,opt,name=new_token,json=newToken,proto3" json:"new_token,omitempty"`
+	// How long the revoked tokens can still be valid, in milliseconds: their lifetime
+	// plus auth.leeway. The nodes forget the demand after that time, which is at most
+	// 366 days. If the value is 0, the demand is permanent. It requires "new_token".
+	ForMs         uint64 `protobuf:"varint,7,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2038,6 +2042,13 @@ func (x *RefreshRequest) GetNewToken() bool {
 		return x.NewToken
 	}
 	return false
+}
+
+func (x *RefreshRequest) GetForMs() uint64 {
+	if x != nil {
+		return x.ForMs
+	}
+	return 0
 }
 
 // RefreshResponse contains the number of sessions that were changed.
@@ -3637,7 +3648,7 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\bchannels\x18\x04 \x03(\tR\bchannels\"i\n" +
 	"\x13UnsubscribeResponse\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x126\n" +
-	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"\xaa\x01\n" +
+	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"\xc1\x01\n" +
 	"\x0eRefreshRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -3645,7 +3656,8 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\n" +
 	"expires_ms\x18\x04 \x01(\x04R\texpiresMs\x12\x16\n" +
 	"\x06claims\x18\x05 \x01(\fR\x06claims\x12\x1b\n" +
-	"\tnew_token\x18\x06 \x01(\bR\bnewToken\"\x90\x01\n" +
+	"\tnew_token\x18\x06 \x01(\bR\bnewToken\x12\x15\n" +
+	"\x06for_ms\x18\a \x01(\x04R\x05forMs\"\x90\x01\n" +
 	"\x0fRefreshResponse\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x126\n" +
 	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\x12\x1d\n" +

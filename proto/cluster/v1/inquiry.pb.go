@@ -613,8 +613,11 @@ type ChangeAsk struct {
 	// other change, and does nothing if there is no such node.
 	Removal *Removal `protobuf:"bytes,18,opt,name=removal,proto3" json:"removal,omitempty"`
 	// The entry from which the nodes that are marked as down learn of this request.
-	ForAbsent     *Block `protobuf:"bytes,19,opt,name=for_absent,json=forAbsent,proto3" json:"for_absent,omitempty"`
-	SentMs        int64  `protobuf:"varint,20,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"` // the sender's clock in Unix milliseconds, if for_absent is set
+	ForAbsent *Block `protobuf:"bytes,19,opt,name=for_absent,json=forAbsent,proto3" json:"for_absent,omitempty"`
+	SentMs    int64  `protobuf:"varint,20,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"` // the sender's clock in Unix milliseconds, if for_absent is set
+	// If not 0, the demand of revoke_tokens_ms expires at this time in Unix milliseconds. Release 0.6.0
+	// ignores the field, and keeps the demand permanently.
+	RevokeUntilMs int64 `protobuf:"varint,21,opt,name=revoke_until_ms,json=revokeUntilMs,proto3" json:"revoke_until_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -785,6 +788,13 @@ func (x *ChangeAsk) GetForAbsent() *Block {
 func (x *ChangeAsk) GetSentMs() int64 {
 	if x != nil {
 		return x.SentMs
+	}
+	return 0
+}
+
+func (x *ChangeAsk) GetRevokeUntilMs() int64 {
+	if x != nil {
+		return x.RevokeUntilMs
 	}
 	return 0
 }
@@ -1529,7 +1539,7 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vsubscribers\x18\x02 \x01(\rR\vsubscribersB\x0e\n" +
-	"\f_connections\"\xc1\x05\n" +
+	"\f_connections\"\xe9\x05\n" +
 	"\tChangeAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -1554,7 +1564,8 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aremoval\x18\x12 \x01(\v2\x1a.hawser.cluster.v1.RemovalR\aremoval\x127\n" +
 	"\n" +
 	"for_absent\x18\x13 \x01(\v2\x18.hawser.cluster.v1.BlockR\tforAbsent\x12\x17\n" +
-	"\asent_ms\x18\x14 \x01(\x03R\x06sentMs\"\x93\x03\n" +
+	"\asent_ms\x18\x14 \x01(\x03R\x06sentMs\x12&\n" +
+	"\x0frevoke_until_ms\x18\x15 \x01(\x03R\rrevokeUntilMs\"\x93\x03\n" +
 	"\aRemoval\x129\n" +
 	"\x06action\x18\x01 \x01(\x0e2!.hawser.cluster.v1.Removal.ActionR\x06action\x12\x19\n" +
 	"\blocal_ms\x18\x02 \x01(\x03R\alocalMs\x12\x16\n" +

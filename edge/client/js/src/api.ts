@@ -435,6 +435,8 @@ export declare namespace Api {
     claims?: Readonly<Record<string, unknown>> | undefined;
     /** The time from now until the connection is closed with code 4401, in milliseconds. If the value is 0, the expiry does not change. */
     expires_ms?: number | undefined;
+    /** How long the revoked tokens can still be valid, in milliseconds: their lifetime plus auth.leeway. The nodes forget the demand after that time, which is at most 366 days. If the value is 0, the demand is permanent. It requires "new_token". */
+    for_ms?: number | undefined;
     /** If true, the user's existing tokens stop working. The user's connections are closed with code 4401, and the clients resume their sessions with new tokens. It requires "user", and cannot be combined with "expires_ms" or "claims". */
     new_token?: boolean | undefined;
     /** The ID of a single session. Set either "user" or "session". */

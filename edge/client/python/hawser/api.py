@@ -354,9 +354,13 @@ class App:
         """Has the login of present connections hold for so many seconds, and changes what others see of the user."""
         return int(self._call("refresh", Refresh(user, session, expires, claims).wire()).get("sessions", 0))
 
-    def demand_token(self, user: Id) -> int:
-        """Revokes the tokens of a user, whose clients then resume their sessions with new ones. Returns how many were connected."""
-        answer = self._call("refresh", {**target("demand_token", user, ""), "new_token": True})
+    def demand_token(self, user: Id, seconds: float | None = None) -> int:
+        """Revokes the tokens of a user, whose clients then resume their sessions with new ones. Returns how many were connected.
+
+        ``seconds`` is the lifetime of the tokens plus ``auth.leeway``. Without it, the demand is permanent.
+        """
+        expiry = {} if seconds is None else {"for_ms": to_milliseconds("demand_token: seconds", seconds)}
+        answer = self._call("refresh", {**target("demand_token", user, ""), "new_token": True, **expiry})
         if warning := answer.get("warning"):
             warnings.warn(f"hawser: {warning}", RuntimeWarning, stacklevel=2)
         return int(answer.get("sessions", 0))
