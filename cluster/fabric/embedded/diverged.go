@@ -134,29 +134,40 @@ func (r *review) compareLastMessage(ctx context.Context, info *jetstream.StreamI
 	return unexplained, nil
 }
 
-// A logEnd is the state of a replica's Raft log.
-type logEnd struct{ term, index uint64 }
+// A logEnd is the end of a lagging replica's Raft log, and the time at which it was first seen there.
+type logEnd struct {
+	term, index uint64
+	seenAt      time.Time // zero if the replica was not lagging
+}
+
+// update records the present end of the log. It reports whether the log has grown within one term, and for how long
+// it has been unchanged.
+func (e *logEnd) update(term, index uint64, now time.Time) (hasGrown bool, unchangedFor time.Duration) {
+	before := *e
+	if before.seenAt.IsZero() || term != before.term || index != before.index {
+		*e = logEnd{term, index, now}
+	}
+	return !before.seenAt.IsZero() && term == before.term && index > before.index, now.Sub(e.seenAt)
+}
 
 // awaitAcknowledgment returns nil if the replica accepts its leader's Raft entries. A follower that has committed
 // entries that the leader has lost ignores the leader, even if none of those entries is a message.
 func (r *review) awaitAcknowledgment(info *jetstream.StreamInfo) error {
 	group := r.verdict.replica.group()
 	isLagging := func(p *jetstream.PeerInfo) bool { return p.Name == r.server.Name() && p.Lag > 0 }
-	before := r.logEnd
-	if r.logEnd = (logEnd{}); group == nil || r.isLeader(info) || !slices.ContainsFunc(info.Cluster.Replicas, isLagging) {
+	if group == nil || r.isLeader(info) || !slices.ContainsFunc(info.Cluster.Replicas, isLagging) {
+		r.logEnd = logEnd{}
 		return nil
 	}
 	index, _, _ := group.Progress()
-	now := logEnd{group.Term(), index}
-	switch {
-	case now.term == before.term && now.index > before.index:
+	hasGrown, unchangedFor := r.logEnd.update(group.Term(), index, time.Now())
+	if hasGrown {
+		r.logEnd = logEnd{}
 		return nil
-	case now != before:
-		r.logEndAt = time.Now()
-	case time.Since(r.logEndAt) >= strandedTime:
+	}
+	if unchangedFor >= strandedTime {
 		r.verdict.condemn(errLogDiverged)
 	}
-	r.logEnd = now
 	return errCatchingUp
 }
 

@@ -53,8 +53,7 @@ type review struct {
 	unrelievedFrom time.Time // since when the replica has been a damaged leader without a successor
 	progressAt     time.Time // when isStranded first saw progressSeq as the last sequence number
 	progressSeq    uint64
-	logEnd         logEnd    // at the last call of awaitAcknowledgment
-	logEndAt       time.Time // when logEnd was first seen
+	logEnd         logEnd // at the last call of awaitAcknowledgment
 }
 
 // run returns nil if it has made the replica trusted.
