@@ -215,6 +215,10 @@ func TestCompose(t *testing.T) {
 				deliverOverHTTP(t, filepath.Join(dir, "config"), c.address(test.last, ":8080"), c.address(test.first, ":8060"))
 			}
 			c.checkCredentials(test.first)
+			log, err := engine.command("logs", test.first).CombinedOutput()
+			if err != nil || strings.Contains(string(log), "readable by all users") {
+				t.Errorf("got %v and this log, want no warning about the mounted secrets:\n%s", err, log)
+			}
 		})
 	}
 }

@@ -141,7 +141,9 @@ func (l *loader) readSecret(key, path string) (string, error) {
 		return "", fmt.Errorf("%s is empty", path)
 	}
 	if isWorldReadable(path) {
-		l.warn(fmt.Sprintf("%s: %s is readable by all users; restrict it with chmod 600", key, path))
+		// The mode alone would lock out a node that runs as another user than the file's owner.
+		l.warn(fmt.Sprintf("%s: %s is readable by all users; "+
+			"first make the node's user its owner, and then restrict it with chmod 600", key, path))
 	}
 	return secret, nil
 }

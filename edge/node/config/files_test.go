@@ -100,13 +100,14 @@ func TestRelativeFiles(t *testing.T) {
 // secret" typically creates.
 func TestOpenSecret(t *testing.T) {
 	file := writeFile(t, "secret", goodSecret)
+	const advice = " is readable by all users; first make the node's user its owner, and then restrict it with chmod 600"
 	for mode, want := range map[os.FileMode]int{0o600: 0, 0o640: 0, 0o644: 1} {
 		if err := os.Chmod(file, mode); err != nil {
 			t.Fatal(err)
 		}
 		var notes []string
 		_, err := Load(Sources{Base: Default(), Flags: map[string]string{"auth.hmac_secret_file": file}, Warn: func(note string) { notes = append(notes, note) }})
-		if err != nil || len(notes) != want || want > 0 && !strings.Contains(notes[0], "auth.hmac_secret_file: "+file+" is readable by all users; restrict it with chmod 600") {
+		if err != nil || len(notes) != want || want > 0 && !strings.Contains(notes[0], "auth.hmac_secret_file: "+file+advice) {
 			t.Errorf("%v: got %q, %v, want %d notes", mode, notes, err, want)
 		}
 	}
