@@ -55,7 +55,7 @@ func TestContainerExamples(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(harness.Example(t, containersPage, "healthcheck")), &compose); err != nil {
 		t.Fatal(err)
 	}
-	for _, check := range [][]string{compose.Healthcheck.Test[1:], p.health()} {
+	for _, check := range [][]string{compose.Healthcheck.Test[1:], p.health(), {"hawser", "doctor"}} {
 		testkit.Within(t, patience, strings.Join(check, " "), func() bool {
 			return p.command(append([]string{"exec", "hawser"}, check...)...).Run() == nil
 		})

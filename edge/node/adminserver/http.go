@@ -1,6 +1,7 @@
 package adminserver
 
 import (
+	"encoding/json"
 	"log/slog"
 	"net"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"hawser/cluster/admin/api"
 	"hawser/edge/node/certs"
 	"hawser/edge/node/config"
 )
@@ -30,11 +32,13 @@ func (sv *Server) adminServer(cfg config.Config) *http.Server {
 		promhttp.HandlerFor(sv.env.Registry, promhttp.HandlerOpts{EnableOpenMetrics: cfg.Telemetry.Enabled() && cfg.Telemetry.Exemplars}),
 	)
 
+	var management http.Handler = http.HandlerFunc(refuseManagement)
 	if sv.admin != nil {
-		mux.Handle("/v1/", sv.admin)
-		mux.Handle("/console/", sv.admin)
-		mux.Handle("/console", sv.admin)
+		management = sv.admin
 	}
+	mux.Handle("/v1/", management)
+	mux.Handle("/console/", management)
+	mux.Handle("/console", management)
 	if cfg.Admin.Pprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
@@ -47,6 +51,17 @@ func (sv *Server) adminServer(cfg config.Config) *http.Server {
 		IdleTimeout:       time.Minute,
 		ErrorLog:          slog.NewLogLogger(sv.env.Log.Handler(), slog.LevelDebug),
 	}
+}
+
+// refuseManagement responds in place of the admin API if that is not served (see allowsManagement).
+func refuseManagement(w http.ResponseWriter, _ *http.Request) {
+	refusal := api.Errorf(api.ReasonForbidden,
+		"the admin API is disabled, because admin.listen is not a loopback address and the node started without "+
+			"admin tokens; add the entry from \"hawser token admin NAME --role admin\" to admin.tokens "+
+			"(HAWSER_ADMIN_TOKENS), or set admin.listen to a loopback address, and then restart the node")
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(refusal.Code)
+	_ = json.NewEncoder(w).Encode(api.Failure{Error: *refusal}) // fails only if the caller has gone
 }
 
 // serveAdmin serves the admin endpoint until the listener is closed. It uses TLS if a
