@@ -38,7 +38,7 @@ func (s Settings) CheckPlaceholders(stored Settings) error {
 	known := stored.placeholders()
 	for _, p := range s.placeholders() {
 		if !slices.ContainsFunc(known, func(k keyedSecret) bool { return k.value == p.value }) {
-			return fmt.Errorf("%s %s", p.key, secret.PlaceholderProblem)
+			return fmt.Errorf("%s %s", p.key, secret.PlaceholderProblem(p.value.Reveal()))
 		}
 	}
 	return nil

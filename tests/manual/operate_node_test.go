@@ -205,6 +205,7 @@ var tenantSteps = []operatorStep{
 	{
 		page:   "../reference/tenants",
 		marker: "```yml",
+		swap:   []string{"a-long-random-token", "x7Kq9ZpL2mN9qo8uLOickgx2ZMRZoMye"},
 		run:    "hawser tenant set acme --file example",
 		check:  showAcme,
 		want:   "acme-realtime",

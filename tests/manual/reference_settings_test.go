@@ -36,7 +36,7 @@ func TestReferencePusherApps(t *testing.T) {
 	})
 	sh.admin = h.Admin
 	sh.await(t, "curl -f $HAWSER_ADMIN/v1/tenants -H 'Content-Type: application/json' -H 'Idempotency-Key: 1' -d '"+
-		block(t, "reference/tenants.md", "acme-key")+"'", "acme")
+		harness.Substitute(t, block(t, "reference/tenants.md", "acme-key"), "a-long-random-secret", harness.Secret)+"'", "acme")
 	for _, key := range []string{"shop-key", "acme-key"} {
 		testkit.Within(t, referencePatience, "a client connects with "+key, func() bool {
 			conn := dialReference(t, "ws://"+h.Edge+"/app/"+key)

@@ -45,10 +45,12 @@ func TestCentrifugoProxyExample(t *testing.T) {
 
 func TestCentrifugoMigrationExample(t *testing.T) {
 	t.Parallel()
-	const page = "migrate.md"
+	example := func(language string) string {
+		return harness.Substitute(t, cfExample(t, "migrate.md", language), "a long random key", harness.Secret)
+	}
 	got, _, _ := harness.Run(t, nil, "config", "starter",
-		"--from-centrifugo", writeCFConfig(t, cfExample(t, page, "json")))
-	if want := cfExample(t, page, "yaml"); got != want {
+		"--from-centrifugo", writeCFConfig(t, example("json")))
+	if want := example("yaml"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

@@ -25,7 +25,8 @@ type Misreading struct {
 	ID    string // identifies the key and the value, regardless of their position in a list
 	IsTag bool
 
-	origin origin // set only for a tag
+	origin  origin // set only for a tag
+	problem string // set only for a placeholder
 }
 
 // MisreadingsFile lists the IDs of the misreadings that a node runs with. It is in node.data_dir, and
@@ -42,7 +43,7 @@ func (m Misreading) String() string {
 	if m.IsTag {
 		return m.Key + " " + tagProblem
 	}
-	return m.Key + " " + secret.PlaceholderProblem
+	return m.Key + " " + m.problem
 }
 
 var listIndex = regexp.MustCompile(`\[\d+\]`)
@@ -66,7 +67,7 @@ func (c Config) Misreadings() []Misreading {
 func findPlaceholders(v reflect.Value, key string) (all []Misreading) {
 	switch {
 	case v.Type() == reflect.TypeFor[Secret]() && secret.IsPlaceholder(v.String()):
-		return []Misreading{{Key: key, ID: misreadingID(key, v.String())}}
+		return []Misreading{{Key: key, ID: misreadingID(key, v.String()), problem: secret.PlaceholderProblem(v.String())}}
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
 			all = append(all, findPlaceholders(v.Index(i), fmt.Sprintf("%s[%d]", key, i))...)

@@ -43,6 +43,10 @@ func TestPlaceholderInEverySource(t *testing.T) {
 	} {
 		wantMisreading(t, Sources{File: writeFile(t, "hawser.yml", text)}, want+" is a placeholder")
 	}
+	wantMisreading(t, Sources{Environ: []string{"HAWSER_AUTH_HMAC_SECRET=/run/secrets/hawser_auth_hmac_secret"}},
+		"auth.hmac_secret is a file path")
+	wantMisreading(t, Sources{File: writeFile(t, "hawser.yml", "pusher: {apps: [{id: a, secret: /run/secrets/pusher}]}")},
+		"pusher.apps[0].secret is a file path")
 	random := writeFile(t, "hawser.yml", "auth: {hmac_secret: 'x7${b}Kq"+goodSecret+"'}")
 	if _, err := Load(Sources{Base: Default(), File: random}); err != nil {
 		t.Errorf("a random secret is refused: %v", err)

@@ -5,9 +5,16 @@ import (
 	"strings"
 )
 
-// PlaceholderProblem is the reason for which a placeholder is refused. It follows the name of a key.
-const PlaceholderProblem = "is a placeholder, which anyone could guess; " +
-	"hawser does not expand variables or templates, so give the secret itself"
+// PlaceholderProblem returns the reason for which the placeholder text is refused. The reason follows
+// the name of a key, and does not contain the text.
+func PlaceholderProblem(text string) string {
+	if filePath.MatchString(unquote(text)) {
+		return "is a file path, which anyone could guess; give the secret itself, or, in a node's " +
+			"configuration, add _file to the name of the key (_FILE to that of a variable)"
+	}
+	return "is a placeholder, which anyone could guess; " +
+		"hawser does not expand variables or templates, so give the secret itself"
+}
 
 // variableName matches the names that people give to variables. It excludes arbitrary mixtures of
 // cases and digits, which are common in random secrets.
@@ -27,7 +34,18 @@ var wholePlaceholder = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`(?:env|getenv|os\.[Gg]etenv|os\.environ(?:\.get)?|ENV)[(\[].+[)\]]|process\.env\.\w+`, // source code
 	`(?:op|ref\+\w+)://.+|vault:.+#.+|arn:aws:(?:secretsmanager|ssm):.+|ENC\[.+\]`,         // secret stores
 	`(?i:(?:change|replace)[ _-]?(?:me|this|it)|your(?:[ _-][a-z\d]+)*[ _-](?:secret|key|token|password|here))`,
-	`redacted(?::[0-9a-f]*)?|\[hidden\]`, // the output of hawser's own commands
+	`(?i:[\w -]*change[ _-](?:me|this|it)[ _-]in[ _-]production)`,
+	`a-string-secret-at-least-256-bits-long|a[ -]long[ -]random[ -](?:key|secret|token)`, // jwt.io and the manual
+	`redacted(?::[0-9a-f]*)?|\[hidden\]`,                                                 // the output of hawser's own commands
+}, "|") + `)$`)
+
+// filePath matches the path of a file. Base64 can start with a slash too, so a path must
+// begin with a common directory or consist of lowercase words.
+var filePath = regexp.MustCompile(`^(?:file:(?://)?)?(?:` + strings.Join([]string{
+	`/(?:run|etc|var|opt|srv|mnt|usr|tmp|app|home|root|data|vault|Users)/[\w./@-]+`,
+	`(?:\.{0,2}/)?(?:config|secrets?)/[\w./@-]+`,
+	`(?:\.{0,2}|~)(?:/[a-z_.-]{2,}\d?(?:[_.-][a-z\d]+)*)+`,
+	`[A-Z]:(?:\\[\w. -]+){2,}`,
 }, "|") + `)$`)
 
 // embeddedPlaceholder matches a placeholder within a longer value.
@@ -39,17 +57,20 @@ var credentialPart = regexp.MustCompile(
 	`^\w+://[^:/@]*:(.+)@|^(?:[\w-]+: *)?(?:Bearer|Basic) +(.+)$|^[\w-]+: +(.+)$|\bpassword=([^\s&]+)`)
 
 // IsPlaceholder reports whether text is, or contains, something that a person or a program should have
-// replaced with a secret, such as ${NAME}. Its patterns are narrow, so that they do not match
-// random secrets.
+// replaced with a secret, such as ${NAME} or the path of the secret's file. Its patterns are narrow, so
+// that they do not match random secrets.
 func IsPlaceholder(text string) bool {
 	candidates := []string{text}
 	if parts := credentialPart.FindStringSubmatch(text); parts != nil {
 		candidates = append(candidates, strings.Join(parts[1:], "")) // only one group matches
 	}
 	for _, candidate := range candidates {
-		if wholePlaceholder.MatchString(strings.Trim(candidate, " \t\r\n\"'“”‘’")) {
+		if wholePlaceholder.MatchString(unquote(candidate)) {
 			return true
 		}
 	}
-	return embeddedPlaceholder.MatchString(text)
+	// Only the whole text counts as a path, because the value of an HTTP header can be the path of a URL.
+	return embeddedPlaceholder.MatchString(text) || filePath.MatchString(unquote(text))
 }
+
+func unquote(text string) string { return strings.Trim(text, " \t\r\n\"'“”‘’") }

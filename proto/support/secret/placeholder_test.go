@@ -1,7 +1,9 @@
 package secret
 
 import (
+	"encoding/base64"
 	"math/rand/v2"
+	"strings"
 	"testing"
 )
 
@@ -17,6 +19,8 @@ func TestPlaceholders(t *testing.T) {
 		"ENC[AES256_GCM,data:abc]", "changeme", "CHANGE_ME", "your-256-bit-secret", "redacted:5f0c1e9a77b2", Hidden,
 		`"${SECRET}"`, "'$SECRET'", " $SECRET\n", "whsec_${WEBHOOK_KEY}", "${PREFIX}-and-a-long-fixed-suffix",
 		"Authorization: Bearer $TOKEN", "X-Key: <secret>", "postgres://app:$PASSWORD@db/app", "host=db password=$PW_1",
+		"your-256-bit-secret-change-this-in-production", "a-string-secret-at-least-256-bits-long", "a long random key",
+		"a-long-random-secret", "a-long-random-token",
 	} {
 		if !IsPlaceholder(text) {
 			t.Errorf("%q is accepted", text)
@@ -25,8 +29,28 @@ func TestPlaceholders(t *testing.T) {
 	for _, text := range []string{
 		"", "dev", "a secret that both nodes know", "$Xk3jd9aLq2", "$2y$10$N9qo8uLOickgx2ZMRZoMye", "pa$$word", "%4fG7x%",
 		"<x7Kq9ZpL2m>", "a${b}c9Kq", "Authorization: Bearer x7Kq9ZpL2m", "postgres://app:x7$Kq@db/app", "yourself",
+		"/k3Jd9aLq2+Zx7Kq9ZpL2mN9qo8uLOickgx2ZMRZoMy=", "/x7Kq/9ZpL2mN9qo8/uLOickgx2ZMRZo", "X-Path: /app/connect",
 	} {
 		if IsPlaceholder(text) {
+			t.Errorf("%q is refused", text)
+		}
+	}
+}
+
+func TestFilePaths(t *testing.T) {
+	for _, text := range []string{
+		"/run/secrets/hawser_auth_hmac_secret", "/var/run/secrets/App/KEY", `"/etc/hawser/secret"`, "/keys/app1.txt",
+		"./secret", "../keys/pusher", "~/.hawser/secret", "config/secret", "file:///run/secrets/key", `C:\hawser\secret`,
+	} {
+		if !IsPlaceholder(text) || !strings.Contains(PlaceholderProblem(text), "_FILE") {
+			t.Errorf("%q is not refused as a path", text)
+		}
+	}
+	random := rand.NewChaCha8([32]byte{})
+	for range 20000 {
+		raw := make([]byte, 24)
+		_, _ = random.Read(raw) // never fails
+		if text := "/" + base64.StdEncoding.EncodeToString(raw)[1:]; IsPlaceholder(text) {
 			t.Errorf("%q is refused", text)
 		}
 	}

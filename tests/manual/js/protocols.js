@@ -120,17 +120,18 @@ page("optional/centrifugo/README.md", async (p) => {
 
 page("optional/centrifugo/README.md", async (p) => {
   p.write("centrifugo.secret", `other${SECRET}`);
+  p.write("centrifugo.key", `api${SECRET}`);
   await p.dev(p.code("inbox:{user}").replace("centrifugo:\n  tenant: shop\n", p.code("api_key")));
   const requireLogin = (req = {}, _ = {}, next = () => {}) => Object.assign(req, { user: { id: 7 } }) && next();
   await p.js("requireLogin", { app: await p.express(), requireLogin, process: { env: { TOKEN_SECRET: p.read("centrifugo.secret") } } });
   await subscribeCentrifugo(p, "inbox:7", await (await fetch(`${p.site}/realtime-token`)).text());
-  await p.shell(`curl http://$AT_8080/api/publish -H 'X-API-Key: a long random key' -d '{"channel":"inbox:7","data":"hello"}'`);
+  await p.shell(`curl http://$AT_8080/api/publish -H 'X-API-Key: api${SECRET}' -d '{"channel":"inbox:7","data":"hello"}'`);
   await p.expect("hello");
 });
 
 page("optional/centrifugo/migrate.md", async (p) => {
   (await p.express()).post("/connect", (/** @type {unknown} */ _, /** @type {any} */ res) => res.json({ result: { user: "ann" } }));
-  p.write("config.json", p.code("```json"));
+  p.write("config.json", p.code("```json").replace("a long random key", `api${SECRET}`));
   await p.start("```sh", "serving");
   await subscribeCentrifugo(p, "personal:#ann");
 });

@@ -144,7 +144,7 @@ func readAPIKey(path string, minBytes int) (string, error) {
 			path, minBytes)
 	}
 	if secret.IsPlaceholder(words[0]) {
-		return "", fmt.Errorf("the API key in %s %s", path, secret.PlaceholderProblem)
+		return "", fmt.Errorf("the API key in %s %s", path, secret.PlaceholderProblem(words[0]))
 	}
 	return words[0], nil
 }

@@ -31,7 +31,7 @@ func addDecryptionFlags(cmd *cobra.Command) keyReader {
 // parseNewPassphrase refuses a placeholder. Decryption accepts one, so that existing backups stay readable.
 func parseNewPassphrase(text string) (*backup.Key, error) {
 	if secret.IsPlaceholder(text) {
-		return nil, errors.New("the passphrase " + secret.PlaceholderProblem)
+		return nil, errors.New("the passphrase " + secret.PlaceholderProblem(text))
 	}
 	return backup.ParsePassphrase(text)
 }
