@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 
@@ -13,7 +14,10 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
+	"hawser/tests/testkit"
 )
+
+func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
 func TestDisabledAPIExplainsItself(t *testing.T) {
 	sv := &Server{env: component.Env{Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()}}
