@@ -27,6 +27,7 @@ type serverLog struct {
 	mu     sync.Mutex
 	fatal  string                           // first fatal message, reported by Start
 	routes map[string]*conditions.Condition // keyed by unreachable address; at most maxRoutes entries
+	lagged time.Time                        // when the server last reported a lagging replica
 }
 
 var _ server.Logger = (*serverLog)(nil)
@@ -73,11 +74,25 @@ var harmless = regexp.MustCompile(strings.Join([]string{
 // or a lagging member.
 var raftTrouble = regexp.MustCompile(`(?i)error|corrupt|invalid|could not (load|persist|parse)|misaligned`)
 
+// lagging matches the result of the server's own health check if a replica is behind. The server runs
+// that check while its replicas are still starting, and then once per hour.
+var lagging = regexp.MustCompile(`^JetStream (stream|consumer) '.*' is not current: (group node unhealthy|stream catching up)$`)
+
+// isFirstLag records that the health check has found a lagging replica, and reports whether the
+// previous check found none.
+func (l *serverLog) isFirstLag() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	previous := l.lagged
+	l.lagged = time.Now()
+	return l.lagged.Sub(previous) > 90*time.Minute
+}
+
 // Warnf logs at warning level, or at debug level if the message is harmless.
 func (l *serverLog) Warnf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
 	isRaftRoutine := strings.HasPrefix(text, "RAFT [") && !raftTrouble.MatchString(text)
-	if harmless.MatchString(text) || isRaftRoutine {
+	if harmless.MatchString(text) || isRaftRoutine || lagging.MatchString(text) && l.isFirstLag() {
 		l.log.Debug("nats server", "line", text)
 		return
 	}

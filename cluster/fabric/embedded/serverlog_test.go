@@ -20,6 +20,7 @@ func TestServerLog(t *testing.T) {
 		"Waiting for routing to be established...",
 		"JetStream has not established contact with a meta leader",
 		"JetStream is not current with the meta leader",
+		"JetStream stream '$G > HW_hw_all' is not current: group node unhealthy",
 		"JetStream is still recovering meta layer",
 		"JetStream meta layer is not running",
 		"Plaintext passwords detected, use nkeys or bcrypt",
@@ -39,6 +40,7 @@ func TestServerLog(t *testing.T) {
 	}
 	for _, want := range []string{
 		"RAFT [yrzKKRBu - _meta_] Error storing entry to WAL: no space left on device",
+		"JetStream stream '$G > HW_hw_all' is not current: group node unhealthy", // the second check in a row
 		"JetStream resource limits exceeded for server",
 	} {
 		l.Warnf("%s", want)
