@@ -27,6 +27,8 @@ const WORTH_KNOWING = [4413, 4429];
 /** Of a page whose origin the node does not allow, which another node may do. */
 const FORBIDDEN = 4403;
 
+/** The close code for a missing or invalid token. */
+const BAD_TOKEN = 4001;
 /** Of a connection whose token or login has run out. */
 const TOKEN_EXPIRED = 4401;
 
@@ -321,6 +323,9 @@ export class Connection {
   }
 
   #lost(loss: Loss, link: Link): void {
+    if (loss.error.code === BAD_TOKEN && this.#tokens.renewable && !link.token) {
+      this.#reports.mistakes.warn("the token function returned nothing; it must return the token and gets no callback");
+    }
     // A login by cookie has run out: the application decides anew when we come back.
     if (loss.error.code === TOKEN_EXPIRED && this.#tokens.absent) loss = { ...loss, advice: "retry" };
     if (loss.error.code === TOKEN_EXPIRED && link.welcomed && this.#tokens.unexpired) loss = { ...loss, demanded: true };

@@ -54,10 +54,10 @@ export class Reports {
 
   degraded(now: Degraded): void {
     this.emit("degraded", now);
-    if (now.reason === "history") this.#warn("degraded", "channels with history are temporarily unavailable; other channels are not affected");
+    if (now.reason === "history") this.#warn("degraded", "channels with history are temporarily unavailable; other channels may also be affected");
     else if (now.reason === "region") this.#warn("degraded", "shared channels are cut off from another region; local channels are not affected");
     else if (now.reason === "link") this.#warn("degraded", "publications on channels without history may have been lost between two nodes");
-    else if (now.on) this.#warn("degraded", `the node cannot deliver publications (${now.reason}); check its log for the cause, such as an incorrect nats.url, nats.user or nats.password_file`);
+    else if (now.on) this.#warn("degraded", `the node cannot deliver publications (${now.reason}); check its log for the cause`);
   }
 
   /** Writes `text` unless `event` has a listener, or it stands there already. */

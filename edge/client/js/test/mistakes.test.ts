@@ -54,6 +54,26 @@ test("correct calls and undefined options get no warning, and computed names get
   assert.equal(world.warnings.length, 20);
 });
 
+test("a token function that returns nothing is named once, and only if the server refuses the client", async () => {
+  const guest = await connectedBench({ token: ignore } as object);
+  await guest.socket().die();
+  assert.deepEqual(guest.world.warnings, []);
+
+  for (const [token, want] of [[ignore, 1], [() => "wrong", 0], [undefined, 0]] as const) {
+    const { client, world, socket } = bench({ token } as object);
+    client.on("error", ignore);
+    void failure(client.connect());
+    await settled();
+    while (client.state !== "failed") {
+      await socket().open();
+      await socket().die(4001, "bad_token");
+      await world.advance(1000);
+    }
+    assert.equal(world.warnings.length, want, world.warnings.join("\n"));
+    if (want) assert.match(world.warnings[0]!, /the token function returned nothing/);
+  }
+});
+
 test("a client that waits without connect says so once", async () => {
   const uses: ((hw: Hawser) => unknown)[] = [(hw) => hw.subscribe("chat", ignore), (hw) => hw.watch("board"), (hw) => failure(hw.publish("chat", 1))];
   for (const use of uses) {

@@ -103,10 +103,16 @@ test("a bad token is told with where its key is set", async () => {
   assert.match(world.warnings[0]!, /signature does not verify .*auth\.hmac_secret/);
 });
 
+test("the warning about history does not promise that other channels work", async () => {
+  const { world, socket } = await connectedBench();
+  await socket().say({ degraded: { on: true, reason: "history" } });
+  assert.match(world.warnings[0]!, /other channels may also be affected/);
+});
+
 test("a node without NATS, a channel without presence: told, and few texts in all", async () => {
   const { client, world, socket } = await connectedBench();
   await socket().say({ degraded: { on: true, reason: "nats" } });
-  assert.match(world.warnings[0]!, /nats\.password_file/);
+  assert.match(world.warnings[0]!, /\(nats\); check its log for the cause$/);
   client.subscribe("room", () => {}, { join: () => {} });
   await settled();
   await socket().answer("subscribe", { subscribed: { channel: "room" } });

@@ -3129,10 +3129,10 @@ var Reports = class {
   }
   degraded(now) {
     this.emit("degraded", now);
-    if (now.reason === "history") this.#warn("degraded", "channels with history are temporarily unavailable; other channels are not affected");
+    if (now.reason === "history") this.#warn("degraded", "channels with history are temporarily unavailable; other channels may also be affected");
     else if (now.reason === "region") this.#warn("degraded", "shared channels are cut off from another region; local channels are not affected");
     else if (now.reason === "link") this.#warn("degraded", "publications on channels without history may have been lost between two nodes");
-    else if (now.on) this.#warn("degraded", `the node cannot deliver publications (${now.reason}); check its log for the cause, such as an incorrect nats.url, nats.user or nats.password_file`);
+    else if (now.on) this.#warn("degraded", `the node cannot deliver publications (${now.reason}); check its log for the cause`);
   }
   /** Writes `text` unless `event` has a listener, or it stands there already. */
   #warn(event, text) {
@@ -3362,6 +3362,7 @@ function tokenError(what, cause) {
 }
 var WORTH_KNOWING = [4413, 4429];
 var FORBIDDEN = 4403;
+var BAD_TOKEN = 4001;
 var TOKEN_EXPIRED = 4401;
 var PAGE_LEFT = 1001;
 var MOVED = 4307;
@@ -3632,6 +3633,9 @@ var Connection = class {
     return ended;
   }
   #lost(loss, link) {
+    if (loss.error.code === BAD_TOKEN && this.#tokens.renewable && !link.token) {
+      this.#reports.mistakes.warn("the token function returned nothing; it must return the token and gets no callback");
+    }
     if (loss.error.code === TOKEN_EXPIRED && this.#tokens.absent) loss = { ...loss, advice: "retry" };
     if (loss.error.code === TOKEN_EXPIRED && link.welcomed && this.#tokens.unexpired) loss = { ...loss, demanded: true };
     if (link.welcomed && (link === this.#link || link === this.#heir)) this.#way.lost(link);
