@@ -153,7 +153,7 @@ func TestRefusedRequestsAreLogged(t *testing.T) {
 			{"GET /ws/demo", "Host: x\n", "a plain HTTP request"},
 			{"GET /ws/demo", upgradeHead, "subprotocol|raw path"},
 			{"GET /ws/demo/hunter2", upgradeHead, "bad_path|/ws/demo/…"},
-			{"GET /ws/demo", upgradeHead + "Origin: https://a.example\n", "https://a.example|edge.origins|app.example.org"},
+			{"GET /ws/demo", upgradeHead + "Origin: https://a.example\n", "https://a.example|edge.origins|Host header|app.example.org"},
 			{"POST /ws/demo", "Host: x\nOrigin: https://b.example\n", "origin not allowed|https://b.example"},
 			{"GET /ws/demo", "Host: x\nAccept: text/event-stream\n", "channel"},
 			{"GET /.env", "Host: x\n", "not_found|scanners"},

@@ -29,8 +29,17 @@ var (
 	errBusy       = newError(503, "too many calls are in progress on this node (see applications.max_calls); retry, or send the call to another node")
 	errOverShare  = newError(503, "this API key or tenant has too many calls in progress on this node (each is limited to a share of applications.max_calls); retry, or send the call to another node")
 	errTimeout    = newError(504, "the call timed out after the operation had started, so the operation may still take effect")
+	errAborted    = newError(503, "this node is shutting down and cannot wait for the operation, which may still take effect; retry on another node")
 	errNotStarted = newError(504, "the call timed out before this operation started, so the operation was not performed")
 )
+
+// explainAbort returns errAborted if err is a timeout that Close has caused, and err otherwise.
+func explainAbort(ctx context.Context, err error) error {
+	if statusOf(err).GetCode() == status.Timeout && errors.Is(context.Cause(ctx), errAborted) {
+		return errAborted
+	}
+	return err
+}
 
 // statusOf converts err to the error that the caller receives. An error without a status
 // indicates a bug, so its text is not revealed to the caller.

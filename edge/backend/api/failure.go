@@ -67,7 +67,7 @@ func (s *Server) recordFailure(c *caller, err error) {
 	case err == errTooManyAppends:
 		s.recorder.AppCallRejected(RejectedAppendLimit)
 		kind = FailureOverloaded
-	case err == errDraining: // expected, and the caller repeats the request
+	case err == errDraining, err == errAborted: // expected, and the caller repeats the request
 		return
 	case errors.As(err, new(tenantError)):
 		return

@@ -214,6 +214,8 @@ func (s *Server) rejectUnknownMethod(x *exchange, r *http.Request) {
 		names.Clip(r.URL.Path), didYouMean(names.Clip(name), append(Methods(), AppendMethod)))
 	if prefix := s.findPrefix(r); prefix != "" {
 		text = pathprefix.Explain(prefix)
+	} else if advice := s.refusals.RecordWrongPort(time.Now(), r, "applications.listen"); advice != "" {
+		text = advice
 	}
 	_ = s.errors.Write(x, r, connect.NewError(code, errors.New(text))) // fails if the caller has disconnected
 }
@@ -319,7 +321,7 @@ func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload
 		}
 	}
 	done, err := s.startRequest(ctx, q)(ctx)
-	return &payload{message: done, encoding: used}, err
+	return &payload{message: done, encoding: used}, explainAbort(ctx, err)
 }
 
 // requestedTenant returns the tenant specified in a request. For a batch, it returns the

@@ -47,7 +47,7 @@ type result[T any] struct {
 	err   error
 }
 
-// await returns the result from the "done" channel, or errTimeout if ctx is done or the call expires first.
+// await returns the result from the "done" channel, or an error if ctx is done or the call expires first.
 func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	select {
 	case r := <-done:
@@ -60,7 +60,7 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 		return r.value, r.err
 	default:
 		var none T
-		return none, errTimeout
+		return none, explainAbort(ctx, errTimeout)
 	}
 }
 

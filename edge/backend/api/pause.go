@@ -59,10 +59,7 @@ func (s *Server) Pause(ctx context.Context) {
 	defer cancel()
 	_ = server.Shutdown(goAway) // the only way to send GOAWAY on an idle connection
 	_ = ticks.Await(ctx, pausePoll, isUnused)
-	unused, _ := s.conns.unused()
-	for _, c := range unused {
-		c.close()
-	}
+	s.conns.closeUnused()
 }
 
 // Resume undoes EndKeepAlive and Pause.
@@ -124,6 +121,13 @@ func (s *Server) awaitTurn(l net.Listener) (server *http.Server) {
 		return server != nil
 	})
 	return server
+}
+
+func (cs *connections) closeUnused() {
+	unused, _ := cs.unused()
+	for _, c := range unused {
+		c.close()
+	}
 }
 
 // unused returns the connections on which no call is arriving or running, and the number of all connections.

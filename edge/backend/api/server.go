@@ -22,6 +22,7 @@ import (
 	"hawser/proto/names"
 	"hawser/proto/support/channelrule"
 	"hawser/proto/support/memlimit"
+	"hawser/proto/support/refusals"
 )
 
 // MaxRequestBytes is the maximum size of a request, both before and after decompression. It
@@ -36,6 +37,10 @@ const DefaultMaxCalls = 512
 // timeouts. A publication waits up to 5 seconds for JetStream, and a request to all nodes
 // times out even sooner.
 const callTimeout = 30 * time.Second
+
+// abortTime is how long before its deadline Close fails the remaining calls, so that their responses can
+// still be sent. net/http polls twice per second, and keeps an HTTP/2 connection for a second after GOAWAY.
+const abortTime = 2 * time.Second
 
 // Config holds the settings of a Server. A limit of zero selects the default.
 type Config struct {
@@ -129,10 +134,11 @@ type Server struct {
 	errors        *connect.ErrorWriter
 	tls           *tls.Config // may be nil
 	log           *slog.Logger
+	refusals      *refusals.Log
 
-	callCtx     context.Context // canceled when Close stops waiting for the calls in progress
-	cancelCalls context.CancelFunc
-	serving     context.Context // canceled when Close is called
+	callCtx     context.Context    // canceled when Close stops waiting for the calls in progress
+	cancelCalls context.CancelFunc // with the cause errAborted
+	serving     context.Context    // canceled when Close is called
 	endServing  context.CancelFunc
 
 	// Safe for concurrent use.
@@ -187,7 +193,8 @@ func New(cfg Config, deps Deps, access Access) *Server {
 	}
 	s.pending.admit = deps.AdmitMessage
 	s.conns = newConnections(max(connectionsPerCall*maxCalls, minConnections), s.recordEviction)
-	s.callCtx, s.cancelCalls = context.WithCancel(context.Background())
+	callCtx, cancel := context.WithCancelCause(context.Background())
+	s.callCtx, s.cancelCalls = callCtx, func() { cancel(errAborted) }
 	s.serving, s.endServing = context.WithCancel(context.Background())
 	s.Reload(access)
 	methods := appService().Methods()
@@ -197,6 +204,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 	s.addHealth()
 	s.addReflection()
 	s.tls, s.log = cfg.TLS, deps.Logger
+	s.refusals = refusals.NewLog(deps.Logger)
 	s.http = s.newHTTP()
 	return s
 }
@@ -205,6 +213,7 @@ func (s *Server) newHTTP() *http.Server {
 	server := &http.Server{
 		Handler:           s,
 		TLSConfig:         s.tls.Clone(),
+		BaseContext:       func(net.Listener) context.Context { return s.callCtx },
 		ConnContext:       s.conns.accept,
 		ConnState:         s.conns.observeState,
 		Protocols:         new(http.Protocols),
@@ -275,14 +284,21 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
-// Close stops accepting calls and waits for the calls in progress. If ctx is done first,
-// Close aborts the remaining calls. ServeNATS must not be called during or after Close.
+// Close stops accepting calls and waits for the calls in progress. Calls that are still waiting
+// abortTime before the deadline of ctx fail with 503. If ctx is done first, Close aborts the remaining
+// calls and returns an error. ServeNATS must not be called during or after Close.
 func (s *Server) Close(ctx context.Context) error {
 	defer s.cancelCalls()
-	defer s.natsCalls.Wait()
-	defer s.outsideCalls.close()
 	s.endServing()
 	context.AfterFunc(ctx, s.cancelCalls)
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > abortTime {
+		defer time.AfterFunc(time.Until(deadline)-abortTime, func() {
+			s.conns.closeUnused() // net/http waits 5 seconds for the first request on a connection
+			s.cancelCalls()
+		}).Stop()
+	}
+	defer s.natsCalls.Wait()
+	defer s.outsideCalls.close()
 	s.mu.Lock()
 	servers := append([]*http.Server{s.http}, s.retired...)
 	s.mu.Unlock()

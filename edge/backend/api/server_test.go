@@ -568,3 +568,11 @@ func TestUnknownKeyError(t *testing.T) {
 		}
 	}
 }
+
+func TestClientOnAPIPort(t *testing.T) {
+	url, _, _ := serve(t, Config{}, new(cluster))
+	code, body := post(t, url+"/ws/demo", "", "")
+	if code != http.StatusNotFound || !strings.Contains(body, "edge.listen") {
+		t.Errorf("got %d %s, want 404 with advice about edge.listen", code, body)
+	}
+}

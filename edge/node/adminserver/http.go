@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/node/certs"
 	"hawser/edge/node/config"
+	"hawser/proto/support/refusals"
 )
 
 // adminServer returns the HTTP server for admin.listen. It serves the paths of the other components,
@@ -46,7 +47,7 @@ func (sv *Server) adminServer(cfg config.Config) *http.Server {
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 	}
 	return &http.Server{
-		Handler:           mux,
+		Handler:           explainWrongPort(mux, refusals.NewLog(sv.env.Log)),
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       time.Minute,
 		ErrorLog:          slog.NewLogLogger(sv.env.Log.Handler(), slog.LevelDebug),
@@ -62,6 +63,19 @@ func refuseManagement(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(refusal.Code)
 	_ = json.NewEncoder(w).Encode(api.Failure{Error: *refusal}) // fails only if the caller has gone
+}
+
+// explainWrongPort tells clients that they have reached the admin port. All other requests go to mux.
+func explainWrongPort(mux *http.ServeMux, log *refusals.Log) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, pattern := mux.Handler(r); pattern == "" {
+			if text := log.RecordWrongPort(time.Now(), r, "admin.listen"); text != "" {
+				http.Error(w, text, http.StatusNotFound)
+				return
+			}
+		}
+		mux.ServeHTTP(w, r)
+	})
 }
 
 // serveAdmin serves the admin endpoint until the listener is closed. It uses TLS if a

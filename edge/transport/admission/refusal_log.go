@@ -189,7 +189,8 @@ func (a *Admission) logOrigin(p *originPolicy, r *http.Request) {
 	line := refusals.Refusal{
 		Reason:  RefuseOrigin.Reason,
 		Problem: "origin not allowed",
-		Advice:  "to accept connections from this web page, add its origin to edge.origins",
+		Advice: "to accept connections from this web page, add its origin to edge.origins; " +
+			"if the page has the same host as the WebSocket URL, make the proxy forward the Host header",
 		Subject: p.tenant + " " + page + " " + p.String(),
 	}
 	switch {
