@@ -20,7 +20,7 @@ func (f *Fabric) newAbsence() *absence.Watch {
 	})
 }
 
-// noticeSender must be called before a lane delivers m. After a broken link, the lanes may be ahead of the heartbeats.
+// noticeSender must be called before a lane delivers m. After a broken link, the lanes may be ahead of the peer heartbeats.
 func (f *Fabric) noticeSender(m *nats.Msg) {
 	if f.absence.IsBehind() {
 		f.absence.Notice(f.live.SenderOf(m))

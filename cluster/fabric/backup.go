@@ -24,7 +24,7 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 		OnSlow:    func(*nats.Subscription) {},
 	}
 	access := f.busAccess()
-	access.Failover = nil // a new link does not know the discovered servers, which the other links may be using
+	access.Failover = nil // a new NATS connection does not know the discovered servers, which the other connections may be using
 	if err := l.Open(access); err != nil {
 		return nil, err
 	}

@@ -16,8 +16,8 @@ import (
 )
 
 // canaryLoop publishes a test message (a canary) every CanaryInterval. Every lane
-// subscribes to the canary, so a single message tests the publish queue, the control link,
-// the server, and each data link and dispatcher. A blocked Receiver delays the canary too.
+// subscribes to the canary, so a single message tests the publish queue, the control connection,
+// the server, and each data connection and dispatcher. A blocked Receiver delays the canary too.
 func (f *Fabric) canaryLoop(ctx context.Context) {
 	ticker := ticks.New(f.cfg.CanaryInterval)
 	defer ticker.Stop()
@@ -76,7 +76,7 @@ func (f *Fabric) receiveCanary(n *bus.Lane, m *nats.Msg) {
 //
 //   - The embedded server, if there is one, is healthy and can reach a majority of its
 //     cluster.
-//   - Every link is connected.
+//   - Every NATS connection is up.
 //   - Every lane has received a canary within CanaryTimeout.
 //   - The node accepts publications without history. See package peers.
 //

@@ -34,9 +34,14 @@
 //
 // # Terms
 //
-//   - A link is one NATS connection. The control link sends messages, and the data links
-//     receive them. A lane is a data link together with its queue and its dispatch goroutine.
-//   - A core node runs an embedded server. A client is a node that uses the server of a core node.
+//   - A node has several NATS connections, which the code represents as bus.Link. The control connection
+//     sends messages, and the data connections receive them. A lane is a data connection together with its
+//     queue and its dispatch goroutine.
+//   - A link is the network path between two nodes. Package peers decides when it is broken.
+//   - A peer heartbeat is the message that each node sends to all others every second. It is separate
+//     from the heartbeat that package detector sends to the voters.
+//   - A core node runs an embedded server. A client node uses the server of a core node. The word client
+//     alone never means a node.
 //   - An interest is the NATS subscription for one channel, shared by all local
 //     subscribers.
 //   - A direct message is addressed to a user or a session. Every node receives it through
@@ -65,9 +70,9 @@
 //	_hw.changed.<stream>.<tenant>.<channel>  from that stream to the nodes, and between its writers
 //	_hw.canary.<node>                   from a node to itself
 //	_hw.store.<name>.<tenant>.<channel> into an indirect stream, which cannot listen on hw.pub
-//	_hw.server.<node>                   heartbeat of a node with a clustered embedded server
-//	_hw.peer.<node>                     heartbeat of any other node
-//	_hw.barrier                         request that every node answers, except for clients
+//	_hw.server.<node>                   peer heartbeat of a node with a clustered embedded server
+//	_hw.peer.<node>                     peer heartbeat of any other node
+//	_hw.barrier                         request that every node answers, except for client nodes
 //	_hw.enter.<process>.<rest>          hw.pub, hw.fire, hw.user and hw.session as a server maps them for its node
 //	_hw.send.<rest>                     from a node to the subscribers of those subjects
 //	_hw.latest                          mark of a node; see package live/catchup
@@ -93,16 +98,16 @@
 //   - dispatchLoop (one per lane) calls the Receiver. It owns the state of the lane's
 //     channels with history. Other goroutines access that state by posting functions to
 //     the loop. If the Receiver blocks, the lane stalls.
-//   - PublishLoop writes to the control link. Its queue has its own mutex.
+//   - PublishLoop writes to the control connection. Its queue has its own mutex.
 //   - ReplyLoop completes pending requests. Its table has its own mutex. With history, a
 //     second ReplyLoop handles JetStream acknowledgements.
 //   - ListenLoop calls the listeners for messages from other nodes. Their table has its own
-//     mutex. A second ListenLoop handles heartbeats and barriers.
+//     mutex. A second ListenLoop handles peer heartbeats and barriers.
 //   - serveLoop (one per Serve call) handles requests from backends. The stop function
 //     returned by Serve waits for it.
 //   - expiryLoop expires pending requests and direct messages.
 //   - canaryLoop sends the canary.
-//   - heartbeatLoop sends the node's heartbeats. The table of peers has its own mutex.
+//   - heartbeatLoop sends the node's peer heartbeats. The table of peers has its own mutex.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
 //     more.
 //   - history.History, state.Store, package uplink and embedded.Server.Watch run further goroutines, which are

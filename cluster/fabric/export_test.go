@@ -33,10 +33,10 @@ func (f *Fabric) CheckPeers(check func(*peers.Table) bool) bool {
 	return check(f.peers.table)
 }
 
-// SpendNews uses up one second of the node's allowance of early heartbeats.
+// SpendNews uses up one second of the node's allowance of early peer heartbeats.
 func (f *Fabric) SpendNews() { f.peers.news.ReserveN(time.Now(), newsRate) }
 
-// SendHeartbeatDuringClose makes heartbeats due after Close has stopped the publish queue.
+// SendHeartbeatDuringClose makes peer heartbeats due after Close has stopped the publish queue.
 func (f *Fabric) SendHeartbeatDuringClose(ctx context.Context) {
 	f.loops.Go(func() {
 		f.publishing.Wait()

@@ -71,7 +71,7 @@ type Fabric struct {
 	outage     *bus.Outage
 	failover   *bus.Failover // nil unless NATS is external
 	count      *bus.InterestCount
-	replySub   *nats.Subscription // inbox subscription on the control link
+	replySub   *nats.Subscription // inbox subscription on the control connection
 	expiryKick chan struct{}      // wakes expiryLoop; capacity 1, never closed
 
 	// The parts, which are also immutable after Open.
@@ -221,11 +221,11 @@ func (f *Fabric) run() {
 	}
 }
 
-// attachWait limits how long Attach waits for the links of a client.
+// attachWait limits how long Attach waits for the NATS connections of a client node.
 const attachWait = time.Second
 
-// Attach connects the fabric to the peer port. The fabric then accepts the connections of clients from the
-// listener, and closes it. On a client, Attach waits briefly for the links. It listens only if the
+// Attach connects the fabric to the peer port. The fabric then accepts the connections of client nodes from the
+// listener, and closes it. On a client node, Attach waits briefly for the NATS connections. It listens only if the
 // servers are embedded and clustered.
 func (f *Fabric) Attach(ctx context.Context, cluster core.Cluster, listen func() net.Listener) {
 	f.role.Attach(cluster, listen)
@@ -299,7 +299,7 @@ func (f *Fabric) flushPublisher(ctx context.Context) {
 	}
 	select {
 	case <-written:
-		_ = f.endpoint.Control.Flush(ctx) // shutdown reports a link that fails
+		_ = f.endpoint.Control.Flush(ctx) // shutdown reports a NATS connection that fails
 	case <-ctx.Done():
 	}
 }
@@ -387,7 +387,7 @@ func (f *Fabric) closeLinks() {
 	}
 }
 
-// allLinks returns all NATS connections, starting with the control link.
+// allLinks returns all NATS connections, starting with the control connection.
 func (f *Fabric) allLinks() []*bus.Link {
 	links := append(make([]*bus.Link, 0, 1+len(f.endpoint.Lanes)), f.endpoint.Control)
 	for _, n := range f.endpoint.Lanes {

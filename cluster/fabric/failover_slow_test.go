@@ -95,7 +95,7 @@ func newFailoverRig(t *testing.T, size int) *failoverRig {
 	for i := range size {
 		s := natstest.RunServer(t, server.RANDOM_PORT, func(o *server.Options) {
 			o.ServerName = fmt.Sprint("s", i)
-			// The server closes no client, so only its notice can make a node leave.
+			// The server closes no connection, so only its notice can make a node leave.
 			o.LameDuckGracePeriod, o.LameDuckDuration = time.Hour, 2*time.Hour
 			if size > 1 {
 				o.Cluster = server.ClusterOpts{Name: name, Host: "127.0.0.1", Port: server.RANDOM_PORT}
@@ -126,7 +126,7 @@ func (r *failoverRig) open(id string, servers []*server.Server, others ...string
 	return fabrictest.Open(r.t, cfg, fabrictest.NewRecorder())
 }
 
-// serverOf waits until the node is ready, and returns the server of its links, which must all use the same one.
+// serverOf waits until the node is ready, and returns the server of its NATS connections, which must all use the same one.
 func (r *failoverRig) serverOf(f *fabric.Fabric) *server.Server {
 	r.t.Helper()
 	fabrictest.EventuallyReady(r.t, f)

@@ -33,7 +33,7 @@ func listen(t *testing.T, f *fabric.Fabric, subject string) <-chan heard {
 	return got
 }
 
-// settle waits until the server has registered all subscriptions of the control link.
+// settle waits until the server has registered all subscriptions of the control connection.
 func settle(t *testing.T, f *fabric.Fabric) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Patience)

@@ -5,7 +5,7 @@ import "context"
 // Tell sends data to the nodes that listen on subject. An internal prefix is added to the
 // subject, so "ring.delta" becomes "_hw.ring.delta". Tell copies data and never blocks. A
 // nil error indicates only that the message has been queued. The message can still be lost
-// if the control link fails.
+// if the control connection fails.
 //
 // Errors are of type *status.Error and have one of these codes:
 //
@@ -51,7 +51,7 @@ func (f *Fabric) Listen(
 	return f.endpoint.Nodes.Listen(subject, queue, fn)
 }
 
-// Connected reports whether the control link, which Tell and Ask use, is connected. An
-// unresponsive link can appear connected for up to 15s. Ready detects an unresponsive link
+// Connected reports whether the control connection, which Tell and Ask use, is up. An
+// unresponsive connection can appear connected for up to 15s. Ready detects an unresponsive connection
 // sooner.
 func (f *Fabric) Connected() bool { return f.endpoint.Control.IsConnected() }

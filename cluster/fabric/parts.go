@@ -272,7 +272,7 @@ func asHistoryReplicas(replicas map[string]embedded.JudgedReplica) map[string]hi
 	return all
 }
 
-// replicaPolicy returns the replica policy for a stream that is managed over the link l.
+// replicaPolicy returns the replica policy for a stream that is managed over the NATS connection l.
 func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {
 	return streams.ReplicaPolicy{Servers: func() int { return f.role.CountServers() }, Number: func() int {
 		if f.role.NeedsOneReplica() {

@@ -116,7 +116,7 @@ func (f *Fabric) servePausedPeers(ctx context.Context) {
 	})
 }
 
-// confirmLastMessages closes the lanes before the control link, so that the node can respond to every
+// confirmLastMessages closes the lanes before the control connection, so that the node can respond to every
 // direct message that it delivers. The next process does not deliver those again, so their senders would
 // otherwise be told that the recipient is gone.
 func (f *Fabric) confirmLastMessages(ctx context.Context) {

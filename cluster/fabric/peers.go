@@ -24,20 +24,20 @@ import (
 )
 
 const (
-	// A node with a clustered embedded server sends its heartbeats on subjectServer, and any other
+	// A node with a clustered embedded server sends its peer heartbeats on subjectServer, and any other
 	// node on subjectPeer. The payload of the former is the ID of the
 	// node's hawser cluster. Several hawser clusters may share one NATS cluster, if only by mistake.
 	subjectServer, subjectPeer = "server.", "peer."
 	// headerHeartbeat contains a peers.Heartbeat.
 	headerHeartbeat = "Hw-Heartbeat"
-	// newsRate limits the heartbeats per second that are sent early because peers are waiting for them.
+	// newsRate limits the peer heartbeats per second that are sent early because peers are waiting for them.
 	newsRate = 20
 	// newsBudget limits those heartbeats for all nodes together, down to minNewsRate for each. An overload makes
-	// links flap, and the news of that must not prolong the overload.
+	// NATS connections flap, and the news of that must not prolong the overload.
 	newsBudget, minNewsRate = 60, 1
 	// maxNewsPause limits how long a node that may not send its news ignores changes in its surroundings.
 	maxNewsPause = 100 * time.Millisecond
-	// A starting node repeats its heartbeat after an eighth of its age, within these limits.
+	// A starting node repeats its peer heartbeat after an eighth of its age, within these limits.
 	minStartPoll, maxStartPoll = 2 * time.Millisecond, 100 * time.Millisecond
 	// leaveWait limits how long Close waits for the peers to receive the node's last publications.
 	leaveWait = 500 * time.Millisecond
@@ -47,11 +47,11 @@ var errLeaseExpired = errors.New(
 	"this node's heartbeats are not passing through NATS; NATS or this node may be overloaded",
 )
 
-// peerWatch exchanges heartbeats with the other nodes and applies the verdicts of package peers.
+// peerWatch exchanges peer heartbeats with the other nodes and applies the verdicts of package peers.
 type peerWatch struct {
 	// Immutable after newPeerWatch.
 	f     *Fabric
-	nodes *bus.Nodes    // separate from Endpoint.Nodes, so that other messages cannot delay or displace a heartbeat
+	nodes *bus.Nodes    // separate from Endpoint.Nodes, so that other messages cannot delay or displace a peer heartbeat
 	kick  chan struct{} // wakes heartbeatLoop; capacity 1, never closed
 	// failedChanged is the result of FailedChanged. It has capacity 1, and is never closed.
 	failedChanged chan struct{}
@@ -72,7 +72,7 @@ type peerWatch struct {
 	isStopping    bool              // see stopHeartbeats; guarded by mu
 }
 
-// newPeerWatch must be called before the links are opened.
+// newPeerWatch must be called before the NATS connections are opened.
 func newPeerWatch(f *Fabric) *peerWatch {
 	w := &peerWatch{f: f, kick: make(chan struct{}, 1), news: rate.NewLimiter(newsRate, newsRate)}
 	w.failedChanged = make(chan struct{}, 1)
@@ -94,7 +94,7 @@ func (w *peerWatch) subject(kind, node string) string {
 	return "_" + w.f.cfg.Prefix + "." + kind + node
 }
 
-// open subscribes to barriers and heartbeats. Close removes the listeners.
+// open subscribes to barriers and peer heartbeats. Close removes the listeners.
 func (w *peerWatch) open() error {
 	err := w.f.endpoint.Barrier.Open()
 	for _, kind := range []string{subjectServer, subjectPeer} {
@@ -119,7 +119,7 @@ func (w *peerWatch) HasJustLostPeer() bool {
 	return leftAt != nil && time.Since(*leftAt) < w.f.cfg.CanaryTimeout
 }
 
-// receive handles a heartbeat.
+// receive handles a peer heartbeat.
 func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 	var h peers.Heartbeat
 	if text := m.Header.Get(headerHeartbeat); text != "" && json.Unmarshal([]byte(text), &h) != nil {
@@ -212,7 +212,7 @@ func (f *Fabric) admitsBackends() bool {
 	return isReady && !f.holdsBackends.Load() && !f.isClosing.Load()
 }
 
-// heartbeatLoop sends a heartbeat every CanaryInterval, and whenever peers are waiting for one.
+// heartbeatLoop sends a peer heartbeat every CanaryInterval, and whenever peers are waiting for one.
 func (w *peerWatch) heartbeatLoop(ctx context.Context) {
 	ticker := ticks.New(w.f.cfg.CanaryInterval)
 	defer ticker.Stop()
@@ -243,7 +243,7 @@ func (w *peerWatch) heartbeatLoop(ctx context.Context) {
 	}
 }
 
-// sendHeartbeat sends a heartbeat if one is due or if there is news. If the rate limit holds back the
+// sendHeartbeat sends a peer heartbeat if one is due or if there is news. If the rate limit holds back the
 // news, it returns the time for which that will last.
 func (w *peerWatch) sendHeartbeat(isDue bool) (delay time.Duration) {
 	w.mu.Lock()
@@ -262,7 +262,7 @@ func (w *peerWatch) sendHeartbeat(isDue bool) (delay time.Duration) {
 	return 0
 }
 
-// queueHeartbeat reports whether it has added a heartbeat to the publish queue. If sent is not nil, it is
+// queueHeartbeat reports whether it has added a peer heartbeat to the publish queue. If sent is not nil, it is
 // called after the attempt to write the heartbeat. The caller must hold w.mu.
 func (w *peerWatch) queueHeartbeat(sent func(error)) bool {
 	if w.isStopping {
@@ -279,7 +279,7 @@ func (w *peerWatch) queueHeartbeat(sent func(error)) bool {
 	return err == nil
 }
 
-// stopHeartbeats suppresses all further heartbeats except the final one, which leave sends. It must be called
+// stopHeartbeats suppresses all further peer heartbeats except the final one, which leave sends. It must be called
 // before the publish queue closes. Heartbeats are numbered, so if the queue rejected one, every peer would
 // see a gap and report lost publications.
 func (w *peerWatch) stopHeartbeats() {
@@ -288,7 +288,7 @@ func (w *peerWatch) stopHeartbeats() {
 	w.isStopping = true
 }
 
-// newsLimit returns the rate of early heartbeats for one of the given number of nodes.
+// newsLimit returns the rate of early peer heartbeats for one of the given number of nodes.
 func newsLimit(nodes int) rate.Limit {
 	return min(newsRate, max(minNewsRate, newsBudget/rate.Limit(nodes)))
 }
@@ -319,7 +319,7 @@ func (w *peerWatch) releaseBackends() {
 	}
 }
 
-// Announce sends a heartbeat with the node's current role, and waits until the core nodes have received it.
+// Announce sends a peer heartbeat with the node's current role, and waits until the core nodes have received it.
 func (w *peerWatch) Announce(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, w.f.cfg.CanaryTimeout)
 	defer cancel()
@@ -347,8 +347,8 @@ func (w *peerWatch) Broadcast(ctx context.Context) error {
 	}
 }
 
-// leave sends the last heartbeat and waits until the peers have received it. It must be called
-// after the last publication has been written to the control link.
+// leave sends the last peer heartbeat and waits until the peers have received it. It must be called
+// after the last publication has been written to the control connection.
 func (w *peerWatch) leave(ctx context.Context) {
 	core.ServerOf(w.f.role).SetAccepting(false)
 	w.mu.Lock()
@@ -393,7 +393,7 @@ func (f *Fabric) BrokenLinks() []string { return f.peers.State().Broken }
 // BrokeAt returns when one of the node's NATS connections last broke, or the zero time.
 func (f *Fabric) BrokeAt() time.Time { return f.peers.State().BrokeAt }
 
-// IsSilent reports whether another node's heartbeats have stopped.
+// IsSilent reports whether another node's peer heartbeats have stopped.
 func (f *Fabric) IsSilent(node string) bool {
 	f.peers.mu.Lock()
 	defer f.peers.mu.Unlock()
@@ -432,7 +432,7 @@ func (f *Fabric) StandsAside() bool {
 	return s.Err != nil && len(s.Broken) > 0
 }
 
-// Conditions returns what the heartbeats say about each node that is heard. See [peers.Table.Conditions].
+// Conditions returns what the peer heartbeats say about each node that is heard. See [peers.Table.Conditions].
 func (f *Fabric) Conditions() map[string]peers.Condition {
 	f.peers.mu.Lock()
 	defer f.peers.mu.Unlock()
@@ -440,8 +440,8 @@ func (f *Fabric) Conditions() map[string]peers.Condition {
 }
 
 // IsRecovering reports whether this node can be expected to recover if it is not ready. This is the case
-// while it learns the subscriptions of the other nodes after its start. It is also the case while a client
-// receives data from its core node, because the client is then resubscribing, overloaded or about to switch.
+// while it learns the subscriptions of the other nodes after its start. It is also the case while a client node
+// receives data from its core node, because the client node is then resubscribing, overloaded or about to switch.
 func (f *Fabric) IsRecovering() bool {
 	return f.peers.State().Exchanging || f.role.IsHearingCore()
 }

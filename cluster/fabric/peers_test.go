@@ -176,7 +176,7 @@ func TestQuietNodeAnnouncesItself(t *testing.T) {
 	}
 }
 
-// TestHeartbeatDuringClose verifies that the peers report no loss if a heartbeat becomes due after a
+// TestHeartbeatDuringClose verifies that the peers report no loss if a peer heartbeat becomes due after a
 // closing node's publish queue has stopped.
 func TestHeartbeatDuringClose(t *testing.T) {
 	t.Parallel()

@@ -74,7 +74,7 @@ func (f *Fabric) publishForClient(tenant string, p *clientv1.Publication, done f
 // receives the position of the original publication.
 //
 // For a channel without history, done is called after the data has been written to the
-// control link, which gives the caller backpressure. See publishUnstored.
+// control connection, which gives the caller backpressure. See publishUnstored.
 func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	if f.rules.MustHold(p.Channel) {
 		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishForBackend(tenant, key, p, done) })
@@ -109,8 +109,8 @@ func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, 
 	f.writer.Store(stream, o, withChannelEpoch(stream, channel, done))
 }
 
-// publishUnstored calls done when a publication without history has been written to the control link. A client
-// node also waits until its core node has the publication, so that its failure cannot lose a confirmed one.
+// publishUnstored calls done when a publication without history has been written to the control connection. A client node
+// also waits until its core node has the publication, so that its failure cannot lose a confirmed one.
 func (f *Fabric) publishUnstored(
 	tenant string,
 	p *clientv1.Publication,

@@ -136,7 +136,7 @@ func TestRequestsAreBounded(t *testing.T) {
 func TestAnswerToAForgedInboxIsIgnored(t *testing.T) {
 	f := fabrictest.Open(t, fabrictest.Config(), fabrictest.NewRecorder())
 	nc := natstest.Connect(t, f.URL())
-	// Requests use the same link as the subscription for responses. Once this request has
+	// Requests use the same NATS connection as the subscription for responses. Once this request has
 	// failed, the server must therefore have registered that subscription.
 	fabrictest.WantError(t, request(t, f, "acme", "no.one", "", "s", nil).err, status.CodeUnavailable, true)
 	for _, id := range []string{"zzzz", "!", "-1", "0"} {

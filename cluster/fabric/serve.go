@@ -63,7 +63,7 @@ func (f *Fabric) ServeTraced(
 		f.serveLoop(prefix, in, fn)
 	}()
 	return func() {
-		_ = sub.Unsubscribe() // fails only if the link is closed
+		_ = sub.Unsubscribe() // fails only if the NATS connection is closed
 		in <- nil
 		<-done
 	}, nil

@@ -49,7 +49,7 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 	if err != nil {
 		return status.Unavailable("cannot watch " + subject + ": " + err.Error())
 	}
-	defer func() { _ = sub.Unsubscribe() }() // fails only if the link is closed
+	defer func() { _ = sub.Unsubscribe() }() // fails only if the NATS connection is closed
 	second, shown, omitted := time.Time{}, 0, 0
 	for {
 		select {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// newCoreFleet returns nine nodes, of which n0 to n2 are core nodes. It then silences n0 and its clients.
+// newCoreFleet returns nine nodes, of which n0 to n2 are core nodes. It then silences n0 and its client nodes.
 func newCoreFleet(t *testing.T) *fleet {
 	f := newFleet(t, 9)
 	for _, n := range f.s.Record[3:] {
@@ -41,7 +41,7 @@ func (f *fleet) probeAndVote(d time.Duration, dead ...string) (evicted []string)
 	return evicted
 }
 
-// TestFailedCoreNodeDoesNotFreezeTheRing verifies that the clients of a failed core node do not count as
+// TestFailedCoreNodeDoesNotFreezeTheRing verifies that the client nodes of a failed core node do not count as
 // further failures. A frozen ring would keep that node until an operator intervened.
 func TestFailedCoreNodeDoesNotFreezeTheRing(t *testing.T) {
 	f := newCoreFleet(t)

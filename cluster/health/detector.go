@@ -167,7 +167,7 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 //   - Nodes whose heartbeats have only just stopped. Nodes that fail together become
 //     suspect up to one heartbeat interval apart. The first of them must not be treated as
 //     an isolated failure.
-//   - Suspected clients of core nodes that have not failed a probe yet.
+//   - Suspected client nodes that have not failed a probe yet.
 //   - Nodes that may have been evicted just before this voter started monitoring.
 func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]

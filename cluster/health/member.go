@@ -122,7 +122,7 @@ func (m *member) markSuspect(now time.Time, why string) bool {
 }
 
 // countsAsSuspect reports whether the node counts toward a freeze of the ring. When a core node fails, the
-// heartbeats of all its clients stop too, so a client counts only if it has also failed a probe.
+// heartbeats of all its client nodes stop too, so such a node counts only if it has also failed a probe.
 func (m *member) countsAsSuspect() bool {
 	return m.suspect != "" && (m.isUnreachable || !m.record.GetNatsClient())
 }

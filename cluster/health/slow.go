@@ -32,7 +32,7 @@ type SlowCore struct {
 	// IsStalling is true if the node's process explains the delay. Otherwise, its network does.
 	IsStalling bool `json:"stalling,omitempty"`
 	// IsSilent is true if the node has just stopped responding to all others. It may have failed, or its link may be
-	// so congested that no response has shown the delay yet. Its clients cannot tell, because some data still arrives.
+	// so congested that no response has shown the delay yet. Its client nodes cannot tell, because some data still arrives.
 	IsSilent bool `json:"silent,omitempty"`
 }
 

@@ -13,7 +13,7 @@ import (
 
 // The functions in this file are pure.
 
-// candidateAge is how long a client must have been active before it can become a core node.
+// candidateAge is how long a client node must have been active before it can become a core node.
 const candidateAge = 3 * time.Second
 
 // wantedCores returns the IDs of the nodes that should be core nodes. It prefers the operator's choice,
@@ -61,7 +61,7 @@ func trueFirst(a, b bool) int {
 	return 1
 }
 
-// nextRoleChange returns the node whose role should change next, or nil. Clients are promoted first, so
+// nextRoleChange returns the node whose role should change next, or nil. Client nodes are promoted first, so
 // that the replicas of a demoted node have somewhere to go. A lost core node keeps its role until it has a
 // replacement.
 func nextRoleChange(s *clusterv1.State, now time.Time) *clusterv1.Node {
@@ -88,8 +88,8 @@ func nextRoleChange(s *clusterv1.State, now time.Time) *clusterv1.Node {
 
 // rankCores returns the core nodes other than self, in the order in which self should use them. Every node
 // computes the same assignment of first choices, in which no core node has more than its share of the
-// clients, and clients stay in their zone where that allows it. The other core nodes follow in an order that
-// differs between the clients, so that those of a failed core node spread out.
+// client nodes, and each of them stays in its zone where that allows it. The other core nodes follow in an order that
+// differs between the client nodes, so that those of a failed core node spread out.
 func rankCores(s *clusterv1.State, self string) (ranked []string) {
 	cores := slices.DeleteFunc(ring.CoreNodes(s), func(n *clusterv1.Node) bool { return n.GetId() == self })
 	first := assignClients(s)[self]
@@ -104,8 +104,8 @@ func rankCores(s *clusterv1.State, self string) (ranked []string) {
 	return ranked
 }
 
-// assignClients returns the preferred core node of each client. It ignores the states of the nodes, so
-// that a restart moves no other client.
+// assignClients returns the preferred core node of each client node. It ignores the states of the nodes, so
+// that a restart moves no other client node.
 func assignClients(s *clusterv1.State) map[string]string {
 	cores := ring.CoreNodes(s)
 	clients := slices.DeleteFunc(slices.Clone(s.GetNodes()), func(n *clusterv1.Node) bool { return !n.GetNatsClient() })

@@ -18,7 +18,7 @@
 //     NATS.
 //   - NATSGroup: the set of NATS servers embedded in the nodes. When a node is removed, its
 //     server is expelled from the set.
-//   - Core node: a node that runs one of those servers. Any other node is a client of the core nodes.
+//   - Core node: a node that runs one of those servers. Any other node is a client node.
 //
 // The functions in reachability.go probe the other nodes for a diagnosis, and those in relay.go avoid a broken link.
 // The functions in releases.go keep a node out of a cluster whose release is too old.

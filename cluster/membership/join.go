@@ -226,7 +226,7 @@ func (m *Member) join(ctx context.Context) error {
 		return err
 	}
 	if m.fabric.Role().Held() || m.fabric.Role().IsClient() {
-		// A client repeats this, because the core nodes may have changed.
+		// A client node repeats this, because the core nodes may have changed.
 		if err := m.startNATS(ctx); err != nil {
 			return err
 		}

@@ -184,7 +184,7 @@ func (m *Member) openGroup(ctx context.Context) error {
 	// to reduce idle traffic.
 	c.CommitTimeout = min(timeout, placement.DefaultHeartbeatTimeout)
 	// The leader's lease must expire before the followers elect a new leader. The lease
-	// also determines the interval between the leader's heartbeats.
+	// also determines the interval between the leader's Raft heartbeats.
 	c.LeaseTimeout = timeout * 4 / 5
 	c.Autopilot.MaxSilence = max(c.Autopilot.MaxSilence, timeout)
 	group, err := placement.Open(ctx, c, placement.Deps{

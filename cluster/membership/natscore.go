@@ -68,7 +68,7 @@ func checkCoresJoined(view *ring.View, group *embedded.Group) error {
 	return nil
 }
 
-// removeDemoted removes the server of a client from JetStream once it has stopped. Until then, it moves away any
+// removeDemoted removes the server of a client node from JetStream once it has stopped. Until then, it moves away any
 // replica that was placed there at the last moment.
 func (g *NATSGroup) removeDemoted(ctx context.Context, s embedded.GroupServer) error {
 	view, _, err := g.member.Group.Read(ctx, placement.Linearizable) // see isGone

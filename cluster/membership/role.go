@@ -51,7 +51,7 @@ func (m *Member) attachFabric(ctx context.Context) {
 	m.fabric.Attach(ctx, m, func() net.Listener { return m.Port.Layer(peer.Uplink) })
 }
 
-// useCoresOf makes this node a client of the core nodes that a seed node has listed.
+// useCoresOf makes this node use the core nodes that a seed node has listed.
 func (m *Member) useCoresOf(ctx context.Context, seed hello) error {
 	hinted := new(rankedCores)
 	for _, core := range seed.Cores {

@@ -92,7 +92,7 @@ func HasGone(record *clusterv1.Node) bool {
 
 // Forwarder returns the node that forwards publications between a channel's two NATS
 // subjects. The forwarder is the active node with the lowest ID or, if no node is active,
-// the draining node with the lowest ID. Clients of core nodes come last. The choice depends only
+// the draining node with the lowest ID. Client nodes come last. The choice depends only
 // on the ring, so it does not require a quorum.
 func Forwarder(v *ring.View) string {
 	for _, isClient := range []bool{false, true} {

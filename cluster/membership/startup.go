@@ -36,7 +36,7 @@ type StartupStatus struct {
 	Outside     bool          // the node must join the cluster before it starts its NATS server
 	HasSettings bool          // the last ring or another node shows that the cluster has stored settings
 	removed     bool          // the node was a member but has been removed
-	isClient    bool          // the newest known ring shows the node as a client of the core nodes
+	isClient    bool          // the newest known ring shows the node as a client node
 	earlier     *earlierStart // the node's previous incarnation according to other nodes; nil if unknown
 }
 

@@ -105,7 +105,7 @@ func TestCloseWhileRaftHangs(t *testing.T) {
 	<-proposed
 }
 
-// TestCloseDuringHeartbeat verifies that the log stays open while a heartbeat is being
+// TestCloseDuringHeartbeat verifies that the log stays open while a Raft heartbeat is being
 // handled. raft writes the new term to the log and panics if the write fails.
 func TestCloseDuringHeartbeat(t *testing.T) {
 	t.Parallel() // the test waits for stopTimeout

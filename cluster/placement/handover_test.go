@@ -42,7 +42,7 @@ func TestHandOver(t *testing.T) {
 }
 
 // TestHandOverAfterRestart verifies that a voter that has just returned is not chosen while its log is
-// incomplete. It gets heartbeats at once, but raft waits for up to 10 seconds before it sends entries again.
+// incomplete. It gets Raft heartbeats at once, but raft waits for up to 10 seconds before it sends entries again.
 func TestHandOverAfterRestart(t *testing.T) {
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Autopilot.MaxSilence = 5 * time.Second })
 	c.bootstrap("n1", "n2", "n3")

@@ -18,7 +18,7 @@ type heartbeatTransport struct {
 	*raft.NetworkTransport
 	lease    time.Duration
 	received *heartbeatGate
-	sent     *sync.Map // time of the last heartbeat to each follower, by raft.ServerID
+	sent     *sync.Map // time of the last Raft heartbeat to each follower, by raft.ServerID
 }
 
 // AppendEntries implements raft.Transport. It can safely sleep, because raft sends each
@@ -35,13 +35,13 @@ func (b heartbeatTransport) AppendEntries(id raft.ServerID, target raft.ServerAd
 	return b.NetworkTransport.AppendEntries(id, target, args, resp)
 }
 
-// maxGap returns the longest gap between two heartbeats that a delay may cause. A leader must
+// maxGap returns the longest gap between two Raft heartbeats that a delay may cause. A leader must
 // reach a majority once per lease. raft waits for the response to a heartbeat, and then for up to
 // 40% of the lease (see setHeartbeatTimeout). On a slow link or a busy machine, that leaves no
 // time for a delay, so the heartbeat is sent immediately.
 func (b heartbeatTransport) maxGap() time.Duration { return b.lease * 6 / 10 }
 
-// isHeartbeat reports whether a request is a heartbeat. It uses the same test as the raft
+// isHeartbeat reports whether a request is a Raft heartbeat. It uses the same test as the raft
 // library.
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return args.Term != 0 && args.PrevLogEntry == 0 && args.PrevLogTerm == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0

@@ -12,7 +12,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestBeats verifies that a heartbeat is delayed until the shared tick, unless the delay
+// TestBeats verifies that a Raft heartbeat is delayed until the shared tick, unless the delay
 // would endanger the lease. Other requests must not be delayed.
 func TestBeats(t *testing.T) {
 	beat := raft.AppendEntriesRequest{Term: 1}

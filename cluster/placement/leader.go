@@ -150,7 +150,7 @@ func (g *Group) resign() {
 // long to wait for the leader. On the leader, the timeout determines the heartbeat
 // interval, which is 10% to 20% of its value.
 //
-// Every heartbeat wakes two idle processes, so the leader uses a longer timeout than
+// Every Raft heartbeat wakes two idle processes, so the leader uses a longer timeout than
 // followers do. The interval between its heartbeats is then 20% to 40% of LeaseTimeout,
 // plus the delay that heartbeatTransport adds.
 func (g *Group) setHeartbeatTimeout(timeout time.Duration) {

@@ -13,7 +13,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// The leader's heartbeats need no disk, so the others would otherwise keep a leader that can commit nothing.
+// The leader's Raft heartbeats need no disk, so the others would otherwise keep a leader that can commit nothing.
 func TestSuspendedLeaderIsReplaced(t *testing.T) {
 	c, _ := three(t, nil)
 	stalled := c.leader()

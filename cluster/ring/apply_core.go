@@ -157,7 +157,7 @@ func (ch *change) setNATSClient(b *clusterv1.SetNatsClient) outcome {
 }
 
 // releaseCore prepares the removal of a node. Other nodes can only join the JetStream cluster of a core
-// node, so the last one must stay while it has clients.
+// node, so the last one must stay while there are client nodes.
 func (ch *change) releaseCore(n *clusterv1.Node) outcome {
 	if IsCore(n) && len(CoreNodes(ch.state)) == 1 &&
 		slices.ContainsFunc(ch.state.GetNodes(), (*clusterv1.Node).GetNatsClient) {

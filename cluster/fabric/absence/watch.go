@@ -27,9 +27,9 @@ const (
 // Config configures a Watch.
 type Config struct {
 	Self peers.ID
-	// Start is the time from which the heartbeats count the uptime.
+	// Start is the time from which the peer heartbeats count the uptime.
 	Start time.Time
-	// Interval and Timeout are those of the heartbeats.
+	// Interval and Timeout are those of the peer heartbeats.
 	Interval, Timeout time.Duration
 	// IsAccepting reports whether the node accepts publications. It must not block.
 	IsAccepting func() bool
@@ -61,7 +61,7 @@ type Watch struct {
 	hasTimedOut bool            // a delivery has waited for MaxHold in this round
 	mutedUntil  time.Time       // no delivery waits before then
 	noticed     map[string]bool // the senders for which Notice has begun a round
-	expectUntil time.Time       // the heartbeat of a noticed sender is awaited until then
+	expectUntil time.Time       // the peer heartbeat of a noticed sender is awaited until then
 	stats       Stats
 	// commandHeldAt is when HoldsCommands last returned true, or zero. That wait times out at commandDeadline.
 	commandHeldAt, commandDeadline time.Time
@@ -121,7 +121,7 @@ func (w *Watch) Observe(s peers.Surroundings) {
 	})
 }
 
-// Receive records a heartbeat, which may be this node's own.
+// Receive records a peer heartbeat, which may be this node's own.
 func (w *Watch) Receive(h peers.Heartbeat) {
 	w.update(func(now time.Time) {
 		c := w.contacts[h.Node]
@@ -183,7 +183,7 @@ func (w *Watch) BehindSince() (since time.Time) {
 	return since
 }
 
-// Hears reports whether a node's heartbeats arrive. Such a node may have a lease, so a removal must include it.
+// Hears reports whether a node's peer heartbeats arrive. Such a node may have a lease, so a removal must include it.
 func (w *Watch) Hears(node string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

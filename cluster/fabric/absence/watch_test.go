@@ -41,7 +41,7 @@ func withNode(t *testing.T, isClient bool, cores []string, test func(*rig)) {
 	})
 }
 
-// hear passes on a heartbeat that echoes the one that n1 has sent the given time ago.
+// hear passes on a peer heartbeat that echoes the one that n1 has sent the given time ago.
 func (r *rig) hear(node string, age time.Duration) {
 	echo := peers.Status{ID: r.cfg.Self, Uptime: time.Since(r.cfg.Start) - age}
 	r.Receive(peers.Heartbeat{Status: statusOf(node), Hears: []peers.Heard{{Status: echo}}})
@@ -51,7 +51,7 @@ func statusOf(node string) peers.Status {
 	return peers.Status{ID: peers.ID{Node: node, Process: "p-" + node}}
 }
 
-// run lets the seconds pass, in which the nodes send heartbeats at the least favorable moment.
+// run lets the seconds pass, in which the nodes send peer heartbeats at the least favorable moment.
 func (r *rig) run(seconds int, nodes ...string) {
 	for range seconds {
 		ticks.Sleep(r.t.Context(), time.Second)

@@ -18,25 +18,25 @@ import (
 )
 
 const (
-	// coreCheck is how often a client checks that it uses the right core node.
+	// coreCheck is how often a client node checks that it uses the right core node.
 	coreCheck = 100 * time.Millisecond
-	// A client returns to its preferred core node when both nodes have been ready for one to two times
-	// returnDelay. The random part keeps the clients from all subscribing at once.
+	// A client node returns to its preferred core node when both nodes have been ready for one to two times
+	// returnDelay. The random part keeps the client nodes from all subscribing at once.
 	returnDelay = 20 * time.Second
-	// maxCoreOutage is how long a client stays with a server that responds although its node is silent.
+	// maxCoreOutage is how long a client node stays with a server that responds although its node is silent.
 	maxCoreOutage = 10 * time.Second
-	// waitPerChannel makes a client with many channels wait longer before it switches, because that costs more. Channels
-	// with history do not count, because no server learns of them.
+	// waitPerChannel makes a client node with many channels wait longer before it switches, because that costs more.
+	// Channels with history do not count, because no server learns of them.
 	waitPerChannel = 50 * time.Microsecond
 	// maxFailoverBackoff limits the additional wait after earlier failovers. Together with maxCoreOutage, it is less
 	// than the minute after which the node would move its sessions away.
 	maxFailoverBackoff = 40 * time.Second
 	// calmPeriod is how long a core node must work without interruption before earlier failovers no longer count.
 	calmPeriod = time.Minute
-	// moveTimeout limits one attempt to move all links, and handOffTimeout limits how long a core node
-	// waits for its clients to move.
+	// moveTimeout limits one attempt to move all NATS connections, and handOffTimeout limits how long a core node
+	// waits for its client nodes to move.
 	moveTimeout, handOffTimeout = time.Minute, 30 * time.Second
-	// turnAwayTime is how long clients avoid a core node that was about to stop but is still running.
+	// turnAwayTime is how long client nodes avoid a core node that was about to stop but is still running.
 	turnAwayTime = time.Minute
 )
 
@@ -72,7 +72,7 @@ func (m *Manager) newUplink() *uplink.Uplink {
 	})
 }
 
-// usableCores returns the nodes whose servers the links may connect to.
+// usableCores returns the nodes whose servers this node may connect to.
 func (m *Manager) usableCores() []string {
 	if m.HasRole(false) {
 		return []string{m.endpoint.Node}
@@ -116,7 +116,7 @@ func (m *Manager) dialCore(ctx context.Context, core string, purpose uplink.Purp
 	return conn, nil
 }
 
-// dialForBackend connects a backend that uses the NATS port of a client. It avoids a core node that is about
+// dialForBackend connects a backend that uses the NATS port of a client node. It avoids a core node that is about
 // to stop, because the connection of a backend is not moved.
 func (m *Manager) dialForBackend(ctx context.Context) (natsgate.ServerConn, error) {
 	core := m.findOpenCore(m.cfg.Peers.State())
@@ -133,7 +133,7 @@ func (m *Manager) dialForBackend(ctx context.Context) (natsgate.ServerConn, erro
 	return nil, errors.Join(errors.ErrUnsupported, conn.Close())
 }
 
-// Attach connects the Manager to the peer port. It then accepts the connections of clients from the
+// Attach connects the Manager to the peer port. It then accepts the connections of client nodes from the
 // listener, and closes it. It listens only if the servers are embedded and clustered.
 func (m *Manager) Attach(cluster Cluster, listen func() net.Listener) {
 	m.cluster.Store(&cluster)
@@ -173,7 +173,7 @@ func (m *Manager) Stats() (clients int, moves, failovers uint64) {
 	return m.host.Load().Nodes(), m.uplink.Moves.Load(), m.uplink.Failovers.Load()
 }
 
-// findOpenCore returns the most preferred core node that accepts further clients, or "".
+// findOpenCore returns the most preferred core node that accepts further client nodes, or "".
 func (m *Manager) findOpenCore(s *peers.State) string {
 	for _, node := range m.otherCores() {
 		if core := s.Cores[node]; core.Accepting && !core.TurnsAway && !m.isAvoided(node) {
@@ -183,7 +183,7 @@ func (m *Manager) findOpenCore(s *peers.State) string {
 	return ""
 }
 
-// TurnsAway reports whether clients should use the server of another node.
+// TurnsAway reports whether client nodes should use the server of another node.
 func (m *Manager) TurnsAway() bool {
 	isStopping := time.Since(m.endpoint.Start) < time.Duration(m.turnsAwayUntil.Load())
 	return m.isChanging.Load() || isStopping || m.isAvoided(m.endpoint.Node)
@@ -209,7 +209,7 @@ func (m *Manager) HandOffClients(ctx context.Context) {
 	}
 }
 
-// A coreWatch keeps a client on the best available core node.
+// A coreWatch keeps a client node on the best available core node.
 type coreWatch struct {
 	*Manager
 	failing   *conditions.Condition
@@ -225,7 +225,7 @@ type coreWatch struct {
 	oldFailovers uint64    // the failovers that a calmPeriod has followed
 }
 
-// coreLoop runs the coreWatch while this node is a client.
+// coreLoop runs the coreWatch while this node is a client node.
 func (m *Manager) coreLoop(ctx context.Context) {
 	w := &coreWatch{Manager: m, failing: m.endpoint.Log.New(conditions.Kind{
 		Began: "this node cannot move its NATS connections to another core node; retrying",
@@ -250,7 +250,7 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	s, current := w.cfg.Peers.State(), w.CoreInUse()
 	core, isLinked := s.Cores[current]
 	if current != w.core {
-		w.better = "" // the previous core node may have failed, although its last heartbeat is still recent
+		w.better = "" // the previous core node may have failed, although its last peer heartbeat is still recent
 	}
 	if w.uplink.IsOn(current) && w.cfg.Ready() != nil {
 		w.better = "" // subscribing again would prolong an overload
@@ -290,7 +290,7 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	}
 }
 
-// moveTo makes one attempt to move the links, and reports the result.
+// moveTo makes one attempt to move the NATS connections, and reports the result.
 func (w *coreWatch) moveTo(ctx context.Context, target string) {
 	err := w.move(ctx, target)
 	w.failing.Report(err, "core", target)
@@ -302,8 +302,8 @@ func (w *coreWatch) moveTo(ctx context.Context, target string) {
 		"node", w.endpoint.Node, "from", w.core, "core", target)
 }
 
-// move moves the links to the target. It gives up if a core node that takes part fails meanwhile, because the
-// links on that node would otherwise wait for the end of the move.
+// move moves the NATS connections to the target. It gives up if a core node that takes part fails meanwhile, because the
+// connections on that node would otherwise wait for the end of the move.
 func (m *Manager) move(ctx context.Context, target string) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -327,9 +327,9 @@ func (m *Manager) hasFailed(core string) bool {
 	return core != m.endpoint.Node && !m.cfg.Peers.State().Cores[core].Accepting
 }
 
-// recallStrays reconnects the links that an unfinished move has left on a core node that has failed since. They
-// cannot move back, and may include the link that receives all heartbeats. If the core node in use is silent too,
-// the failover takes care of them.
+// recallStrays reconnects the NATS connections that an unfinished move has left on a core node that has failed since. They
+// cannot move back, and may include the connection that receives all peer heartbeats. If the core node in use is
+// silent too, the failover takes care of them.
 func (m *Manager) recallStrays() {
 	for _, core := range m.uplink.Strays() {
 		if m.hasFailed(core) && (!m.hasFailed(m.uplink.Core()) || !m.isUplinkSilent()) {
@@ -340,11 +340,11 @@ func (m *Manager) recallStrays() {
 	}
 }
 
-// isUplinkSilent reports whether the core node in use has sent nothing for most of a heartbeat timeout.
+// isUplinkSilent reports whether the core node in use has sent nothing for most of the timeout for peer heartbeats.
 func (m *Manager) isUplinkSilent() bool { return m.uplink.Silence() >= m.cfg.Timeout*2/3 }
 
-// patience returns how long a client stays with a failing core node. An overloaded node can miss heartbeats,
-// and subscribing again would only add to the load, so the client waits longer while data still arrives. It also
+// patience returns how long a client node stays with a failing core node. An overloaded node can miss peer heartbeats,
+// and subscribing again would only add to the load, so the client node waits longer while data still arrives. It also
 // backs off after a failover, whose subscriptions may be the cause of this failure.
 func (w *coreWatch) patience(isLinked bool, channels int64) time.Duration {
 	patience := maxCoreOutage
@@ -382,7 +382,7 @@ func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now tim
 	w.switchCore(ctx, reconnect, "switching to another core node because the current one has failed or is unreachable")
 }
 
-// switchCore makes one attempt to reconnect the links to another core node, and logs the message if it succeeds.
+// switchCore makes one attempt to reconnect the NATS connections to another core node, and logs the message if it succeeds.
 func (w *coreWatch) switchCore(ctx context.Context, reconnect func(context.Context) error, message string) {
 	if reconnect(ctx) != nil { // Ready reports the failure of the current core node
 		w.retryAt = time.Now().Add(w.cfg.Interval)

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
-// twoCores is a cluster whose core nodes both accept clients. The preferred one is "a".
+// twoCores is a cluster whose core nodes both accept client nodes. The preferred one is "a".
 type twoCores struct {
 	Cluster
 	Peers
@@ -64,7 +64,7 @@ func TestClientReturnsOnlyAfterItHasRecovered(t *testing.T) {
 	}
 }
 
-// overloadedCores is a cluster whose core nodes do not accept clients.
+// overloadedCores is a cluster whose core nodes do not accept client nodes.
 type overloadedCores struct{ twoCores }
 
 func (overloadedCores) State() *peers.State {
@@ -125,7 +125,7 @@ func newUplinkOn(t *testing.T, core string) *uplink.Uplink {
 	return u
 }
 
-// TestClientLeavesSlowCore verifies that a client moves at once, reconnects if it cannot move in time, and stays away.
+// TestClientLeavesSlowCore verifies that a client node moves at once, reconnects if it cannot move in time, and stays away.
 func TestClientLeavesSlowCore(t *testing.T) {
 	log, endLog := conditions.Of(nil, slog.New(slog.DiscardHandler))
 	defer endLog()

@@ -7,8 +7,8 @@ import (
 	"hawser/cluster/fabric/embedded"
 )
 
-// SetClusterID sets the ID of the hawser cluster that the embedded server announces in its
-// heartbeats.
+// SetClusterID sets the ID of the hawser cluster that this node announces in its
+// peer heartbeats.
 func (m *Manager) SetClusterID(cluster string) {
 	if others := m.tracker.Load(); others != nil {
 		others.SetCluster(cluster)
@@ -16,7 +16,7 @@ func (m *Manager) SetClusterID(cluster string) {
 }
 
 // Group returns the members of the JetStream cluster as seen by the embedded server. It
-// does not send a request, and a client returns what a core node has reported in the last seconds. It
+// does not send a request, and a client node returns what a core node has reported in the last seconds. It
 // returns nil if NATS is external, standalone or not started yet.
 //
 // The caller must pass the IDs of all nodes that may be members, because NATS identifies an
@@ -51,7 +51,7 @@ func (m *Manager) Readmit(r *embedded.Readmitter, nodes []string, now time.Time)
 // error, the call can be retried immediately.
 //
 // Only the leader node may call this method. The given node must have been removed from the
-// placement ring or have become a client, or be about to.
+// placement ring or have become a client node, or be about to.
 func (m *Manager) RemoveServer(ctx context.Context, node string, how embedded.RemovalOptions) error {
 	_, err := removeCall.call(ctx, m, serverRemoval{node, how}, node)
 	if err == nil {
@@ -114,7 +114,7 @@ func (m *Manager) NeedsOneReplica() bool {
 	return hasFewRoutes || ServerOf(m).IsSole()
 }
 
-// RecordHeartbeat passes a node's heartbeat to the table of servers. The payload is the ID of the node's
+// RecordHeartbeat passes a node's peer heartbeat to the table of servers. The payload is the ID of the node's
 // cluster if it has a clustered server. The result is true if that server has become reachable again.
 func (m *Manager) RecordHeartbeat(node string, isClient, hasServer bool, payload []byte) bool {
 	switch servers := m.tracker.Load(); {

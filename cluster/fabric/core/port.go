@@ -8,7 +8,7 @@ import (
 	natsgate "hawser/cluster/fabric/gate"
 )
 
-// This file describes the node's NATS port, which is that of its server or, on a client, leads to the core node.
+// This file describes the node's NATS port, which is that of its server or, on a client node, leads to the core node.
 
 // URL returns the address of the NATS port, or "" if NATS is external.
 func (m *Manager) URL() string {
@@ -22,7 +22,7 @@ func (m *Manager) URL() string {
 }
 
 // ServerGoroutines estimates the number of goroutines that the embedded NATS server uses
-// for its clients and streams. It returns 0 if NATS is external.
+// for its connections and streams. It returns 0 if NATS is external.
 func (m *Manager) ServerGoroutines() int {
 	passed := m.host.Load().Tunnels()
 	if front := m.front.Load(); front != nil {
@@ -59,7 +59,7 @@ func (m *Manager) IsAlone(subject string) bool { return ServerOf(m).IsAlone(subj
 // Interest counts the subscriptions that match a subject on the node's own server.
 func (m *Manager) Interest(subject string) int { return ServerOf(m).Interest(subject) }
 
-// An OwnServer provides the node's own server, whichever server its links use.
+// An OwnServer provides the node's own server, whichever server its NATS connections use.
 type OwnServer struct{ manager *Manager }
 
 // OwnServer returns a handle whose methods fail while the node has no server.

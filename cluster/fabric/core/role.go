@@ -30,15 +30,15 @@ const rolePoll = 20 * time.Millisecond
 type Role int
 
 const (
-	// Core runs a server, and connects the links directly to it.
+	// Core runs a server, and connects the NATS connections directly to it.
 	Core Role = iota
-	// Mesh runs a server, but keeps the links movable because the node is likely to become a client.
+	// Mesh runs a server, but keeps the NATS connections movable because the node is likely to become a client node.
 	Mesh
 	// Client uses the server of a core node.
 	Client
 )
 
-// Peers connects a Manager to the node's heartbeats.
+// Peers connects a Manager to the node's peer heartbeats.
 type Peers interface {
 	embedded.Failures
 	State() *peers.State
@@ -47,7 +47,7 @@ type Peers interface {
 	// Observe brings the State up to date, and Wake has that done soon.
 	Observe()
 	Wake()
-	// Announce sends a heartbeat, and waits until the core nodes have received it.
+	// Announce sends a peer heartbeat, and waits until the core nodes have received it.
 	Announce(context.Context)
 }
 
@@ -78,11 +78,11 @@ type Config struct {
 	IsClustered bool
 	Server      embedded.Options
 	Inherited   *pausev1.Server // see Manager.Export
-	// Interval and Timeout are those of the heartbeats.
+	// Interval and Timeout are those of the peer heartbeats.
 	Interval, Timeout time.Duration
 }
 
-// A Manager holds what differs between a core node and a client. It is safe for concurrent use.
+// A Manager holds what differs between a core node and a client node. It is safe for concurrent use.
 type Manager struct {
 	// Immutable after Open.
 	ctx      context.Context
@@ -97,16 +97,16 @@ type Manager struct {
 	isStranded     atomic.Bool                    // see IsStranded
 	turnsAwayUntil atomic.Int64                   // in nanoseconds since Endpoint.Start
 	avoidance      atomic.Pointer[avoidance]      // nil until Avoid is called
-	group          atomic.Pointer[embedded.Group] // on a client, as last reported by a core node
+	group          atomic.Pointer[embedded.Group] // on a client node, as last reported by a core node
 
-	server  atomic.Value                     // holds a *embedded.Server, which is nil on a client; see ServerOf
+	server  atomic.Value                     // holds a *embedded.Server, which is nil on a client node; see ServerOf
 	tracker atomic.Pointer[embedded.Servers] // nil unless the servers are embedded and clustered
-	front   atomic.Pointer[natsgate.Clients] // the NATS port of a client; nil on a core node
-	// isClient is what the heartbeats announce. While the role changes, a client can still have a server.
+	front   atomic.Pointer[natsgate.Clients] // the NATS port of a client node; nil on a core node
+	// isClient is what the peer heartbeats announce. While the role changes, a client node can still have a server.
 	isClient atomic.Bool
 	// isChanging is true while the server must serve neither backends nor other nodes because of a change.
 	isChanging atomic.Bool
-	// isDirect is true if new links go straight to the node's own server, and therefore cannot be moved.
+	// isDirect is true if new NATS connections go straight to the node's own server, and therefore cannot be moved.
 	isDirect atomic.Bool
 
 	// changeMu is held during a change of the role, and while the uplink moves.
@@ -124,7 +124,7 @@ func New(ctx context.Context, cfg Config) *Manager {
 	return &Manager{ctx: ctx, cfg: cfg, endpoint: cfg.Endpoint}
 }
 
-// ServerOf returns the embedded server, or nil if NATS is external or this node is a client.
+// ServerOf returns the embedded server, or nil if NATS is external or this node is a client node.
 //
 // No field or method of Manager may mention embedded.Server. Otherwise, every package that uses a
 // Manager compiles the generic code of nats-server again (go.dev/issue/56718).
@@ -133,7 +133,7 @@ func ServerOf(m *Manager) *embedded.Server {
 	return server
 }
 
-// IsUp reports whether a node's embedded server is sending heartbeats. See embedded.Servers.IsUp.
+// IsUp reports whether a node's embedded server is sending peer heartbeats. See embedded.Servers.IsUp.
 func (m *Manager) IsUp(node string) (up, known bool) { return m.tracker.Load().IsUp(node) }
 
 // IsClient reports whether this node uses the NATS server of a core node instead of running one.
@@ -147,7 +147,7 @@ func (m *Manager) HasRole(isClient bool) bool {
 // IsChanging reports whether the server must serve neither backends nor other nodes, because it is joining or leaving.
 func (m *Manager) IsChanging() bool { return m.isChanging.Load() }
 
-// Open starts the embedded server, or the NATS port of a client. It must not be called if NATS is external.
+// Open starts the embedded server, or the NATS port of a client node. It must not be called if NATS is external.
 func (m *Manager) Open(ctx context.Context) error {
 	m.uplink = m.newUplink()
 	options := m.cfg.Server.KeepPort(m.cfg.Inherited)
@@ -184,7 +184,7 @@ func (m *Manager) Bypass(subject string) string {
 	return m.endpoint.Subjects.Bypass(subject)
 }
 
-// Run starts the loops. It must be called after the links have been opened.
+// Run starts the loops. It must be called after the NATS connections have been opened.
 func (m *Manager) Run() {
 	m.watchServer()
 	if m.cfg.IsClustered {
@@ -193,7 +193,7 @@ func (m *Manager) Run() {
 	}
 }
 
-// openFront opens the NATS port of a client, which passes backends on to the core node.
+// openFront opens the NATS port of a client node, which passes backends on to the core node.
 func (m *Manager) openFront(ctx context.Context) error {
 	socket, err := m.cfg.Server.Network.Bind(ctx, m.listen)
 	if err != nil {
@@ -228,8 +228,8 @@ func (m *Manager) watchServer() {
 	}
 }
 
-// AnswerBarriers starts answering the barriers of other nodes, unless this node is a client. It must be called
-// when the links have been opened.
+// AnswerBarriers starts answering the barriers of other nodes, unless this node is a client node. It must be called
+// when the NATS connections have been opened.
 func (m *Manager) AnswerBarriers() error {
 	if m.IsClient() {
 		return nil
@@ -288,7 +288,7 @@ func (m *Manager) lockRole(ctx context.Context) (_ context.Context, unlock func(
 }
 
 // BecomeCore starts the embedded server, lets it join the server of the given member, and moves the node's
-// links to it without losing a message. It may be called again after an error.
+// NATS connections to it without losing a message. It may be called again after an error.
 func (m *Manager) BecomeCore(ctx context.Context, member string, routes []string) error {
 	ctx, unlock, err := m.lockRole(ctx)
 	if err != nil {
@@ -325,7 +325,7 @@ func (m *Manager) BecomeCore(ctx context.Context, member string, routes []string
 	return nil
 }
 
-// startServer replaces the NATS port of a client with an embedded server.
+// startServer replaces the NATS port of a client node with an embedded server.
 func (m *Manager) startServer(ctx context.Context, member string, routes []string) error {
 	if front := m.front.Swap(nil); front != nil {
 		front.Close()
@@ -351,7 +351,7 @@ func (m *Manager) startServer(ctx context.Context, member string, routes []strin
 
 var errHasReplicas = errors.New("this node's NATS server still stores replicas of streams")
 
-// BecomeClient moves the node's links to a core node and stops the embedded server. Links that were opened
+// BecomeClient moves the node's NATS connections to a core node and stops the embedded server. Connections that were opened
 // in the role Core cannot be moved, so they reconnect, and their subscribers are told. BecomeClient fails while
 // the server stores a replica, and may be called again after an error.
 func (m *Manager) BecomeClient(ctx context.Context) error {
@@ -439,7 +439,7 @@ func (m *Manager) Admit(ctx context.Context, routes ...string) error {
 	return m.mapBypass()
 }
 
-// Links returns the source of the links' connections, or nil if NATS is external.
+// Links returns the source of the sockets for the NATS connections, or nil if NATS is external.
 func (m *Manager) Links() bus.Embedded {
 	if m.uplink == nil {
 		return nil
@@ -447,7 +447,7 @@ func (m *Manager) Links() bus.Embedded {
 	return linkSource{m}
 }
 
-// linkSource provides the connections of the links if NATS is embedded.
+// linkSource provides the sockets for the NATS connections if NATS is embedded.
 type linkSource struct{ *Manager }
 
 // InProcessConn implements bus.Embedded.
@@ -467,7 +467,7 @@ func (s linkSource) AddClient(connection *nats.Conn) {
 	}
 }
 
-// retryLinks ends the pause between the connection attempts of the links that have been waiting for a server.
+// retryLinks ends the pause before the next attempt of each NATS connection that has been waiting for a server.
 func (m *Manager) retryLinks() {
 	m.mu.Lock()
 	waiting := m.waiting

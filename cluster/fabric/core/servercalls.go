@@ -13,9 +13,9 @@ import (
 )
 
 // Some operations need the inside of an embedded server or its system account. Any node can be the leader
-// or make a backup, so a client asks a core node to perform them.
+// or make a backup, so a client node asks a core node to perform them.
 
-// groupRefresh is how often a client asks for the members of JetStream, and groupExpiry is how long it keeps
+// groupRefresh is how often a client node asks for the members of JetStream, and groupExpiry is how long it keeps
 // the response.
 const groupRefresh, groupExpiry = 2 * time.Second, 10 * time.Second
 
@@ -111,7 +111,7 @@ func (c serverCall[Q, A]) serve(m *Manager, cluster Cluster) {
 	})
 }
 
-// call performs the operation on this node's server. A client asks a core node other than the avoided one,
+// call performs the operation on this node's server. A client node asks a core node other than the avoided one,
 // if there is a choice.
 func (c serverCall[Q, A]) call(ctx context.Context, m *Manager, request Q, avoided string) (value A, err error) {
 	if !m.asksCore() {
@@ -161,7 +161,7 @@ type remoteError struct {
 func (e remoteError) Error() string { return e.text }
 func (e remoteError) Unwrap() error { return e.wrapped }
 
-// groupLoop keeps the list of JetStream's members current on a client.
+// groupLoop keeps the list of JetStream's members current on a client node.
 func (m *Manager) groupLoop(ctx context.Context) {
 	var refreshedAt time.Time
 	for interval := rolePoll; ticks.Sleep(ctx, interval); {

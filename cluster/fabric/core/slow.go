@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// slowMoveTimeout is how long a client without channels tries to leave a slow core node without a reconnect. A move
+// slowMoveTimeout is how long a client node without channels tries to leave a slow core node without a reconnect. A move
 // waits for barriers that pass through that node.
 const slowMoveTimeout = 4 * time.Second
 
@@ -14,12 +14,12 @@ const slowMoveTimeout = 4 * time.Second
 type Reason int
 
 const (
-	// WasSlow means that the node may become slow again if clients use it.
+	// WasSlow means that the node may become slow again if client nodes use it.
 	WasSlow Reason = iota
-	// IsSlow makes the node's clients leave, even if they have to reconnect.
+	// IsSlow makes the client nodes leave that node, even if they have to reconnect.
 	IsSlow
-	// IsSilent means that no other core node hears the node. A client that misses its heartbeats too does not stay
-	// merely because other data still arrives.
+	// IsSilent means that no other core node hears the node. A client node that misses its peer heartbeats too does
+	// not stay merely because other data still arrives.
 	IsSilent
 )
 
@@ -30,7 +30,7 @@ type avoidance struct {
 	until  time.Time
 }
 
-// Avoid keeps clients away from a core node, which may be this one, until the given time. It replaces the previous
+// Avoid keeps client nodes away from a core node, which may be this one, until the given time. It replaces the previous
 // call.
 func (m *Manager) Avoid(node string, reason Reason, until time.Time) {
 	m.avoidance.Store(&avoidance{node, reason, until})
@@ -56,7 +56,7 @@ func (m *Manager) putAvoidedLast(cores []string) []string {
 	return cores
 }
 
-// leaveSlowCore tries to move the links to another core node, and reconnects them if that takes too long.
+// leaveSlowCore tries to move the NATS connections to another core node, and reconnects them if that takes too long.
 func (w *coreWatch) leaveSlowCore(ctx context.Context, now time.Time) {
 	if w.slowSince.IsZero() {
 		w.slowSince = now
@@ -65,7 +65,7 @@ func (w *coreWatch) leaveSlowCore(ctx context.Context, now time.Time) {
 	cost := time.Duration(w.cfg.Interests.WithoutHistory()) * waitPerChannel
 	patience := min(slowMoveTimeout+cost, maxCoreOutage)
 	remaining, target := patience-now.Sub(w.slowSince), w.findOpenCore(s)
-	// The heartbeats of the other core nodes arrive through the slow one. Without them, no move can succeed.
+	// The peer heartbeats of the other core nodes arrive through the slow one. Without them, no move can succeed.
 	if remaining > 0 && target != "" && s.Cores[w.core].Accepting {
 		if !now.Before(w.moveAt) {
 			ctx, cancel := context.WithTimeout(ctx, remaining)

@@ -36,8 +36,8 @@ func (c failingCores) State() *peers.State {
 	return &peers.State{Cores: c.heard}
 }
 
-// TestTargetFailsDuringMove lets the core node "a" fail when one of two links has moved there from "b". That link
-// must reconnect as soon as the heartbeats are overdue, and the other one must stay.
+// TestTargetFailsDuringMove lets the core node "a" fail when one of two NATS connections has moved there from "b".
+// That connection must reconnect as soon as the peer heartbeats are overdue, and the other one must stay.
 func TestTargetFailsDuringMove(t *testing.T) {
 	const timeout = 3 * time.Second
 	onlyB := map[string]peers.Core{"b": {Accepting: true}}

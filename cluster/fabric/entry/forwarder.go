@@ -81,7 +81,7 @@ type forwarder struct {
 	rounds   atomic.Uint64 // number of calls to updateForwarding that ForwardLoop has completed
 }
 
-// Open makes the forwarding node's subscriptions. It must be called when the links have been opened.
+// Open makes the forwarding node's subscriptions. It must be called when the NATS connections have been opened.
 func (r *Router) Open(ctx context.Context) error {
 	if r.cfg.HasSubstitute {
 		r.forwarder.yieldsUntil = time.Now().Add(announcementAge)
@@ -168,7 +168,7 @@ func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 	case !mine && s.isForwarding && mayUnsubscribe:
 		for _, sub := range s.subs {
 			// Unsubscribe would discard the messages that the server has already sent to
-			// this node. Drain fails only if the link is closed.
+			// this node. Drain fails only if the NATS connection is closed.
 			_ = sub.Drain()
 		}
 		s.subs, s.isCurrent, s.isForwarding = nil, false, false

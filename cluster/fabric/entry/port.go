@@ -32,7 +32,7 @@ const (
 // cannot be fetched. The port therefore has its own connection, and reads no faster than the node can pass the
 // messages on. The server then buffers them, and slows down their publishers.
 type port struct {
-	// Immutable after Serve has opened the link.
+	// Immutable after Serve has opened the NATS connection.
 	public  string // the beginning of the subjects that backends use
 	prefix  string // the beginning of the mapped subjects
 	link    *bus.Link
@@ -143,7 +143,7 @@ func (r *Router) Drain(ctx context.Context) error {
 	return err
 }
 
-// flushQueue waits until a loop has handled the messages that the server has sent to its link.
+// flushQueue waits until a loop has handled the messages that the server has sent to its NATS connection.
 func flushQueue(ctx context.Context, l *bus.Link, queue chan<- *nats.Msg, flushed <-chan struct{}) error {
 	if err := l.Flush(ctx); err != nil {
 		return err

@@ -44,7 +44,7 @@ func (r *Router) sampleUnforwarded() {
 			r.endpoint.Lanes[0].Forget(u.subs[i])
 			u.subs = slices.Delete(u.subs, i, i+1)
 		}
-		// Subscribing fails only if the link is closed.
+		// Subscribing fails only if the NATS connection is closed.
 		if sub, err := r.endpoint.Lanes[0].Link.Connection.ChanSubscribe(subject, u.in); err == nil {
 			_ = sub.AutoUnsubscribe(1)
 			u.subs = append(u.subs, sub)

@@ -108,7 +108,7 @@ func ExternalPair(t *testing.T) (a, b *fabric.Fabric) {
 		})
 		routes, servers = append(routes, &url.URL{Scheme: "nats", Host: s.ClusterAddr().String()}), append(servers, s)
 	}
-	// With an incomplete pool, the nodes would lose their first heartbeats.
+	// With an incomplete pool, the nodes would lose their first peer heartbeats.
 	const pool = server.DEFAULT_ROUTE_POOL_SIZE + 1
 	natstest.Eventually(t, "the servers are connected", func() bool {
 		return servers[0].NumRoutes() == pool && servers[1].NumRoutes() == pool
@@ -127,7 +127,7 @@ func ExternalPair(t *testing.T) (a, b *fabric.Fabric) {
 	return nodes[0], nodes[1]
 }
 
-// BreakLane makes the first data link reconnect, and waits until the node has handled that.
+// BreakLane makes the first data connection reconnect, and waits until the node has handled that.
 func BreakLane(t *testing.T, f *fabric.Fabric) {
 	t.Helper()
 	link, losses := f.Parts().Endpoint.Lanes[0].Link, f.Parts().Peers.State().Losses

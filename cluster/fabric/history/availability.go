@@ -46,7 +46,7 @@ func (s *Stream) currentFault(isUp func(server string) (up, known bool)) Fault {
 	state, age := s.Report(), s.timeSinceCheck()
 	copies := state.Replicas.WithLiveness(isUp)
 	_, heard := isUp(copies.Leader)
-	external := len(copies.Replicas) > 1 && !heard // external servers do not send heartbeats, so they must be polled
+	external := len(copies.Replicas) > 1 && !heard // external servers do not send peer heartbeats, so they must be polled
 	if state.Err == nil && (copies.IsWorse(state.Replicas, age) || external && age >= streams.BrokenCheck) {
 		s.ScheduleCheck()
 	}

@@ -230,7 +230,7 @@ func (h *History) Run(ctx context.Context) {
 	}
 }
 
-// handleSlow is called when the link has dropped messages. The reader retries incomplete responses,
+// handleSlow is called when the NATS connection has dropped messages. The reader retries incomplete responses,
 // and the indexer reads the live messages that it has missed.
 func (h *History) handleSlow(s *nats.Subscription) {
 	if s != nil && s.Subject == h.indexer.liveSubject() {

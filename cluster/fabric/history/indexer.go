@@ -184,7 +184,7 @@ func (x *indexer) follow(s *Stream) {
 	live, liveErr := h.Link.Connection.Subscribe(x.liveSubject(), x.observe)
 	requests, err := h.Link.Connection.Subscribe(x.store.request, x.handleRequest)
 	digests, digestErr := h.Link.Connection.Subscribe(x.store.digest, x.handleDigestRequest)
-	if liveErr == nil && err == nil && digestErr == nil { // these calls fail only if the link is closed
+	if liveErr == nil && err == nil && digestErr == nil { // these calls fail only if the NATS connection is closed
 		_ = live.SetPendingLimits(maxLiveMessages, maxLiveBytes)
 		x.subscriptions = []*nats.Subscription{live, requests, digests}
 	}
@@ -217,7 +217,7 @@ func (x *indexer) observe(m *nats.Msg) {
 // handleRequest schedules an update of the stream that the request names. The response follows the update.
 // The live messages that arrived earlier must be tallied first, because the stream may already have removed them.
 func (x *indexer) handleRequest(m *nats.Msg) {
-	_ = x.history.Link.Connection.Barrier(func() { x.queueRequest(m) }) // fails only if the link is closed
+	_ = x.history.Link.Connection.Barrier(func() { x.queueRequest(m) }) // fails only if the NATS connection is closed
 }
 
 func (x *indexer) queueRequest(m *nats.Msg) {
@@ -426,7 +426,7 @@ func (x *indexer) resign(ctx context.Context) {
 	clear(x.streams)
 	x.mu.Unlock()
 	for _, s := range subscriptions {
-		_ = s.Unsubscribe() // fails only if the link is closed
+		_ = s.Unsubscribe() // fails only if the NATS connection is closed
 	}
 	var work sync.WaitGroup
 	for first := range min(len(updates), maxIndexUpdates) {

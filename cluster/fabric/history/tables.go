@@ -209,7 +209,7 @@ func (t *servedTable) serve(ctx context.Context) error {
 			err = t.respond(ctx, appendWaiting([]*nats.Msg{m}, requests))
 		}
 	}
-	_ = subscription.Unsubscribe() // fails only if the link is closed
+	_ = subscription.Unsubscribe() // fails only if the NATS connection is closed
 	for _, m := range appendWaiting(nil, requests) {
 		reply(m, nil)
 	}

@@ -97,7 +97,7 @@ func (h *History) findByName(tenant, name string) *Stream {
 // tenantLoop receives the tenants' usage. On the leader node, it also announces that usage,
 // finds the streams that other leaders have created, and deletes the data of removed tenants.
 func (h *History) tenantLoop(ctx context.Context) {
-	// These calls fail only if the link is closed, which also ends the subscriptions.
+	// These calls fail only if the NATS connection is closed, which also ends the subscriptions.
 	_, _ = h.Link.Connection.Subscribe(h.requestSubject(), h.handleRequest)
 	_, _ = h.Link.Connection.Subscribe(h.usageSubject(), h.handleUsage)
 	_, _ = h.Link.Connection.QueueSubscribe(h.mirrorAPI()+".CONSUMER.>", "hawser", h.relayMirrorRequest)

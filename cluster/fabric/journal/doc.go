@@ -7,7 +7,7 @@
 //     records in one message.
 //   - A segment consists of the batches of one incarnation of a node. Each segment has its
 //     own subject, _hw.journal.<node>.<incarnation>.
-//   - A fence is a batch that prevents a node from appending to its own segment. It is
+//   - A fence batch prevents a node from appending to its own segment. It is
 //     written by another node.
 //   - A seal is the final batch of a segment.
 //   - A sign-in gives an anonymous connection its user. It is neither an open nor a close.

@@ -110,7 +110,7 @@ func (j *Journal) scanFrom(ctx context.Context, q streams.Query, fn func(*stored
 	if err != nil {
 		return fmt.Errorf("journal: %w", err)
 	}
-	defer func() { _ = sub.Unsubscribe() }() // fails only if the link is closed
+	defer func() { _ = sub.Unsubscribe() }() // fails only if the NATS connection is closed
 	q.Batch, q.MaxBytes = streams.PageMessages, streams.PageBytes
 	for page := 0; ; page++ {
 		a, err := j.readPage(ctx, sub, inbox, page, q)

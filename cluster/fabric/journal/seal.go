@@ -142,7 +142,7 @@ func (j *Journal) sealOnce(ctx context.Context, c Segment) (closed int, err erro
 // appendAsSealer appends a batch to a segment that is being sealed, directly after the
 // batch given by last. It uses a new nonce, because this process may be sealing its own
 // segment after other nodes presumed it dead. In that case, writeLoop must recognize the
-// batch as a fence rather than as one of its own batches.
+// batch as a fence batch rather than as one of its own batches.
 func (j *Journal) appendAsSealer(ctx context.Context, subject string, last *storedBatch, records []*clusterv1.JournalRecord, state clusterv1.JournalState) (*storedBatch, error) {
 	b := last.batch
 	next := &clusterv1.JournalBatch{Node: b.GetNode(), Incarnation: b.GetIncarnation(), Number: b.GetNumber() + 1, TimeMs: time.Now().UnixMilli(),

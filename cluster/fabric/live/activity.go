@@ -37,7 +37,8 @@ type activity struct {
 	waiting []func(error) // guarded by mu
 }
 
-// IsQuiet reports whether the node's failure could not lose a confirmed publication. Its heartbeats must announce this.
+// IsQuiet reports whether the node's failure could not lose a confirmed publication. Its peer
+// heartbeats must announce this.
 func (d *Delivery) IsQuiet() bool { return d.activity.isQuiet.Load() }
 
 // noteActivity records a publication, and reports whether the other nodes know that this node is publishing.
@@ -109,7 +110,7 @@ func (d *Delivery) activityLoop() {
 func (d *Delivery) announceActivity() {
 	a := &d.activity
 	a.isQuiet.Store(false)
-	// A node that has hung is awaited until its heartbeats time out.
+	// A node that has hung is awaited until its peer heartbeats time out.
 	ctx, cancel := context.WithTimeout(d.ctx, 2*d.cfg.Timeout)
 	defer cancel()
 	var isAnnounced bool

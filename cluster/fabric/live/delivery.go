@@ -38,7 +38,7 @@ type Peers interface {
 	State() *peers.State
 	// Err returns nil while the node accepts publications without history.
 	Err() error
-	// Broadcast sends a heartbeat, and waits until the linked core nodes have received it.
+	// Broadcast sends a peer heartbeat, and waits until the linked core nodes have received it.
 	Broadcast(context.Context) error
 }
 
@@ -70,9 +70,9 @@ type Config struct {
 	IsExternal, IsNumbered bool
 	// HasJetStream is true if the embedded servers can have streams.
 	HasJetStream bool
-	// Start is the time from which the heartbeats count the uptime.
+	// Start is the time from which the peer heartbeats count the uptime.
 	Start time.Time
-	// Interval and Timeout are those of the heartbeats.
+	// Interval and Timeout are those of the peer heartbeats.
 	Interval, Timeout time.Duration
 	GoneDelay         time.Duration
 	// Home returns the node that the placement ring assigns to a session, or "". It may be nil, and must not block.
@@ -118,7 +118,7 @@ type Delivery struct {
 	failedAt atomic.Pointer[time.Time] // when the node may last have missed unnumbered messages, or nil
 }
 
-// New must be called before the links are opened. No message waits for a recovery after ctx has ended.
+// New must be called before the NATS connections are opened. No message waits for a recovery after ctx has ended.
 func New(ctx context.Context, cfg Config) *Delivery {
 	e := cfg.Endpoint
 	d := &Delivery{
@@ -213,10 +213,10 @@ func (d *Delivery) Leave() {
 	}
 }
 
-// Close stops the loops. It must be called after Run, when the links have been closed.
+// Close stops the loops. It must be called after Run, when the NATS connections have been closed.
 func (d *Delivery) Close() { d.stop() }
 
-// HandleConnect must be called when the control link has connected, so that the other nodes need not wait
+// HandleConnect must be called when the control connection has been established, so that the other nodes need not wait
 // for the next mark.
 func (d *Delivery) HandleConnect() {
 	if d.sender != nil {

@@ -27,7 +27,7 @@ var (
 	errSilentOrigin = errors.New("a node that may have accepted some of them has not responded in time")
 )
 
-// IsBehind reports whether the node is between BeginPause and the end of CatchUp in its next process. Its heartbeats
+// IsBehind reports whether the node is between BeginPause and the end of CatchUp in its next process. Its peer heartbeats
 // must announce this, so that no other node responds "gone" for one of its sessions.
 func (d *Delivery) IsBehind() bool { return d.isBehind.Load() }
 
@@ -67,8 +67,8 @@ func (d *Delivery) Origin() (name string, inherited time.Duration) {
 	return d.origin, d.cfg.Start.Sub(start)
 }
 
-// Import continues from the positions of the previous process. It must be called before the links are opened, and
-// be followed by CatchUp. No numbered message is delivered in between.
+// Import continues from the positions of the previous process. It must be called before the NATS connections are
+// opened, and be followed by CatchUp. No numbered message is delivered in between.
 func (d *Delivery) Import(positions []*livev1.Progress) {
 	if len(positions) != len(d.lanes) {
 		return

@@ -63,7 +63,7 @@ func (d *Delivery) Err() *status.Error {
 	return nil
 }
 
-// MayRecover reports whether the node can expect a failure of its NATS server to end soon. A client can use
+// MayRecover reports whether the node can expect a failure of its NATS server to end soon. A client node can use
 // another core node, and a node on external NATS another server of that cluster.
 func (d *Delivery) MayRecover() bool {
 	last := time.Duration(d.acceptedAt.Load())
@@ -78,7 +78,7 @@ func setHeader(m *nats.Msg, name, value string) {
 	m.Header[name] = []string{value}
 }
 
-// A route connects the catchup.Sender to the publish queue and the control link.
+// A route connects the catchup.Sender to the publish queue and the control connection.
 type route struct{ *Delivery }
 
 // Dials implements catchup.Link.

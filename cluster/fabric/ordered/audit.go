@@ -158,7 +158,7 @@ func (a *audit) isWorthAnAudit(checks int) bool {
 // An auditRun describes the lane at the start of an audit.
 type auditRun struct {
 	startedAt time.Time
-	breaks    uint64 // the link's disconnect count
+	breaks    uint64 // the NATS connection's disconnect count
 	isUrgent  bool
 }
 

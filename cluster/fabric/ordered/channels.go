@@ -49,7 +49,7 @@ type Channels struct {
 	Counters Counters
 }
 
-// New gives each lane a tracker. It must be called before the links are opened.
+// New gives each lane a tracker. It must be called before the NATS connections are opened.
 func New(cfg Config) *Channels {
 	cs := &Channels{endpoint: cfg.Endpoint, history: cfg.History}
 	for _, n := range cfg.Endpoint.Lanes {

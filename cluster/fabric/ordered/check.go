@@ -35,7 +35,7 @@ func (l *tracker) checkChannel(c *channel) {
 
 // handleCheck processes the result of a channel check. Two parameters describe the state at
 // the start of the check: "asked" is the newest known sequence number, and "breaks" is the
-// link's disconnect count. Messages that arrived during the check may be missing from the
+// NATS connection's disconnect count. Messages that arrived during the check may be missing from the
 // result.
 //
 // A failed check is retried after a short delay, so that a missing message is detected

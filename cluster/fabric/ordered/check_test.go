@@ -17,7 +17,7 @@ func unchecked(t *testing.T) *rig {
 	return r
 }
 
-// TestCheckWhenLiveAgain verifies that a channel that is not live when its link reconnects
+// TestCheckWhenLiveAgain verifies that a channel that is not live when its NATS connection reconnects
 // is checked once it becomes live. Like any other channel, it may have missed publications
 // during the outage.
 func TestCheckWhenLiveAgain(t *testing.T) {

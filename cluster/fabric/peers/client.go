@@ -10,16 +10,16 @@ import (
 
 var errNoCore = errors.New("this node is not connected to a core node")
 
-// isFellowClient reports whether both this node and the peer are clients. Such nodes do not list each other in
+// isFellowClient reports whether both this node and the peer are client nodes. Such nodes do not list each other in
 // their heartbeats, because every node would then read a number of entries that grows with the square of the
 // cluster's size. They are linked if they hear each other, since their core nodes are linked.
 func (t *Table) isFellowClient(p *peer) bool { return t.around.IsClient && p.last.IsClient }
 
-// receiveRoles handles the parts of a heartbeat that concern clients. It must be called before the
+// receiveRoles handles the parts of a heartbeat that concern client nodes. It must be called before the
 // heartbeat replaces p.last.
 func (t *Table) receiveRoles(p *peer, h Heartbeat, now time.Time) {
 	if h.IsClient && h.Breaks != p.last.Breaks && !p.heardAt.IsZero() {
-		t.changed = t.changed || !t.around.IsClient // the client waits for the core nodes before it accepts again
+		t.changed = t.changed || !t.around.IsClient // the client node waits for the core nodes before it accepts again
 	}
 	if h.Node != t.around.Core || h.Leaving {
 		return
@@ -35,7 +35,7 @@ func (t *Table) receiveRoles(p *peer, h Heartbeat, now time.Time) {
 	}
 }
 
-// checkCore returns an error unless the core node of this client is accepting.
+// checkCore returns an error unless the core node of this client node is accepting.
 func (t *Table) checkCore() error {
 	core, isLinked := t.state.Cores[t.around.Core]
 	switch {

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// newCoreMesh returns the core nodes n1 to n3, and one client for each: n4, n5 and n6.
+// newCoreMesh returns the core nodes n1 to n3, and one client node for each: n4, n5 and n6.
 func newCoreMesh(t *testing.T) *mesh {
 	return newMesh(t, 6, func(m *mesh) {
 		m.coreOf, m.breaks = map[string]string{"n4": "n1", "n5": "n2", "n6": "n3"}, map[string]uint64{}
 	})
 }
 
-// failOver reconnects a client to another core node.
+// failOver reconnects a client node to another core node.
 func (m *mesh) failOver(client, core string) {
 	m.coreOf[client], m.due[client] = core, m.now
 	m.breaks[client]++
@@ -60,9 +60,9 @@ func TestPlannedMoveIsNotReported(t *testing.T) {
 	m.wantLosses()
 }
 
-// TestClientRecoversBeforeTheTimeout verifies that no client waits for the silence of a core node that has
+// TestClientRecoversBeforeTheTimeout verifies that no client node waits for the silence of a core node that has
 // crashed. A node that stays unready for that long would start moving its clients away.
-// TestStalledMoveDelaysAllPeers covers a client whose heartbeats still pass through its previous core node, while a
+// TestStalledMoveDelaysAllPeers covers a client node whose heartbeats still pass through its previous core node, while a
 // broken link holds up the publications on its next one.
 func TestStalledMoveDelaysAllPeers(t *testing.T) {
 	m := newCoreMesh(t)
@@ -108,7 +108,7 @@ func TestClientFollowsItsCoreNode(t *testing.T) {
 	m.wantAccepting("n1", "n2", "n4", "n5", "n6")
 }
 
-// TestOverloadedClientCanCatchUp covers a client that receives heartbeats, but is too busy to send its own.
+// TestOverloadedClientCanCatchUp covers a client node that receives heartbeats, but is too busy to send its own.
 func TestOverloadedClientCanCatchUp(t *testing.T) {
 	m := newCoreMesh(t)
 	m.muted = "n4"
@@ -122,7 +122,7 @@ func TestOverloadedClientCanCatchUp(t *testing.T) {
 	m.wantUnheard()
 }
 
-// TestOverloadIsShared covers a client whose peers report that they are not accepting.
+// TestOverloadIsShared covers a client node whose peers report that they are not accepting.
 func TestOverloadIsShared(t *testing.T) {
 	for _, c := range []struct {
 		name     string

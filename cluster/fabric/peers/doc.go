@@ -5,9 +5,11 @@
 // # Terms
 //
 //   - A peer is another node's process. A restart or an upgrade creates a new peer.
+//   - A peer heartbeat is the message that each node sends to all others every second. It is the only kind of
+//     heartbeat in this package, and is separate from the one that package detector sends to the voters.
 //   - A node hears a peer while the peer's heartbeats arrive.
-//   - A node is linked with a peer if each hears the other. A node confirms a subscription only
-//     when the NATS servers of all linked peers know of it.
+//   - A link is the network path between two nodes. A node is linked with a peer if each hears the other. A node
+//     confirms a subscription only when the NATS servers of all linked peers know of it.
 //   - A node is accepting while it confirms publications without history.
 //   - A node is quiet while it has not accepted such a publication for several seconds.
 //   - A link is broken if a peer is running but has not been linked for some time. Heartbeats list
@@ -24,13 +26,13 @@
 //  3. If the link between two accepting nodes is broken, the node with fewer links stops accepting.
 //     If they have equally many, the node with the higher ID stops.
 //
-// A client is a node that uses the NATS server of a core node. Rules 2 and 3 apply only among the
-// core nodes, and only they must know of a subscription. For a client:
+// A client node uses the NATS server of a core node. Rules 2 and 3 apply only among the
+// core nodes, and only they must know of a subscription. For a client node:
 //
 //  4. It accepts only while its core node does.
 //  5. It takes on what its core node notices: the loss of contact with another core node, and
 //     the publications that a route has lost.
-//  6. It is linked with another client as soon as it receives that client's heartbeat.
+//  6. It is linked with another client node as soon as it receives that node's heartbeat.
 //  7. It confirms a publication only when its core node has received it, so its failure is no risk to others.
 //
 // A process of release 0.3.0 or earlier is refused as a member, but its NATS server still connects, and

@@ -29,8 +29,9 @@ type Status struct {
 	// IsQuiet is true if the process has accepted no publication for several seconds. A core node confirms none
 	// until the others know that this has ended.
 	IsQuiet bool `json:"quiet,omitempty"`
-	// Links is the number of peers that the process is linked with, apart from clients. A core node that turns clients
-	// away counts one less, so that it stands aside if its slow network breaks a link. Release 0.6.0 compares this field too.
+	// Links is the number of peers that the process is linked with, apart from client nodes. A core node that
+	// turns client nodes away counts one less, so that it stands aside if its slow network breaks a link. Release
+	// 0.6.0 compares this field too.
 	Links int `json:"links,omitempty"`
 	// Unlinked lists the nodes that are still running but have lost their link with the process.
 	Unlinked []string `json:"unlinked,omitempty"`
@@ -68,7 +69,7 @@ const (
 	DiskSuspended
 )
 
-// Heartbeat is the message that every node sends to all others. It is encoded as JSON.
+// Heartbeat is a peer heartbeat, which every node sends to all others. It is encoded as JSON.
 type Heartbeat struct {
 	Status
 	// Number counts the heartbeats that were sent while the process was accepting. If one of them
@@ -77,15 +78,15 @@ type Heartbeat struct {
 	Hears  []Heard `json:"hears,omitempty"`
 	// Leaving is set in the last heartbeat of a process, which follows its last publication.
 	Leaving bool `json:"leaving,omitempty"`
-	// Breaks counts the sender's disconnects from NATS, if it is a client. They explain a gap in Number.
+	// Breaks counts the sender's disconnects from NATS, if it is a client node. They explain a gap in Number.
 	Breaks uint64 `json:"breaks,omitempty"`
 	// RouteLosses counts the times that a route of the sender's server has lost publications.
 	RouteLosses uint64 `json:"route_losses,omitempty"`
-	// TurnsAway is true if clients should use the server of another node.
+	// TurnsAway is true if client nodes should use the server of another node.
 	TurnsAway bool `json:"turns_away,omitempty"`
 	// Disk is the state of the sender's disk. Release 0.6.0 does not report it.
 	Disk Disk `json:"disk,omitempty"`
-	// HasStalledRoute repeats State.HasStalledRoute for the clients of the sender.
+	// HasStalledRoute repeats State.HasStalledRoute for the client nodes of the sender.
 	HasStalledRoute bool `json:"stalled_route,omitempty"`
 	// IsBehind is true from the start of the node's pause until its next process has fetched the messages of the pause.
 	IsBehind bool `json:"behind,omitempty"`

@@ -36,7 +36,7 @@ type Config struct {
 
 // Surroundings holds what a node knows from other sources than heartbeats.
 type Surroundings struct {
-	// Members holds the other nodes in the placement ring, apart from clients. The value is false for a
+	// Members holds the other nodes in the placement ring, apart from client nodes. The value is false for a
 	// node that has left or was evicted. The map is nil if the ring is not known yet.
 	Members map[string]bool
 	// Routes identifies the connection from the embedded server to each other node's server.
@@ -45,7 +45,7 @@ type Surroundings struct {
 	Connected bool
 	Breaks    uint64
 	// Core is the other node whose server this node uses, or "". While a node changes its role, it can
-	// use a core node without being a client.
+	// use a core node without being a client node.
 	Core string
 	// IsMoving is true if only some of this node's NATS connections have moved to another core node.
 	IsMoving bool
@@ -92,7 +92,7 @@ type State struct {
 	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the
 	// messages of its pause.
 	AwaitsCatchUp bool
-	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
+	// Cores describes the linked peers that are not client nodes, by node. The map must not be modified.
 	Cores map[string]Core
 	// Delayed holds the origins whose publications may arrive late, because they have recently missed heartbeats or
 	// because this node's move to another core node has stalled. Each value is the origin's latest possible start
@@ -117,7 +117,7 @@ type peer struct {
 	foundAt time.Time
 
 	last       Heartbeat // the latest heartbeat, without Hears
-	hears      []Heard   // from that heartbeat, unless the peer is a client
+	hears      []Heard   // from that heartbeat, unless the peer is a client node
 	heardAt    time.Time // zero if the peer is known only from others
 	heard      bool
 	expired    bool // Config.Timeout has passed since heardAt
@@ -225,7 +225,7 @@ func (t *Table) Conditions() map[string]Condition {
 	return all
 }
 
-// Linked returns the peers that must know of a subscription before it is confirmed. A client is not among
+// Linked returns the peers that must know of a subscription before it is confirmed. A client node is not among
 // them, because it publishes only through the server of an accepting peer.
 func (t *Table) Linked() (ids []ID) {
 	for _, p := range t.peers {
@@ -433,13 +433,13 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 	}
 	t.around = s
 	for _, p := range t.peers {
-		if s.IsClient || p.last.IsClient { // the route is closed deliberately when a node becomes a client
+		if s.IsClient || p.last.IsClient { // the route is closed deliberately when a node becomes a client node
 			p.route, p.interrupted = 0, false
 			continue
 		}
 		route := s.Routes[p.id.Node]
 		if p.route != 0 && route != p.route {
-			p.interrupted, t.changed = true, t.changed || p.heard // clients wait for the news
+			p.interrupted, t.changed = true, t.changed || p.heard // client nodes wait for the news
 			p.loseContact()
 		}
 		if p.heard || p.interrupted {

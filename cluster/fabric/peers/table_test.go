@@ -29,13 +29,13 @@ type mesh struct {
 	flight  []message
 	counter uint64
 
-	coreOf map[string]string // the server that each client uses
+	coreOf map[string]string // the server that each client node uses
 	breaks map[string]uint64
 	muted  string // a node whose heartbeats are dropped
 	moving string // a node whose move is unfinished
 	quiet  []string
 	disks  map[string]Disk
-	slow   string // the node that turns clients away
+	slow   string // the node that turns client nodes away
 
 	announcement []byte               // of every node
 	hasNoRoutes  bool                 // the nodes cannot see the routes, as with external NATS

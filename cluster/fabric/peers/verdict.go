@@ -26,7 +26,7 @@ func (t *Table) evaluate(now time.Time) {
 	t.state.Broken = nil
 	var broken []*peer
 	for _, p := range t.peers {
-		isBetweenCores := !t.around.IsClient && !p.latest().IsClient // a client follows its core node
+		isBetweenCores := !t.around.IsClient && !p.latest().IsClient // a client node follows its core node
 		if t.checkLink(p, now) && isBetweenCores && !p.isSuspended() {
 			broken, t.state.Broken = append(broken, p), append(t.state.Broken, p.id.Node)
 		}
@@ -185,7 +185,7 @@ func (p *peer) hasNoStreams() bool { return p.isSuspended() || p.heard && p.last
 func (p *peer) loseContact() { p.heard, p.linked, p.echo = false, false, 0 }
 
 // judgeSilence records a risk if a peer that was publishing has been gone for at least Config.Timeout. A core node's
-// last publications may then be lost. A client's had reached its core node, so only a node that had missed them
+// last publications may then be lost. Those of a client node had reached its core node, so only a node that had missed them
 // at that time can lack them.
 func (t *Table) judgeSilence(p *peer, now time.Time) {
 	if p.isJudged || now.Sub(p.heardAt) <= t.cfg.Timeout+t.cfg.Interval {
@@ -214,7 +214,7 @@ func (t *Table) findUnheard() (uptimes map[string]time.Duration) {
 }
 
 // count returns the number of nodes that are heard, and the number of all nodes that may be
-// running. Both include this node, but no clients.
+// running. Both include this node, but no client nodes.
 func (t *Table) count() (heard, all int) {
 	isHeard, hasLeft := make(map[string]bool), make(map[string]time.Time)
 	for _, p := range t.peers {

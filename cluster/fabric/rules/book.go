@@ -39,7 +39,7 @@ type Subscribers interface {
 
 // Parts are the other parts of the fabric that a change affects.
 type Parts interface {
-	// Announce sends a heartbeat with the new result of Book.Announcement.
+	// Announce sends a peer heartbeat with the new result of Book.Announcement.
 	Announce()
 	// Reroute makes the backends' messages follow the current classes and streams. It must not block.
 	Reroute()
@@ -64,7 +64,7 @@ type Config struct {
 	IsCatchingUp func() bool
 	// MayHavePeers makes the Book refuse all writes until the first call of HandleAnnouncements.
 	MayHavePeers bool
-	// Interval is the time between two heartbeats.
+	// Interval is the time between two peer heartbeats.
 	Interval time.Duration
 	// MaxBytes limits the held writes, each of which counts as at least MinCost bytes.
 	MaxBytes, MinCost int

@@ -25,7 +25,7 @@ var (
 
 // conflicts tracks whether other nodes route channels differently. See "Different rules" in ../DESIGN.md.
 type conflicts struct {
-	announcement atomic.Pointer[[]byte] // as every heartbeat carries it
+	announcement atomic.Pointer[[]byte] // as every peer heartbeat carries it
 	newest       atomic.Uint64          // the highest version of the settings on another node
 
 	// current is nil while all nodes are known to agree, and is written while mu is held.
@@ -103,7 +103,7 @@ func (b *Book) updateConflicts(change func(*disagreement)) {
 // HandleLayout must be called when a stream's subjects have changed.
 func (b *Book) HandleLayout() { b.updateConflicts(func(*disagreement) {}) }
 
-// Announcement returns what every heartbeat must carry.
+// Announcement returns what every peer heartbeat must carry.
 func (b *Book) Announcement() []byte { return *b.conflicts.announcement.Load() }
 
 // Differ reports whether another node is known to have different classes.

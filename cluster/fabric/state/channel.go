@@ -303,7 +303,7 @@ func (c *channel) finishStep() {
 	}
 	c.timer.Stop()
 	if c.subscription != nil {
-		_ = c.subscription.Unsubscribe() // fails only if the link is closed
+		_ = c.subscription.Unsubscribe() // fails only if the NATS connection is closed
 	}
 }
 

@@ -71,7 +71,7 @@ func (c *channel) move() {
 	s.bySubject[c.live] = c
 	s.mu.Unlock()
 	if c.subscription != nil {
-		_ = c.subscription.Unsubscribe() // fails only if the link is closed
+		_ = c.subscription.Unsubscribe() // fails only if the NATS connection is closed
 	}
 	c.subscription, c.created, c.stale, c.retryAt, c.checkAt, c.turns = nil, 0, true, time.Time{}, time.Time{}, turns{}
 	if c.attempt != nil {

@@ -18,7 +18,7 @@ func Read(ctx context.Context, connection *nats.Conn, subject string, q Query) R
 	if err != nil {
 		return Response{Err: status.ErrDown}
 	}
-	defer func() { _ = sub.Unsubscribe() }() // fails only if the link is closed
+	defer func() { _ = sub.Unsubscribe() }() // fails only if the NATS connection is closed
 	if err := connection.PublishRequest(subject, sub.Subject, body); err != nil {
 		return Response{Err: status.OfPublish(err)}
 	}

@@ -49,7 +49,7 @@ type Replay struct {
 	recipients fingerprints    // like recording.subjects, and set during Finish; guarded by mu
 }
 
-// Delay makes a new process delay its live messages until Finish. It must be called before the links are opened.
+// Delay makes a new process delay its live messages until Finish. It must be called before the NATS connections are opened.
 func (r *Replay) Delay(plan *pausev1.Replay) {
 	r.isSupplement.Store(len(plan.Lanes) > 0)
 	r.delayed = newBacklog()
@@ -135,7 +135,7 @@ func (r *Replay) backlogSubjects(sessions []live.Direct) (hashes []uint64) {
 	return hashes
 }
 
-// findStandIn starts the recording on a random node other than a client. It returns neither a node nor an error
+// findStandIn starts the recording on a random node other than a client node. It returns neither a node nor an error
 // if there is no such node.
 func (r *Replay) findStandIn(
 	ctx context.Context,

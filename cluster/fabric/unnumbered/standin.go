@@ -112,7 +112,7 @@ func (s *StandIn) startRecording(q *pausev1.BacklogRequest) (*recording, error) 
 	for _, prefix := range []string{s.Endpoint.Subjects.Fire, s.Endpoint.Subjects.User, s.Endpoint.Subjects.Session} {
 		sub, err := s.Endpoint.Lanes[0].Link.Connection.ChanSubscribe(prefix+">", r.in)
 		if err != nil {
-			return nil, err // the link is closed, which has ended the other subscriptions
+			return nil, err // the NATS connection is closed, which has ended the other subscriptions
 		}
 		subs = append(subs, sub)
 	}

@@ -19,7 +19,7 @@ const (
 	// subscriptions after a reconnect, but the answers to barriers must still arrive.
 	maxQueuedBytes = 16 << 20
 	// subsPerBarrier keeps a burst of subscriptions from filling the routes between the core nodes. Their
-	// heartbeats would wait behind it.
+	// peer heartbeats would wait behind it.
 	subsPerBarrier = 1000
 	// paceWait limits that wait, so that a core node that hangs cannot make a write time out.
 	paceWait = time.Second
@@ -39,7 +39,7 @@ type Conn struct {
 
 	readDeadline, writeDeadline atomic.Pointer[time.Time]
 
-	// writeMu is held by Write, and by a move while it holds the client's writes.
+	// writeMu is held by Write, and by a move while it holds the writes of nats.go.
 	writeMu sync.Mutex
 	partial []byte            // the start of an incomplete operation; guarded by writeMu
 	connect []byte            // the CONNECT operation; guarded by writeMu

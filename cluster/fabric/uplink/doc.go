@@ -20,10 +20,10 @@
 // its subscriptions, and moves in these steps:
 //
 //  1. Subscribe on the new leg, and discard what arrives there.
-//  2. Hold the client's writes, and pass a barrier on the new leg. From now on, every message
+//  2. Hold the node's writes, and pass a barrier on the new leg. From now on, every message
 //     arrives on both legs.
 //  3. Buffer the new leg, and pass a barrier on the old one. The old leg has then delivered
-//     everything that was discarded, and the servers have processed the client's earlier writes.
+//     everything that was discarded, and the servers have processed the node's earlier writes.
 //  4. Close the old leg and resume the writes. Drop the messages that the old leg has already
 //     delivered, until another barrier shows that no more can arrive.
 //

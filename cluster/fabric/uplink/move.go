@@ -12,7 +12,7 @@ import (
 	"hawser/proto/support/wakeup"
 )
 
-// These timeouts limit the two barriers during which a move holds the client's writes, because nats.go gives
+// These timeouts limit the two barriers during which a move holds the node's writes, because nats.go gives
 // up on a write after 5s. The first is short, so that an overloaded node gives up while that is still harmless.
 const newLegTimeout, oldLegTimeout = time.Second, 3500 * time.Millisecond
 
@@ -150,7 +150,7 @@ func (c *Conn) subscribeAll(ctx context.Context, next *leg) error {
 	return nil
 }
 
-// switchLegs performs the steps of a move during which the client's writes are held.
+// switchLegs performs the steps of a move during which the node's writes are held.
 func (c *Conn) switchLegs(ctx context.Context, old, next *leg) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()

@@ -92,7 +92,7 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 }
 
 // FailOver closes all connections if another core node is available, so that they reconnect to it. It keeps
-// them if the core node in use has recovered. After a failure that all core nodes share, their clients would
+// them if the core node in use has recovered. After a failure that all core nodes share, their client nodes would
 // otherwise all switch to another core node and resubscribe.
 func (u *Uplink) FailOver(ctx context.Context) error { return u.leave(ctx, u.isWorking) }
 

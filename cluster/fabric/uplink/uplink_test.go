@@ -69,8 +69,8 @@ func startCores(t *testing.T) map[string]*core {
 	return cores
 }
 
-// A client is a node without a server.
-type client struct {
+// A clientNode is a node without a server.
+type clientNode struct {
 	*Uplink
 	t      *testing.T
 	breaks atomic.Int64
@@ -87,8 +87,8 @@ func (c countingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func newClient(t *testing.T, cores map[string]*core) *client {
-	c := &client{t: t}
+func newClientNode(t *testing.T, cores map[string]*core) *clientNode {
+	c := &clientNode{t: t}
 	c.Uplink = New(Config{
 		Cores: func() []string { return coreNames },
 		Dial: func(ctx context.Context, name string) (net.Conn, error) {
@@ -108,9 +108,9 @@ func newClient(t *testing.T, cores map[string]*core) *client {
 	return c
 }
 
-func (c *client) InProcessConn() (net.Conn, error) { return c.Connect(c.t.Context()) }
+func (c *clientNode) InProcessConn() (net.Conn, error) { return c.Connect(c.t.Context()) }
 
-func (c *client) open() *nats.Conn {
+func (c *clientNode) open() *nats.Conn {
 	nc, err := nats.Connect("", nats.InProcessServer(c), nats.Timeout(testkit.Patience), nats.ReconnectWait(0),
 		nats.MaxReconnects(-1),
 		nats.DisconnectErrHandler(func(*nats.Conn, error) { c.breaks.Add(1) }))
@@ -121,8 +121,8 @@ func (c *client) open() *nats.Conn {
 	return nc
 }
 
-// settle waits until every server knows the subscriptions of all the client's connections.
-func (c *client) settle() {
+// settle waits until every server knows the subscriptions of all the client node's connections.
+func (c *clientNode) settle() {
 	for _, conn := range c.Uplink.open() {
 		if err := conn.current.pass(testkit.Context(c.t)); err != nil {
 			c.t.Fatal(err)
@@ -164,11 +164,11 @@ func (s *stream) publish(ctx context.Context, t *testing.T, nc *nats.Conn, subje
 	}
 }
 
-// TestMoveLosesNothing moves a client around while it publishes, subscribes and serves a queue group, and
-// while other clients publish through every server.
+// TestMoveLosesNothing moves a client node around while it publishes, subscribes and serves a queue group, and
+// while other client nodes publish through every server.
 func TestMoveLosesNothing(t *testing.T) {
 	cores := startCores(t)
-	c := newClient(t, cores)
+	c := newClientNode(t, cores)
 	nc := c.open()
 	for i := range 2*subsPerBarrier + 1 {
 		if _, err := nc.ChanSubscribe(fmt.Sprint("idle.", i), make(chan *nats.Msg)); err != nil {
@@ -251,11 +251,11 @@ func TestMoveLosesNothing(t *testing.T) {
 	}
 }
 
-// TestFailedMoveKeepsTheConnection verifies that a client stays where it is if the other server refuses it
+// TestFailedMoveKeepsTheConnection verifies that a client node stays where it is if the other server refuses it
 // or fails during the move.
 func TestFailedMoveKeepsTheConnection(t *testing.T) {
 	cores := startCores(t)
-	c := newClient(t, cores)
+	c := newClientNode(t, cores)
 	nc := c.open()
 	var s stream
 	s.subscribe(t, nc, "news")
@@ -276,10 +276,10 @@ func TestFailedMoveKeepsTheConnection(t *testing.T) {
 	}
 }
 
-// TestConnectionsFailOverTogether verifies that a client never stays on two core nodes.
+// TestConnectionsFailOverTogether verifies that a client node never stays on two core nodes.
 func TestConnectionsFailOverTogether(t *testing.T) {
 	cores := startCores(t)
-	c := newClient(t, cores)
+	c := newClientNode(t, cores)
 	all := []*nats.Conn{c.open(), c.open()}
 	wantOn := func(name string) {
 		t.Helper()
@@ -326,10 +326,10 @@ func FuzzCutOperation(f *testing.F) {
 	})
 }
 
-// TestMoveIsReportedBeforeTheOldCoreIsLeft matters because a core node stops as soon as its last client has left.
+// TestMoveIsReportedBeforeTheOldCoreIsLeft matters because a core node stops as soon as its last client node has left.
 func TestMoveIsReportedBeforeTheOldCoreIsLeft(t *testing.T) {
 	cores := startCores(t)
-	c := newClient(t, cores)
+	c := newClientNode(t, cores)
 	c.open()
 	c.open()
 	var reports []string
@@ -351,7 +351,7 @@ func TestMoveIsReportedBeforeTheOldCoreIsLeft(t *testing.T) {
 func TestResubscribingIsBatched(t *testing.T) {
 	const subscriptions = 5*subsPerBarrier + 7
 	cores := startCores(t)
-	c := newClient(t, cores)
+	c := newClientNode(t, cores)
 	nc := c.open()
 	subscribe := func(subject string) {
 		if _, err := nc.ChanSubscribe(subject, make(chan *nats.Msg)); err != nil {
@@ -389,7 +389,7 @@ func TestResubscribingIsBatched(t *testing.T) {
 
 // TestSlowCoreNodeIsKept verifies that one slow dial does not make the working connections switch.
 func TestSlowCoreNodeIsKept(t *testing.T) {
-	c := newClient(t, startCores(t))
+	c := newClientNode(t, startCores(t))
 	nc, dial := c.open(), c.cfg.Dial
 	c.cfg.Dial = func(ctx context.Context, name string) (net.Conn, error) {
 		if name != "a" {
@@ -457,7 +457,7 @@ func TestRecoveredCoreNodeIsKept(t *testing.T) {
 
 func TestUnfinishedMoveDoesNotHideSilence(t *testing.T) {
 	t.Parallel()
-	c := newClient(t, startCores(t))
+	c := newClientNode(t, startCores(t))
 	moved := c.open()
 	conn := c.Uplink.open()[0]
 	c.open()

@@ -52,7 +52,7 @@ type Writer struct {
 	purges, channelsRefused atomic.Uint64
 }
 
-// New must be called before the links are opened.
+// New must be called before the NATS connections are opened.
 func New(cfg Config) *Writer {
 	e := cfg.Endpoint
 	w := &Writer{
@@ -95,7 +95,7 @@ func (w *Writer) Close() {
 	w.acks.Close()
 }
 
-// StopLoop must be called after the control link has been closed.
+// StopLoop must be called after the control connection has been closed.
 func (w *Writer) StopLoop() { w.acks.Replies <- nil }
 
 // Expire fails the attempts that were not acknowledged in time. It returns the next deadline, if there is one.

@@ -8,7 +8,7 @@ import (
 
 // A node that is cut off serves its clients from memory, although it may have missed their removal. Their commands must
 // then not reach the cluster: a write would wait in a socket and be stored when the link returns, and the response to
-// a read may arrive ahead of the heartbeats that make the node hold its commands again.
+// a read may arrive ahead of the peer heartbeats that make the node hold its commands again.
 
 // GuardClients returns the broker and the store for the actor system. They fail with error 503 while the node is cut off.
 func (br *Broker) GuardClients(broker ports.Broker, states ports.States) (ports.Broker, ports.States) {

@@ -70,7 +70,7 @@ func (j *diskJudge) absentFor(now time.Time) time.Duration {
 	return now.Sub(j.changedAt)
 }
 
-// announcedFaults holds the faults that another node's heartbeat can announce.
+// announcedFaults holds the faults that another node's peer heartbeat can announce.
 var announcedFaults = map[peers.Disk]fault{
 	peers.DiskSlow:      slowDisk,
 	peers.DiskFull:      fullDisk,
@@ -78,7 +78,7 @@ var announcedFaults = map[peers.Disk]fault{
 	peers.DiskSuspended: stalledDisk,
 }
 
-// announcementOf returns the state of the disk for this node's heartbeats.
+// announcementOf returns the state of the disk for this node's peer heartbeats.
 func announcementOf(own fault, hasAbandoned bool) peers.Disk {
 	switch {
 	case hasAbandoned:

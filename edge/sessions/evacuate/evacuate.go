@@ -121,7 +121,7 @@ func (e *Evacuator) RefusesClient(canMove bool) bool {
 
 const (
 	// detectionDelay is the usual time from the start of a fault until the node stops delivering, which is
-	// the timeout of its heartbeats. A broken link must last for linkDelay before one of its ends stands aside.
+	// the timeout of its peer heartbeats. A broken link must last for linkDelay before one of its ends stands aside.
 	detectionDelay, linkDelay = 3 * time.Second, 5500 * time.Millisecond
 	// recoveryWait is how long a node that is likely to recover keeps its clients. Moving them would cost the
 	// cluster much more than the recovery does, and would prolong an overload.

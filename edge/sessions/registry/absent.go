@@ -15,7 +15,7 @@ import (
 
 // An audience lists the nodes that a change concerns, according to one view of the ring.
 type audience struct {
-	nodes  []string // receive the request: the members, and the absent nodes whose heartbeats arrive
+	nodes  []string // receive the request: the members, and the absent nodes whose peer heartbeats arrive
 	absent []string // are marked as down, but may still have connections
 }
 

@@ -14,7 +14,7 @@
 // # Absent nodes
 //
 // A change fails if a member of the ring does not respond. It succeeds without a node that is marked as down, unless
-// that node's heartbeats arrive. Such a node may still have its connections, so every change that takes access away
+// that node's peer heartbeats arrive. Such a node may still have its connections, so every change that takes access away
 // leaves an entry in the access lists. Package absence makes the node fetch them before it delivers anything.
 //
 // # Goroutines

@@ -33,7 +33,7 @@ type Deps struct {
 	// Discards the backend's cached authorization decisions for a user or an anonymous session.
 	ClearDecisions func(tenant, user, session string)
 	Access         *access.Lists
-	// Reports whether a node's heartbeats arrive; see package absence.
+	// Reports whether a node's peer heartbeats arrive; see package absence.
 	Hears func(node string) bool
 	// Is told that the subscribers of a channel have changed on another node; may be nil.
 	Recount func(tenant, channel string)
@@ -54,7 +54,7 @@ type Overview struct {
 	NATS     func() *api.NATS                             // returns nil if the state of NATS is unknown
 	Webhooks func(context.Context) (*api.Webhooks, error) // state of the webhook receivers
 	Tracer   *TracePublisher                              // sends this node's trace events
-	// Reports whether a node's heartbeats have stopped; may be nil.
+	// Reports whether a node's peer heartbeats have stopped; may be nil.
 	IsSilent func(node string) bool
 }
 

@@ -25,7 +25,7 @@ const (
 	// requestTimeout limits the wait for responses from other nodes.
 	requestTimeout = 3 * time.Second
 	// silenceCheckInterval is how often a pending request checks whether its target node is
-	// still sending heartbeats.
+	// still sending peer heartbeats.
 	silenceCheckInterval = 400 * time.Millisecond
 	// pauseRetryInterval is how often a request is repeated while its target node is being upgraded.
 	pauseRetryInterval = 50 * time.Millisecond
@@ -80,7 +80,7 @@ func (r *Registry) request(ctx context.Context, node, name string, request []byt
 	return r.requestRemote(ctx, node, name, request)
 }
 
-// requestRemote sends a request to another node. It stops waiting if that node's heartbeats
+// requestRemote sends a request to another node. It stops waiting if that node's peer heartbeats
 // have stopped and no other node hears it. This check is needed because a failed node can stay in the placement ring
 // for a long time, for example while the ring is frozen. If the node is being upgraded in
 // place, requestRemote repeats the request until the node responds or ctx is done.

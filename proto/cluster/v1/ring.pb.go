@@ -1232,7 +1232,7 @@ type Node struct {
 	Pool string `protobuf:"bytes,25,opt,name=pool,proto3" json:"pool,omitempty"`
 	// Address at which other regions reach this node, as host:port, or empty if it accepts no links.
 	RegionAddr string `protobuf:"bytes,26,opt,name=region_addr,json=regionAddr,proto3" json:"region_addr,omitempty"`
-	// True if the node runs no NATS server and is a client of the core nodes instead. An existing
+	// True if the node is a client node, which uses the NATS server of a core node. An existing
 	// record keeps this value until SetNatsClient changes it. It requires State.core.
 	NatsClient    bool `protobuf:"varint,27,opt,name=nats_client,json=natsClient,proto3" json:"nats_client,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -633,7 +633,7 @@ func TestHistoryInAClusterOfEmbeddedServers(t *testing.T) {
 }
 
 // wantCheckAfterSilence simulates a network partition in which another node's server sends
-// no heartbeats, although not for so long that f forgets it. It verifies that f compares its
+// no peer heartbeats, although not for so long that f forgets it. It verifies that f compares its
 // channels with their streams when the heartbeats resume.
 func wantCheckAfterSilence(t *testing.T, f *fabric.Fabric, other string) {
 	t.Helper()

@@ -24,7 +24,7 @@ type Access struct {
 	Token           string
 	TLS             TLS
 	Dialer          nats.CustomDialer // if nil, a net.Dialer is used
-	Failover        *Failover         // if nil, each link chooses its own server
+	Failover        *Failover         // if nil, each connection chooses its own server
 }
 
 // Embedded provides connections to the node's embedded server, or to that of a core node.
@@ -68,7 +68,7 @@ func (a Access) natsOptions(l *Link) []nats.Option {
 	if a.Server != nil {
 		// An in-process connection uses net.Pipe, which is unbuffered. It cannot deadlock,
 		// for two reasons: the server's read loop never writes (see flushClients(0) in
-		// nats-server 2.15.2), and data links publish only barriers, which the server delays
+		// nats-server 2.15.2), and data connections publish only barriers, which the server delays
 		// by at most milliseconds (stalledWait). Verify both assumptions when upgrading NATS.
 		return append(options,
 			nats.InProcessServer(countingServer{a.Server, &l.Dials}),

@@ -18,7 +18,7 @@ import (
 // barrierRetry is how long Pass waits for the answers before it repeats its request.
 const barrierRetry = 100 * time.Millisecond
 
-// A Barrier sends requests that every node answers, except for the clients of core nodes. NATS keeps the
+// A Barrier sends requests that every node answers, except for client nodes. NATS keeps the
 // order of one connection's operations on each route. When a node has answered, its NATS server has
 // therefore processed everything that the connection sent before the request.
 type Barrier struct {

@@ -3,14 +3,14 @@
 //
 // # Terms
 //
-//   - A link is one NATS connection and its state. The control link publishes messages,
-//     sends requests and receives their responses. Data links receive, and send only barriers.
-//   - A lane is a data link together with its bounded queue and its dispatch goroutine. A
+//   - A [Link] is one NATS connection and its state. The control connection publishes messages,
+//     sends requests and receives their responses. Data connections receive, and send only barriers.
+//   - A lane is a data connection together with its bounded queue and its dispatch goroutine. A
 //     channel always uses the same lane, which preserves the order of its messages.
 //   - An interest is the NATS subscription for one channel of one tenant. All local
 //     subscribers of the channel share it. It lingers for a while after the last subscriber
 //     has left.
-//   - A link is confirmed once it has completed a round trip to the server after
+//   - A connection is confirmed once it has completed a round trip to the server after
 //     connecting. At that point, the server has registered every subscription that was sent
 //     before the round trip.
 //   - A barrier is a request that every linked node answers (see package peers). It follows the

@@ -20,10 +20,10 @@ const FlushPoll = time.Millisecond
 // FlushMessage is passed through a queue to find out when the earlier messages have been handled.
 var FlushMessage = new(nats.Msg)
 
-// An Endpoint holds what all parts of a node's fabric share: its identity, its links and its counters.
+// An Endpoint holds what all parts of a node's fabric share: its identity, its NATS connections and its counters.
 // It is safe for concurrent use.
 type Endpoint struct {
-	// Immutable once the links are open.
+	// Immutable once the NATS connections are open.
 	Node      string
 	Process   string // distinguishes this process from others with the same node ID
 	Prefix    string
@@ -57,8 +57,8 @@ func (e *Endpoint) Respond(reply, response string) {
 	}
 }
 
-// Sync waits until all servers know the link's subscriptions, and the link has received every message that
-// was sent to it before the call.
+// Sync waits until all servers know the subscriptions of a NATS connection, and that connection has received every
+// message that was sent to it before the call.
 func (e *Endpoint) Sync(ctx context.Context, l *Link) error {
 	if err := e.Barrier.Pass(ctx, l); err != nil {
 		return err

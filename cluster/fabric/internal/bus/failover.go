@@ -23,13 +23,13 @@ const (
 	// If the next server falls silent within stableAfter, the cause is probably an overload, which resubscribing
 	// makes worse. The wait then doubles, up to maxSilentChecks.
 	stableAfter, maxSilentChecks = 10 * time.Second, 8 * silentChecks
-	// avoidFor is how long the links prefer other servers to one that has failed.
+	// avoidFor is how long the connections prefer other servers to one that has failed.
 	avoidFor = time.Minute
 )
 
 var errServerSilent = errors.New("the NATS server has stopped responding")
 
-// A Failover chooses the server of a node's links if NATS is external and has several servers. It keeps the links on
+// A Failover chooses the server of a node's NATS connections if NATS is external and has several servers. It keeps them on
 // one server, so that a failure affects only that server's nodes. It moves them if the server announces its
 // shutdown or stops responding. It is safe for concurrent use.
 //
@@ -43,7 +43,7 @@ type Failover struct {
 	Moves atomic.Uint64
 
 	hasChoice   atomic.Bool // several servers are configured, or a server has named its cluster
-	isExhausted atomic.Bool // a link has tried all servers several times since any link last connected
+	isExhausted atomic.Bool // a connection has tried all servers several times since any of them last succeeded
 
 	// Owned by Loop.
 	silence  map[string]int // the checks without data, by server ID
@@ -51,7 +51,7 @@ type Failover struct {
 	movedAt  time.Time
 
 	mu      sync.Mutex
-	sockets map[*socket]bool     // at most one for each link; guarded by mu
+	sockets map[*socket]bool     // at most one for each connection; guarded by mu
 	avoided map[string]time.Time // when each address last failed; guarded by mu
 }
 
@@ -117,7 +117,7 @@ func (f *Failover) socketsByServer() map[string][]*socket {
 	return all
 }
 
-// takeActivity reports whether any socket has received data since the last call. One link alone proves
+// takeActivity reports whether any socket has received data since the last call. One connection alone proves
 // nothing, because it is silent for as long as the server takes to process its subscriptions.
 func takeActivity(sockets []*socket) (isActive bool) {
 	for _, s := range sockets {
@@ -171,7 +171,8 @@ func (f *Failover) isAvoided(address string) bool {
 	return hasFailed && time.Since(at) < avoidFor
 }
 
-// addressesInUse returns the addresses that links use or are dialing, unless they have failed. The caller must hold mu.
+// addressesInUse returns the addresses that connections use or are dialing, unless they have
+// failed. The caller must hold mu.
 func (f *Failover) addressesInUse() (addresses []string) {
 	for s := range f.sockets {
 		if !f.isAvoided(s.address) && !slices.Contains(addresses, s.address) {

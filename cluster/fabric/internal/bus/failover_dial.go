@@ -26,7 +26,7 @@ const (
 // errSkipped makes nats.go try its next address.
 var errSkipped = errors.New("the node prefers another NATS server")
 
-// A linkDialer connects one link to the server that its Failover prefers.
+// A linkDialer connects one Link to the server that its Failover prefers.
 type linkDialer struct {
 	// Immutable.
 	failover *Failover
@@ -34,8 +34,8 @@ type linkDialer struct {
 
 	// Guarded by failover.mu.
 	socket      *socket // the latest attempt; nil before the first
-	rounds      int     // the rounds that have failed since the link was last connected
-	misses      int     // the latest of those rounds that ended while other links had a server
+	rounds      int     // the rounds that have failed since the connection was last up
+	misses      int     // the latest of those rounds that ended while other connections had a server
 	connectedAt time.Time
 	isFlapping  bool // the last connection was shorter than quickAfter
 }
@@ -68,8 +68,8 @@ func (d *linkDialer) closePrevious() {
 	}
 }
 
-// admit returns a socket for the address, or nil if the link must skip it. The preferences last only for a few
-// rounds, because a failed server may have returned, and the link may not know the server of the other links.
+// admit returns a socket for the address, or nil if the connection must skip it. The preferences last only for a few
+// rounds, because a failed server may have returned, and the connection may not know the server of the other connections.
 func (d *linkDialer) admit(address string) *socket {
 	f := d.failover
 	f.mu.Lock()
@@ -108,7 +108,7 @@ func (d *linkDialer) endRound(round int) time.Duration {
 	return reconnectDelay()
 }
 
-// handleConnect is called when the link has connected. It does nothing if d is nil.
+// handleConnect is called when the connection has been established. It does nothing if d is nil.
 func (d *linkDialer) handleConnect(connection *nats.Conn) {
 	if d == nil {
 		return
@@ -126,7 +126,7 @@ func (d *linkDialer) handleConnect(connection *nats.Conn) {
 	}
 }
 
-// handleLameDuck is called when the server announces its shutdown. It would close the links one at a time over
+// handleLameDuck is called when the server announces its shutdown. It would close the connections one at a time over
 // several seconds, and each of them would interrupt the node.
 func (d *linkDialer) handleLameDuck(connection *nats.Conn) {
 	f := d.failover
@@ -140,7 +140,7 @@ func (d *linkDialer) handleLameDuck(connection *nats.Conn) {
 		f.Moves.Add(1)
 		f.log.Info("external NATS server is shutting down; reconnecting to another server", "server", s.address)
 	}
-	_ = connection.ForceReconnect() // fails only if the link is closed
+	_ = connection.ForceReconnect() // fails only if the connection is closed
 }
 
 // A socket is a connection to an external server that reports to its Failover.
@@ -192,10 +192,10 @@ func (s *socket) Close() error {
 	return s.Conn.Close()
 }
 
-// abort makes the link reconnect. ForceReconnect would first wait for a write that is blocked.
+// abort makes nats.go reconnect. ForceReconnect would first wait for a write that is blocked.
 func (s *socket) abort() {
 	s.isAborted.Store(true)
-	_ = s.Close() // the link may have closed it too
+	_ = s.Close() // nats.go may have closed it too
 }
 
 // ping asks the server for a response, unless an earlier ping is still waiting. It does not block.

@@ -158,7 +158,7 @@ func (ls Lanes) IndexOf(subject string) int {
 // Of returns the lane that carries subject.
 func (ls Lanes) Of(subject string) *Lane { return ls[ls.IndexOf(subject)] }
 
-// NewLane returns a lane for the given link. The link must not be open yet. All lanes of a
+// NewLane returns a lane for the given connection. The connection must not be open yet. All lanes of a
 // node must share the same InterestCount. Canceling ctx stops InterestLoop.
 func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount) *Lane {
 	n := &Lane{
@@ -305,7 +305,7 @@ func (n *Lane) ConfirmInterests() bool {
 	session, connected := n.Link.state()
 	if !connected {
 		n.failOverdue()
-		return len(n.sent) == 0 // InterestLoop is woken again when the link reconnects
+		return len(n.sent) == 0 // InterestLoop is woken again after a reconnect
 	}
 	if len(n.sent) == 0 && n.Link.IsConfirmed() {
 		return true
@@ -348,7 +348,7 @@ func (n *Lane) failOverdue() {
 	}
 }
 
-// checkAfterReconnect schedules a check of all channels with history if the link has
+// checkAfterReconnect schedules a check of all channels with history if the connection has
 // reconnected. It is called after the server has reconfirmed the subscriptions.
 func (n *Lane) checkAfterReconnect(session uint64) {
 	again := n.confirmed != 0 && n.confirmed != session
@@ -361,7 +361,7 @@ func (n *Lane) checkAfterReconnect(session uint64) {
 	}
 }
 
-// sendNew sends the newly requested subscriptions to NATS. While the link is down, nats.go
+// sendNew sends the newly requested subscriptions to NATS. While the connection is down, nats.go
 // records the subscriptions and sends them after it reconnects.
 func (n *Lane) sendNew() {
 	n.mu.Lock()
@@ -597,9 +597,9 @@ func (n *Lane) Subjects() []string {
 	return slices.Collect(maps.Keys(n.interests))
 }
 
-// Forget ends a subscription that the caller has made directly on the lane's link.
+// Forget ends a subscription that the caller has made directly on the lane's connection.
 func (n *Lane) Forget(sub *nats.Subscription) {
-	_ = sub.Unsubscribe() // fails only if the link is closed
+	_ = sub.Unsubscribe() // fails only if the connection is closed
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.slow, sub)

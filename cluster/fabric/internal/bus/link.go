@@ -22,7 +22,7 @@ import (
 const (
 	DialTimeout     = 2 * time.Second        // timeout for connecting to each server address
 	pingInterval    = 5 * time.Second        // a dead peer is detected after two missed pings (10s to 15s)
-	writeTimeout    = 5 * time.Second        // timeout for each flush; the link reconnects if it expires
+	writeTimeout    = 5 * time.Second        // timeout for each flush; nats.go reconnects if it expires
 	reconnectWait   = 250 * time.Millisecond // pause after all servers have been tried
 	reconnectJitter = 750 * time.Millisecond // prevents all nodes from reconnecting at the same time
 )
@@ -33,10 +33,10 @@ type Link struct {
 	// Immutable after Open.
 	Name       string // used in logs and errors, such as "control" or "data 0"
 	Log        *conditions.Log
-	Outage     *Outage // shared by all links; if nil, outages are not logged
+	Outage     *Outage // shared by all connections; if nil, outages are not logged
 	Connection *nats.Conn
-	// InOrder is true if the messages that depend on this link's subscriptions are also
-	// sent over this link. Such a link does not need a round trip to the server to confirm
+	// InOrder is true if the messages that depend on this connection's subscriptions are also
+	// sent over this connection. Such a connection does not need a round trip to the server to confirm
 	// its subscriptions, and is usable as soon as it connects.
 	InOrder   bool
 	OnConnect func()                   // called after each connect; must not block
@@ -51,9 +51,9 @@ type Link struct {
 	maxPayload atomic.Int64  // payload limit of the most recently connected server, in bytes
 
 	mu        sync.Mutex
-	session   uint64 // number of times that the link has connected
+	session   uint64 // number of times that the connection has been established
 	connected bool
-	confirmed bool // true if a round trip has completed since the link last connected
+	confirmed bool // true if a round trip has completed since the connection was last established
 	since     time.Time
 	lastErr   error
 	closing   bool
@@ -104,8 +104,8 @@ func (l *Link) Flush(ctx context.Context) error {
 	return l.Connection.FlushWithContext(ctx)
 }
 
-// state returns the number of times that the link has connected, and whether it is
-// connected now.
+// state returns the number of times that the connection has been established, and whether it is
+// up now.
 func (l *Link) state() (session uint64, connected bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -122,7 +122,7 @@ func (l *Link) confirmRoundTrip(session uint64) {
 	}
 }
 
-// IsConfirmed reports whether a round trip has completed since the link last connected. If
+// IsConfirmed reports whether a round trip has completed since the connection was last established. If
 // so, the server has registered all subscriptions that were sent before that round trip.
 func (l *Link) IsConfirmed() bool {
 	l.mu.Lock()
@@ -130,15 +130,15 @@ func (l *Link) IsConfirmed() bool {
 	return l.confirmed
 }
 
-// IsConnected reports whether the link is currently connected.
+// IsConnected reports whether the connection is currently up.
 func (l *Link) IsConnected() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.connected
 }
 
-// Ready returns nil if the link is connected and the server has responded since it
-// connected. Otherwise the error describes the problem and when it started.
+// Ready returns nil if the connection is up and the server has responded since it was
+// established. Otherwise the error describes the problem and when it started.
 func (l *Link) Ready(now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -36,7 +36,7 @@ func TestLinkErrorLevels(t *testing.T) {
 	}
 }
 
-// TestOutage verifies that the failure and recovery of all links is logged as one outage.
+// TestOutage verifies that the failure and recovery of all connections is logged as one outage.
 // It also verifies that a rejected password is logged immediately, together with the
 // configuration keys to change.
 func TestOutage(t *testing.T) {

@@ -20,12 +20,12 @@ type LiveRoute interface {
 	Err() *status.Error
 	// MayWait reports whether a message should wait for the end of a failure instead of being refused.
 	MayWait() bool
-	// Send writes a message to the Publisher's link, and takes ownership of its header and data.
+	// Send writes a message to the Publisher's connection, and takes ownership of its header and data.
 	Send(*nats.Msg) error
 }
 
 // waitingRoom holds the messages of the LiveRoute while the node changes its server. The other messages pass
-// them, because the node needs its heartbeats to recover.
+// them, because the node needs its peer heartbeats to recover.
 type waitingRoom struct {
 	messages []Outgoing // oldest first; at most Publisher.maxCount
 	bytes    int

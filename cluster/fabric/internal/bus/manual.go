@@ -109,7 +109,7 @@ func (m *ManualLane) Expire(now time.Time) time.Time {
 	return next
 }
 
-// SetConnected sets the state of a simulated link, which has no real connection.
+// SetConnected sets the state of a simulated Link, which has no real connection.
 func (l *Link) SetConnected(up bool) {
 	l.mu.Lock()
 	l.connected, l.confirmed = up, up && l.InOrder

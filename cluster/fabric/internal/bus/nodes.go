@@ -26,7 +26,7 @@ const maxInternal = 8192
 const maxNodeRequests = 4096
 
 // Nodes carries messages between the members of a cluster. Its subjects start with an
-// underscore followed by the configured prefix, as in "_hw". It uses the control link,
+// underscore followed by the configured prefix, as in "_hw". It uses the control connection,
 // which otherwise carries only responses and outgoing messages. A flood of incoming
 // publications therefore does not delay messages between nodes.
 type Nodes struct {
@@ -44,7 +44,7 @@ type Nodes struct {
 	dropped   uint64 // number of messages dropped by subscriptions that have since been removed
 }
 
-// NewNodes returns a Nodes that uses the control link until ctx is canceled. Call Open
+// NewNodes returns a Nodes that uses the control connection until ctx is canceled. Call Open
 // before using the result.
 func NewNodes(ctx context.Context, prefix string, control *Link, p *Publisher) *Nodes {
 	n := &Nodes{ctx: ctx, prefix: "_" + prefix + ".", link: control, publisher: p,
@@ -163,7 +163,7 @@ func (n *Nodes) listen(sub *nats.Subscription, fn func(*nats.Msg)) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
-		return status.ErrStopping // closing the link also removes the subscription
+		return status.ErrStopping // closing the connection also removes the subscription
 	}
 	n.listeners[sub] = fn
 	return nil
@@ -178,7 +178,7 @@ func (n *Nodes) unlisten(sub *nats.Subscription) {
 	}
 	n.mu.Unlock()
 	if known {
-		_ = sub.Unsubscribe() // fails only if the link is closed
+		_ = sub.Unsubscribe() // fails only if the connection is closed
 	}
 }
 
@@ -205,7 +205,7 @@ func (n *Nodes) Drops() uint64 {
 func droppedOf(sub *nats.Subscription) uint64 {
 	count, err := sub.Dropped()
 	if err != nil || count < 0 {
-		return 0 // the link is closed
+		return 0 // the connection is closed
 	}
 	return uint64(count)
 }

@@ -16,10 +16,10 @@ type Outage struct {
 	condition *conditions.Condition
 
 	mu   sync.Mutex
-	down map[string]bool // keyed by link name
+	down map[string]bool // keyed by connection name
 }
 
-// NewOutage returns an Outage with all links marked as up.
+// NewOutage returns an Outage with all connections marked as up.
 func NewOutage(log *conditions.Log) *Outage {
 	return &Outage{down: make(map[string]bool), condition: log.New(conditions.Kind{
 		Began: "NATS connection lost", Over: "NATS connection restored", Brief: "NATS connection briefly interrupted",
@@ -27,7 +27,7 @@ func NewOutage(log *conditions.Log) *Outage {
 	})}
 }
 
-// markDown records that a link is down. err is nil if the cause is unknown.
+// markDown records that a connection is down. err is nil if the cause is unknown.
 func (o *Outage) markDown(link string, err error) {
 	if o == nil {
 		return
@@ -44,7 +44,7 @@ func (o *Outage) markDown(link string, err error) {
 	o.condition.Report(err)
 }
 
-// markUp records that a link is up.
+// markUp records that a connection is up.
 func (o *Outage) markUp(link string) {
 	if o == nil {
 		return

@@ -36,7 +36,7 @@ const (
 
 const originClient = "client"
 
-// Outgoing is a message waiting to be sent on the control link.
+// Outgoing is a message waiting to be sent on the control connection.
 type Outgoing struct {
 	Subject, Reply string
 	User, Session  string      // header values, omitted if empty; User is always sent if Client is true
@@ -54,7 +54,7 @@ type Outgoing struct {
 	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
 	Request        uint64      // ID of the request in the Requests table
 	Dials          uint64      // if not 0, the message fails unless Link.Dials still has this value
-	// If true, the message is queued even if the queue is full; only for heartbeats and barriers.
+	// If true, the message is queued even if the queue is full; only for peer heartbeats and barriers.
 	Urgent   bool
 	OnAbsent func() // if set, it is called when nothing subscribes to a request, which then stays open
 	// If it returns true when a request times out, the request gets that time once more; may be nil.
@@ -192,7 +192,7 @@ func (o *Outgoing) isPlain() bool {
 // publications must not make the node look dead to its peers.
 const urgentReserve = 256
 
-// Publisher queues outgoing messages for the control link. The queue is needed because
+// Publisher queues outgoing messages for the control connection. The queue is needed because
 // callers must not block, and Publish in nats.go blocks when the socket is stalled.
 type Publisher struct {
 	// Immutable after NewPublisher.
@@ -270,7 +270,7 @@ func (p *Publisher) Write(m *nats.Msg) error {
 	return err
 }
 
-// Count records the result of a write to the link that has not passed the queue.
+// Count records the result of a write to the connection that has not passed the queue.
 func (p *Publisher) Count(err error) {
 	if err != nil {
 		p.Lost.Add(1)
@@ -298,7 +298,7 @@ func (p *Publisher) append(o Outgoing) *status.Error {
 	return nil
 }
 
-// PublishLoop writes queued messages to the link. When ctx is canceled, it writes the
+// PublishLoop writes queued messages to the connection. When ctx is canceled, it writes the
 // remaining messages and returns.
 func (p *Publisher) PublishLoop(ctx context.Context) {
 	var confirming sync.WaitGroup

@@ -89,7 +89,7 @@ func TestDirectGoneAtOnceWhenAlone(t *testing.T) {
 	}
 }
 
-// twoAtOneServer opens two nodes. The second is a client of the first node's embedded
+// twoAtOneServer opens two nodes. The second uses the first node's embedded
 // server, so the first node is not alone even though its server is standalone.
 func twoAtOneServer(t *testing.T, goneDelay time.Duration, first, second *fabrictest.Recorder) (a, b *fabric.Fabric) {
 	t.Helper()

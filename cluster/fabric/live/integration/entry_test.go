@@ -143,7 +143,7 @@ func (c *entryCluster) testListeners(t *testing.T) {
 	}
 }
 
-// testDiverted verifies that the entry node also handles the channels that have a home region.
+// testDiverted verifies that the backend's node also handles the channels that have a home region.
 func (c *entryCluster) testDiverted(t *testing.T) {
 	before := c.Nodes[1].Stats().StrayMessages
 	want := c.follow(t, "shared.room")

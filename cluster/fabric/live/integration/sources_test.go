@@ -44,7 +44,8 @@ func TestReconnectWithoutDirectBackendsIsNoLoss(t *testing.T) {
 	}
 }
 
-// TestReconnectIsALossForDirectBackends breaks the link of a node that has not seen the backend's messages itself.
+// TestReconnectIsALossForDirectBackends breaks the NATS connection of a node that has not seen the
+// backend's messages itself.
 func TestReconnectIsALossForDirectBackends(t *testing.T) {
 	t.Parallel()
 	a, b := fabrictest.ExternalPair(t)
