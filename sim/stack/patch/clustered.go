@@ -14,19 +14,25 @@ import (
 const natsModule = "github.com/nats-io/nats-server/v2"
 
 // natsEdits pass the listeners for clients and routes, the dial of a route and the writes to block files to the
-// functions that natsHooks declares. They also make two sizes variable.
+// functions that natsHooks declares. They also make two sizes variable. The same edits apply to every version that
+// package embedded accepts.
 var natsEdits = []Edit{
 	{"server/server.go", `natsListen("tcp", hp)`, `hawserListen(s.getOpts().ServerName, hp)`},
 	{"server/route.go", `natsListen("tcp", hp)`, `hawserListen(opts.ServerName, hp)`},
-	{"server/route.go", `natsDialTimeout("tcp", address, DEFAULT_ROUTE_DIAL)`,
-		`hawserDial(opts.ServerName, address, DEFAULT_ROUTE_DIAL)`},
+	// A route reaches natsDialTimeout directly in 2.15.3, and through a variable in 2.15.4. Only the arguments are
+	// the same in both, so the name of the network carries the name of the server.
+	{"server/route.go", `("tcp", address, DEFAULT_ROUTE_DIAL)`,
+		`(hawserRouteNetwork+opts.ServerName, address, DEFAULT_ROUTE_DIAL)`},
+	{"server/util.go", "func natsDialTimeout(network, address string, timeout time.Duration) (net.Conn, error) {",
+		"$\nif server, ok := strings.CutPrefix(network, hawserRouteNetwork); ok {\n" +
+			"return hawserDial(server, address, timeout)\n}"},
 	{"server/filestore.go", "writeAt(buf []byte, woff int64) (int, error) {",
 		"$\nif err := hawserWriteError(mb.mfn); err != nil {\nreturn 0, err\n}"},
 	{"server/stream.go", "mset.autoTuneFileStorageBlockSize(fsCfg)",
 		"$\nif hawserBlockBytes > 0 {\nfsCfg.BlockSize = hawserBlockBytes\n}"},
 	{"server/jetstream_cluster.go", "nb > compactSizeMin || mset.getCLFS() > pclfs",
 		"$ || hawserLogBytes > 0 && nb > hawserLogBytes"},
-	// If a failed write keeps a Raft group from starting, the original leaks the goroutine of the group's log.
+	// If a failed write keeps a Raft group from starting, 2.15.3 leaks the goroutine of the group's log.
 	{"server/raft.go", "n, err := s.initRaftNode(accName, cfg, labels)",
 		"$\nif fs, ok := cfg.Log.(*fileStore); ok && err != nil {\nfs.stop(false, false)\n}"},
 	{"server/util.go", "// natsListen() is the same", natsHooks + "$"},
@@ -34,7 +40,9 @@ var natsEdits = []Edit{
 
 // natsHooks adds methods that apply to all servers of the process. Unlike a function, a method can be found with an
 // interface assertion, so its caller also compiles with the original module.
-const natsHooks = `var (
+const natsHooks = `const hawserRouteNetwork = "route of "
+
+var (
 	hawserListen func(server, address string) (net.Listener, error)
 	hawserDial   func(server, address string, timeout time.Duration) (net.Conn, error)
 
