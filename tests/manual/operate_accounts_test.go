@@ -29,6 +29,8 @@ var _ = []bool{
 	account("operate/tls.md", runBy("tests/machines.TestManual", "```ini"),
 		runBy("tests/balancers.TestHAProxyClosesSessionsOfVanishedNode", "```haproxy")),
 	account("reference/upgrades.md", runBy("tests/machines.TestManual", "SIGUSR2")),
+	account("develop/nats-server.md", notExecutable("the commands change go.mod, and need another version of Go", "@VERSION", "go@1.27.0"),
+		notExecutable("CI runs these tests in its own parts", "TestRegions")),
 	account("develop/releasing.md", runBy("tests/install.TestReproducible", "go run ./deploy/release\n"),
 		runBy("tests/install.TestRename", "-repository", "-dropreplace")),
 	account("../../tests/README.md", runBy("tests/previous.TestPreviousRelease", "./tests/previous")),
