@@ -84,7 +84,9 @@ func (l *elector) replaceCrashed(name string, failed []string, now time.Time) {
 		}
 		self := g.ID()
 		survivors := slices.DeleteFunc(members, func(id string) bool { return id != self && !running[id] })
-		if standIf(g, func(leader, vote string) bool { return mustStand(group, self, crashed, survivors, leader, vote) }) {
+		state := l.server.describeGroup(group)
+		isChosen := state != nil && mustStand(group, self, crashed, survivors, state.Leader, state.Vote)
+		if isChosen && standForElection(g, state.Leader == "") {
 			l.elections[g] = election{wait: electionBackoff.First, nextAt: now.Add(electionBackoff.First)}
 		}
 	}

@@ -58,7 +58,8 @@
 // # Private parts of nats-server
 //
 // INTERNALS.md lists the unexported fields, files and log messages of nats-server that this package
-// depends on. Read it before you update nats-server.
+// depends on, and the faults that it works around. Only package private can reach those fields, and Start
+// refuses a version of nats-server that has not been reviewed.
 //
 // # Store safety
 //

@@ -98,16 +98,28 @@ func (e *Server) describeMeta() *server.RaftzGroup {
 	if last := e.lastMeta.Load(); last != nil && (e.disk.probe.State().IsLate || e.disk.suspension.isActive.Load()) {
 		return last
 	}
-	groups := e.server.Raftz(&server.RaftzOptions{GroupFilter: metaGroup})
+	meta := e.describeGroup(metaGroup)
+	if meta != nil {
+		e.lastMeta.Store(meta)
+	}
+	return meta
+}
+
+// describeGroup returns the state of one of the server's Raft groups, or nil. It takes the group's lock.
+func (e *Server) describeGroup(name string) *server.RaftzGroup {
+	account := server.DEFAULT_GLOBAL_ACCOUNT
+	if name == metaGroup {
+		account = server.DEFAULT_SYSTEM_ACCOUNT
+	}
+	groups := e.server.Raftz(&server.RaftzOptions{AccountFilter: account, GroupFilter: name})
 	if groups == nil {
 		return nil
 	}
-	meta, exists := (*groups)[server.DEFAULT_SYSTEM_ACCOUNT][metaGroup]
+	group, exists := (*groups)[account][name]
 	if !exists {
 		return nil
 	}
-	e.lastMeta.Store(&meta)
-	return &meta
+	return &group
 }
 
 // canReach reports whether the given peer ID is that of this server, or of a server that it has a route to.

@@ -1,10 +1,11 @@
 package embedded
 
 import (
-	"reflect"
 	"sync"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/cluster/fabric/embedded/private"
 )
 
 // A restart of JetStream has two faults in nats-server 2.15.3 (see enableJetStream). The server subscribes to the
@@ -21,7 +22,7 @@ const raftSubjects = "$NRG.>"
 type apiHold struct {
 	mu   sync.Mutex
 	list *server.Sublist // of the system account; nil unless JetStream is restarting; guarded by mu
-	held []reflect.Value // the subscriptions that have been taken from list; guarded by mu
+	held []any           // the subscriptions that have been taken from list; guarded by mu
 }
 
 // begin removes the subscriptions of the stopped JetStream for good.
@@ -54,7 +55,7 @@ func (h *apiHold) end(hasStarted bool) {
 	defer h.mu.Unlock()
 	for _, subscription := range h.held {
 		if hasStarted {
-			reflect.ValueOf(h.list.Insert).Call([]reflect.Value{subscription}) // fails only for an invalid subject
+			_ = callWith(h.list.Insert, subscription) // fails only for an invalid subject
 		}
 	}
 	h.list, h.held = nil, nil
@@ -81,12 +82,16 @@ func deafenStream(r Replica) {
 
 // takeOwnSubscriptions removes the server's own subscriptions among the matches from a list. Those of routes and
 // clients have no callback.
-func takeOwnSubscriptions(list *server.Sublist, matches *server.SublistResult) (taken []reflect.Value) {
-	for _, subscription := range fieldValue(matches, "psubs").Seq2() {
-		if !subscription.Elem().FieldByIndex(sublistFields.callback).IsNil() {
-			reflect.ValueOf(list.Remove).Call([]reflect.Value{subscription}) // fails only if it has been removed
+func takeOwnSubscriptions(list *server.Sublist, matches *server.SublistResult) (taken []any) {
+	plain := private.PlainMatches.Of(matches)
+	for i := range plain.Len() {
+		if subscription := plain.Index(i).Pointer(); !private.SubscriptionCallback.Of(subscription).IsNil() {
+			_ = callWith(list.Remove, subscription) // fails only if it has been removed
 			taken = append(taken, subscription)
 		}
 	}
 	return taken
 }
+
+// callWith calls an exported method whose parameter has an unexported type.
+func callWith[T any](method func(T) error, argument any) error { return method(argument.(T)) }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/embedded/private"
 	"hawser/proto/support/memlimit"
 	"hawser/proto/support/ticks"
 )
@@ -60,7 +60,7 @@ func trimBlocks(replicas map[string]Replica, limit uint64) (bytes uint64) {
 	for _, b := range loaded {
 		bytes += b.bytes
 		if bytes > limit {
-			expireBlock(b.block, "llts") // its list of subjects remains, and spares the next publication the load
+			expireBlock(b.block, private.BlockReadAt) // its list of subjects remains, and spares the next publication the load
 		}
 	}
 	return bytes
@@ -71,31 +71,31 @@ func (r Replica) appendLoaded(loaded []loadedBlock) []loadedBlock {
 	if r.store.Type() != server.FileStorage {
 		return loaded
 	}
-	defer readLock(r.store, "mu")()
-	blocks, oldest := fieldValue(r.store, "blks"), time.Now().Add(-blockCacheTime).UnixNano()
+	defer lockForReading(r.store, private.StoreLock)()
+	blocks, oldest := private.StoreBlocks.Of(r.store), time.Now().Add(-blockCacheTime).UnixNano()
 	for i := 1; i < blocks.Len()-1; i++ {
-		block := blocks.Index(i).Interface()
-		mu := fieldOf[sync.RWMutex](block, "mu")
+		block := blocks.Index(i).Pointer()
+		mu := private.BlockLock.Of(block)
 		if !mu.TryRLock() { // the block is in use
 			continue
 		}
-		if readAt := *fieldOf[int64](block, "llts"); readAt > oldest {
-			loaded = append(loaded, loadedBlock{block, readAt, *fieldOf[uint64](block, "rbytes")})
+		if readAt := *private.BlockReadAt.Of(block); readAt > oldest {
+			loaded = append(loaded, loadedBlock{block, readAt, *private.BlockBytes.Of(block)})
 		}
 		mu.RUnlock()
 	}
 	return loaded
 }
 
-// expireBlock clears the named times of a block's last use, and starts the server's own expiry of its caches.
-func expireBlock(block any, times ...string) {
-	mu := fieldOf[sync.RWMutex](block, "mu")
+// expireBlock clears the given times of a block's last use, and starts the server's own expiry of its caches.
+func expireBlock(block any, times ...private.Field[int64]) {
+	mu := private.BlockLock.Of(block)
 	mu.Lock()
 	defer mu.Unlock()
-	for _, name := range times {
-		*fieldOf[int64](block, name) = 0
+	for _, usedAt := range times {
+		*usedAt.Of(block) = 0
 	}
-	if timer := *fieldOf[*time.Timer](block, "ctmr"); timer != nil {
+	if timer := *private.BlockCacheTimer.Of(block); timer != nil {
 		timer.Reset(0)
 	}
 }

@@ -3,10 +3,11 @@ package embedded
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/cluster/fabric/embedded/private"
 )
 
 // To name a publication's predecessor, a stream's leader needs the list of subjects of that message's block. nats-server
@@ -43,11 +44,11 @@ func trimLists(replicas map[string]Replica, limit uint64, now time.Time) (bytes 
 	for _, l := range lists {
 		switch bytes += l.bytes; {
 		case bytes > limit:
-			expireBlock(l.block, "llts", "lsts")
+			expireBlock(l.block, private.BlockReadAt, private.BlockListUsedAt)
 		case bytes <= limit/2 && l.usedAt < keptAt:
-			mu := fieldOf[sync.RWMutex](l.block, "mu")
+			mu := private.BlockLock.Of(l.block)
 			mu.Lock()
-			*fieldOf[int64](l.block, "lsts") = max(*fieldOf[int64](l.block, "lsts"), keptAt)
+			*private.BlockListUsedAt.Of(l.block) = max(*private.BlockListUsedAt.Of(l.block), keptAt)
 			mu.Unlock()
 		}
 	}
@@ -63,19 +64,19 @@ func (r Replica) appendLists(lists []subjectList, now time.Time) []subjectList {
 		return lists
 	}
 	state := r.state()
-	defer readLock(r.store, "mu")()
-	blocks, oldest := fieldValue(r.store, "blks"), now.Add(-listTime).UnixNano()
+	defer lockForReading(r.store, private.StoreLock)()
+	blocks, oldest := private.StoreBlocks.Of(r.store), now.Add(-listTime).UnixNano()
 	for i := blocks.Len() - 2; i >= 0; i-- {
-		block, before := blocks.Index(i).Interface(), max(state.FirstSeq, 1)-1
+		block, before := blocks.Index(i).Pointer(), max(state.FirstSeq, 1)-1
 		if i > 0 {
-			before = lastSeqOf(blocks.Index(i - 1).Interface())
+			before = lastSeqOf(blocks.Index(i - 1).Pointer())
 		}
-		mu := fieldOf[sync.RWMutex](block, "mu")
+		mu := private.BlockLock.Of(block)
 		if !mu.TryRLock() { // the block is in use
 			continue
 		}
-		if usedAt := *fieldOf[int64](block, "lsts"); usedAt > oldest {
-			subjects := min(max(lastSeqOf(block), before)-before, uint64(state.NumSubjects), *fieldOf[uint64](block, "rbytes")/recordOverhead)
+		if usedAt := *private.BlockListUsedAt.Of(block); usedAt > oldest {
+			subjects := min(max(lastSeqOf(block), before)-before, uint64(state.NumSubjects), *private.BlockBytes.Of(block)/recordOverhead)
 			lists = append(lists, subjectList{block, usedAt, subjects * ListedSubjectBytes})
 		}
 		mu.RUnlock()

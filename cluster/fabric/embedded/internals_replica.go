@@ -3,16 +3,14 @@ package embedded
 import (
 	"maps"
 	"math"
-	"reflect"
 	"slices"
 	"sort"
-	"sync"
 	"sync/atomic"
 	"time"
-	"unsafe"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/embedded/private"
 	"hawser/cluster/fabric/streams"
 )
 
@@ -22,7 +20,7 @@ import (
 type Replica struct {
 	account *server.Account
 	name    string
-	stream  storeOwner
+	stream  private.Stream
 	store   server.StreamStore
 }
 
@@ -33,61 +31,33 @@ func ReplicasOf(s *server.Server, live string) map[string]Replica {
 	return all
 }
 
-// listReplicas omits the replicas whose types it does not know.
 func listReplicas(s *server.Server) map[string]Replica {
 	all, account := map[string]Replica{}, s.GlobalAccount()
 	for name, stream := range listStreams(account) {
-		if r := (Replica{account, name, stream, stream.Store()}); r.store != nil && r.hasKnownTypes() {
+		if r := (Replica{account, name, stream, stream.Store()}); r.store != nil {
 			all[name] = r
 		}
 	}
 	return all
 }
 
-func listStreams(a *server.Account) map[string]storeOwner {
-	if a == nil { // the server has stopped
+func listStreams(a *server.Account) map[string]private.Stream {
+	jetStream := jetStreamOf(a)
+	if jetStream == nil {
 		return nil
 	}
-	unlock := readLock(a, "mu")
-	jetStream := fieldValue(a, "js").Interface()
-	unlock()
-	if reflect.ValueOf(jetStream).IsNil() {
-		return nil
-	}
-	defer readLock(jetStream, "mu")()
-	all := map[string]storeOwner{}
-	for name, stream := range fieldValue(jetStream, "streams").Seq2() {
-		all[name.String()] = stream.Interface().(storeOwner)
+	defer lockForReading(jetStream, private.JetStreamLock)()
+	all := map[string]private.Stream{}
+	for name, stream := range private.JetStreamStreams.Of(jetStream).Entries() {
+		all[name] = stream.Pointer().(private.Stream)
 	}
 	return all
 }
 
-// knownStores caches the result of hasKnownTypes for each type of store.
-var knownStores sync.Map
-
-func (r Replica) hasKnownTypes() bool {
-	store := reflect.TypeOf(r.store)
-	if isKnown, found := knownStores.Load(store); found {
-		return isKnown.(bool)
-	}
-	has := func(t reflect.Type, owner string) bool { return checkFields(t, owner, errFileStore) == nil }
-	field := func(pointer reflect.Type, name string) reflect.Type {
-		f, _ := pointer.Elem().FieldByName(name)
-		return f.Type
-	}
-	isKnown := has(reflect.TypeOf(r.stream), "stream") && has(reflect.TypeFor[server.StoreMsg](), "StoreMsg")
-	if r.store.Type() == server.FileStorage {
-		isKnown = isKnown && has(store, "fileStore") && has(field(store, "blks").Elem(), "msgBlock") &&
-			has(field(field(store, "blks").Elem(), "last"), "msgId")
-	}
-	knownStores.Store(store, isKnown)
-	return isKnown
-}
-
 // config returns the stream's configuration, whose maps and pointers must not be modified.
 func (r Replica) config() server.StreamConfig {
-	defer readLock(r.stream, "cfgMu")()
-	return *fieldOf[server.StreamConfig](r.stream, "cfg")
+	defer lockForReading(r.stream, private.StreamConfigLock)()
+	return *private.StreamConfig.Of(r.stream)
 }
 
 // isHistory requires that nobody can delete messages, because a reader of the new messages would not notice.
@@ -98,8 +68,8 @@ func (r Replica) isHistory(live string) bool {
 
 // group returns the replica's Raft group, or nil if the stream has one replica.
 func (r Replica) group() server.RaftNode {
-	defer readLock(r.stream, "mu")()
-	return *fieldOf[server.RaftNode](r.stream, "node")
+	defer lockForReading(r.stream, private.StreamLock)()
+	return *private.StreamGroup.Of(r.stream)
 }
 
 // isOpen reports whether the server still uses the replica. It removes a stream from its account before it stops the store.
@@ -161,63 +131,53 @@ func (r Replica) reportedLosses() losses {
 	if r.store.Type() != server.FileStorage {
 		return losses{}
 	}
-	defer readLock(r.store, "mu")()
-	lost, blocks := *fieldOf[*server.LostStreamData](r.store, "ld"), fieldValue(r.store, "blks")
+	defer lockForReading(r.store, private.StoreLock)()
+	lost, blocks := *private.StoreLosses.Of(r.store), private.StoreBlocks.Of(r.store)
 	if lost == nil || blocks.Len() == 0 {
 		return losses{}
 	}
-	oldest := blocks.Index(0).Interface()
-	defer readLock(oldest, "mu")()
+	oldest := blocks.Index(0).Pointer()
+	defer lockForReading(oldest, private.BlockLock)()
 	removed := 0
-	if *fieldOf[uint64](oldest, "rbytes") > 0 { // a block that is cut off ends before its lost messages, unless its file is missing
+	if *private.BlockBytes.Of(oldest) > 0 { // a block that is cut off ends before its lost messages, unless its file is missing
 		removed, _ = slices.BinarySearch(lost.Msgs, lastSeqOf(oldest)+1)
 	}
 	return losses{all: len(lost.Msgs), retained: len(lost.Msgs) - removed, isTruncated: len(lost.Msgs) == 0}
 }
 
 func lastSeqOf(block any) uint64 {
-	return atomic.LoadUint64(fieldOf[uint64](fieldValue(block, "last").Addr().Interface(), "seq"))
+	return atomic.LoadUint64(private.PositionSeq.Of(private.BlockLast.Of(block).Pointer()))
 }
 
 // mayBeTorn reports whether the server has cut off only a write that a killed process had begun. The kernel
 // interrupts a write only between two pages. It must be called before the replica stores a message.
 func (r Replica) mayBeTorn() bool {
 	const sector = 512 // bytes; a divisor of every page size
-	defer readLock(r.store, "mu")()
-	lost, blocks := *fieldOf[*server.LostStreamData](r.store, "ld"), fieldValue(r.store, "blks")
+	defer lockForReading(r.store, private.StoreLock)()
+	lost, blocks := *private.StoreLosses.Of(r.store), private.StoreBlocks.Of(r.store)
 	if lost == nil || blocks.Len() == 0 {
 		return false
 	}
-	newest := blocks.Index(blocks.Len() - 1).Interface()
-	defer readLock(newest, "mu")()
-	return (*fieldOf[uint64](newest, "rbytes")+lost.Bytes)%sector == 0
+	newest := blocks.Index(blocks.Len() - 1).Pointer()
+	defer lockForReading(newest, private.BlockLock)()
+	return (*private.BlockBytes.Of(newest)+lost.Bytes)%sector == 0
 }
 
 // fieldsOf returns the fields of a message that may be loaded repeatedly.
 func fieldsOf(m *server.StoreMsg) (subject *string, data *[]byte, seq *uint64, nanos *int64) {
-	return fieldOf[string](m, "subj"), fieldOf[[]byte](m, "msg"), fieldOf[uint64](m, "seq"), fieldOf[int64](m, "ts")
+	return private.MessageSubject.Of(m), private.MessageData.Of(m), private.MessageSeq.Of(m), private.MessageNanos.Of(m)
 }
 
 // storedMessageOf does not copy the message's bytes.
 func storedMessageOf(m *server.StoreMsg) streams.StoredMessage {
-	at, start := storeMsgOffsets(), unsafe.Pointer(m)
 	return streams.StoredMessage{
-		Seq:     *(*uint64)(unsafe.Add(start, at["seq"])),
-		Nanos:   *(*int64)(unsafe.Add(start, at["ts"])),
-		Subject: *(*string)(unsafe.Add(start, at["subj"])),
-		Header:  *(*[]byte)(unsafe.Add(start, at["hdr"])),
-		Data:    *(*[]byte)(unsafe.Add(start, at["msg"])),
+		Seq:     *private.MessageSeq.Of(m),
+		Nanos:   *private.MessageNanos.Of(m),
+		Subject: *private.MessageSubject.Of(m),
+		Header:  *private.MessageHeader.Of(m),
+		Data:    *private.MessageData.Of(m),
 	}
 }
-
-// storeMsgOffsets spares each message of a read the search for its fields, whose types hasKnownTypes has checked.
-var storeMsgOffsets = sync.OnceValue(func() map[string]uintptr {
-	offsets := map[string]uintptr{}
-	for field := range reflect.TypeFor[server.StoreMsg]().Fields() {
-		offsets[field.Name] = field.Offset
-	}
-	return offsets
-})
 
 // Release lets the server drop its caches of the blocks that end at or after the first sequence number, and before the
 // second. It would otherwise keep a list of each block's subjects for two minutes, so that reading a whole
@@ -226,11 +186,11 @@ func (r Replica) Release(from, before uint64) {
 	if r.store.Type() != server.FileStorage {
 		return
 	}
-	defer readLock(r.store, "mu")()
-	blocks := fieldValue(r.store, "blks")
-	endOf := func(i int) uint64 { return lastSeqOf(blocks.Index(i).Interface()) }
+	defer lockForReading(r.store, private.StoreLock)()
+	blocks := private.StoreBlocks.Of(r.store)
+	endOf := func(i int) uint64 { return lastSeqOf(blocks.Index(i).Pointer()) }
 	first := sort.Search(blocks.Len(), func(i int) bool { return endOf(i) >= from })
 	for i := first; i < blocks.Len() && endOf(i) < before; i++ {
-		expireBlock(blocks.Index(i).Interface(), "llts", "lsts")
+		expireBlock(blocks.Index(i).Pointer(), private.BlockReadAt, private.BlockListUsedAt)
 	}
 }

@@ -145,18 +145,18 @@ func TestInitializingCountsEmptyVotes(t *testing.T) {
 	campaignUntil(t, candidate, "the stream has a leader", hasLeader)
 }
 
-// TestRemovedPeerIsReadmitted verifies that a removed server notices its removal, that the others
-// remember it, and that a Readmitter that has never seen the server adds it again.
+// TestRemovedPeerIsReadmitted verifies that a removed server notices its removal, and that the node that has removed it
+// adds it again, although its Readmitter has never seen the server. An interrupted join can be that short.
 func TestRemovedPeerIsReadmitted(t *testing.T) {
 	c := startTrio(t)
 	e, meta, peer := c.servers[0], c.group(0, metaGroup), PeerID("n2")
-	if got := removedPeers(meta); len(got) > 0 {
-		t.Fatalf("got the removed peers %q in a new cluster", got)
-	}
-	removePeer(t, meta, peer)
-	if got := removedPeers(meta); !slices.Equal(got, []string{peer}) {
-		t.Fatalf("got the removed peers %q, want %q", got, peer)
-	}
+	campaignUntil(t, meta, "the server is removed", func() bool {
+		if meta.Leader() {
+			e.servers.RecordHeartbeat("n1", "", time.Now())
+			_ = e.RemoveServer(t.Context(), c.js[0].Conn(), "n2", RemovalOptions{Abandon: true}) // fails during an election
+		}
+		return !slices.Contains(meta.PeerNames(), peer) && !meta.MembershipChangeInProgress()
+	})
 	testkit.Eventually(t, "the server has logged its removal", c.servers[2].disk.removed.Load)
 
 	c.servers[2].Close()
@@ -166,7 +166,7 @@ func TestRemovedPeerIsReadmitted(t *testing.T) {
 	var r Readmitter
 	campaignUntil(t, meta, "the server is a member again", func() bool {
 		e.Readmit(&r, []string{"n0", "n1", "n2"}, time.Now())
-		return slices.Contains(meta.PeerNames(), peer) && len(removedPeers(meta)) == 0
+		return slices.Contains(meta.PeerNames(), peer)
 	})
 }
 
@@ -176,13 +176,14 @@ func TestRemovedPeerIsReadmitted(t *testing.T) {
 func TestRemovedServerOfMemberRestarts(t *testing.T) {
 	c := startTrio(t)
 	e, meta := c.servers[2], c.group(0, metaGroup)
+	var own, leader Readmitter
+	c.servers[0].Readmit(&leader, []string{"n0", "n1", "n2"}, time.Now())
 	removePeer(t, meta, PeerID("n2"))
 	testkit.Eventually(t, "JetStream has stopped", func() bool { return e.server.JetStreamConfig() == nil })
 	e.disk.stuck = e.log.New(conditions.Kind{Began: "cannot restart JetStream", Over: "restarted JetStream"})
 	space := Space{Free: 1 << 40, Total: 1 << 40}
 	e.guardDisk(time.Now(), space)
 
-	var own, leader Readmitter
 	restartsAfter := func(elapsed time.Duration, nodes ...string) bool {
 		now := time.Now()
 		e.Readmit(&own, nodes, now)

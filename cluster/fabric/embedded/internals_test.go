@@ -1,68 +1,23 @@
 package embedded
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
-
-func TestCheckInternals(t *testing.T) {
-	real := reflect.TypeFor[server.Server]()
-	err := errors.Join(checkInternals(server.VERSION, real), checkAccountInternals(reflect.TypeFor[server.Account]()))
-	if err != nil {
-		t.Errorf("the version in go.mod: %v", err)
-	}
-	field := func(name string, typ reflect.Type) reflect.StructField {
-		return reflect.StructField{Name: name, PkgPath: "server", Type: typ}
-	}
-	withLock := func(lock reflect.Type) reflect.Type {
-		return reflect.StructOf([]reflect.StructField{
-			field("rnMu", lock),
-			field("raftNodes", reflect.TypeFor[map[string]server.RaftNode]()),
-			field("listener", reflect.TypeFor[net.Listener]()),
-		})
-	}
-	for name, c := range map[string]struct{ got, want error }{
-		"the same fields": {checkInternals(server.VERSION, withLock(reflect.TypeFor[sync.RWMutex]())), nil},
-		"a field of a new type": {checkInternals(server.VERSION, withLock(reflect.TypeFor[sync.Mutex]())),
-			errInternals},
-		"another release series": {checkInternals("2.150.0", real), errInternals},
-		"a group without a list": {checkGroupInternals(&struct{ sync.RWMutex }{}), errInternals},
-		"another account":        {checkAccountInternals(real), errFileStore},
-	} {
-		if !errors.Is(c.got, c.want) {
-			t.Errorf("%s: got %v, want %v", name, c.got, c.want)
-		}
-	}
-}
-
-func TestPrivateFieldsAreListed(t *testing.T) {
-	list := string(must(os.ReadFile("INTERNALS.md")))
-	for owner, fields := range privateFields {
-		for name := range fields {
-			if !strings.Contains(list, "`"+owner+"."+name+"`") {
-				t.Errorf("INTERNALS.md does not list %s.%s", owner, name)
-			}
-		}
-	}
-}
 
 // acceptLog counts the failures of the server's accept loop, and passes them on.
 type acceptLog struct {
@@ -154,7 +109,7 @@ func TestSyncTimerCompacts(t *testing.T) {
 	messages := writeDeadRecords(t, js, "S")
 	writeDeadRecords(t, js, "OTHER")
 	size := func(stream string) int64 { return sizeOfFiles(e.store.streamBlocksDir(stream)) }
-	files := must(findFileStore(e.server.GlobalAccount(), "S"))
+	files := findFileStore(e.server.GlobalAccount(), "S")
 	if files.isSyncing() || size("S") < 24*mib {
 		t.Fatalf("got syncing %v and %d bytes, want an idle store with all dead records", files.isSyncing(), size("S"))
 	}
@@ -185,14 +140,13 @@ func TestStreamsWithoutFileStore(t *testing.T) {
 	fillStream(t, js, "FILE", jetstream.FileStorage)
 	wantNone := func(stream string) {
 		t.Helper()
-		files, err := findFileStore(e.server.GlobalAccount(), stream)
-		if err != nil || files.store != nil || files.isSyncing() {
-			t.Errorf("%s: got a store or the error %v, want neither", stream, err)
+		if files := findFileStore(e.server.GlobalAccount(), stream); files.store != nil || files.isSyncing() {
+			t.Errorf("%s: got a file store, want none", stream)
 		}
 	}
 	wantNone("MEMORY")
 	wantNone("MISSING")
-	closed := must(findFileStore(e.server.GlobalAccount(), "FILE"))
+	closed := findFileStore(e.server.GlobalAccount(), "FILE")
 	if err := e.server.ShutdownJetStream(); err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ func TestStorageIsMeasuredAndCompacted(t *testing.T) {
 	fillStream(t, js, "MEMORY", jetstream.MemoryStorage)
 	writeDeadRecords(t, js, "S")
 	w := storageWatch{ownerOf: func(stream string) string { return "owner of " + stream }}
-	files, stored, _ := must(findFileStore(e.server.GlobalAccount(), "S")).store.Utilization()
+	files, stored, _ := findFileStore(e.server.GlobalAccount(), "S").store.Utilization()
 	if !e.checkStorage(&w, time.Now()) || w.last.Err != nil || len(w.last.Streams) != 1 {
 		t.Fatalf("got %+v, want one stream", w.last)
 	}

@@ -50,10 +50,9 @@ func (e *Server) Readmit(r *Readmitter, nodes []string, now time.Time) {
 	for _, peer := range members {
 		r.seen[peer] = &formerPeer{lastMember: now}
 	}
-	for _, peer := range removedPeers(meta) {
-		if r.seen[peer] == nil { // the server joined and was removed between two calls
-			r.seen[peer] = &formerPeer{lastMember: now}
-		}
+	// A server can join and be removed between two calls. If another node has removed it, NATS adds it after removalMemory.
+	if peer := e.lastRemoved.Swap(nil); peer != nil {
+		r.seen[*peer] = &formerPeer{lastMember: now}
 	}
 	for peer, former := range r.seen {
 		isRunningPeer := func(id string) bool {

@@ -149,6 +149,7 @@ func (x *removal) run(ctx context.Context) (err error) {
 			Reason:     fmt.Sprintf("the NATS server on %s is the JetStream leader and is stepping down", x.node),
 		}
 	}
+	x.server.lastRemoved.Store(new(x.peer))
 	return x.requestLeader(ctx, apiServerRemove, map[string]string{"peer": x.node, "peer_id": x.peer})
 }
 

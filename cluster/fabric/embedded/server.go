@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/embedded/private"
 	"hawser/cluster/fabric/gate"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/names"
@@ -44,7 +44,7 @@ type Server struct {
 	running    atomic.Bool                       // set when the server becomes usable; never cleared
 	server     *server.Server                    // immutable after the server has started
 	addr       net.Addr                          // of the server's own client listener; immutable after the server has started
-	listener   net.Listener                      // bound to addr, or nil; immutable after the server has started
+	listener   net.Listener                      // bound to addr; immutable after the server has started
 	refusing   atomic.Bool                       // set when RefuseConnections closes listener; never cleared
 	gates      gates                             // immutable after the server has started
 	lastLeader atomic.Pointer[time.Time]         // when JetStream last had a leader, or nil
@@ -59,6 +59,8 @@ type Server struct {
 
 	removalMu  sync.Mutex // serializes server removals
 	lastRescue time.Time  // time of the last forced election; guarded by removalMu
+	// lastRemoved is the peer ID of the last server that this node has removed, until Readmit takes it.
+	lastRemoved atomic.Pointer[string]
 
 	mu           sync.Mutex   // locked during calls to start and Close
 	reservedPort net.Listener // keeps the client port bound until Admit is called; guarded by mu
@@ -87,16 +89,12 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
 	e.closedRoutes, e.witness.kick = make(chan struct{}, 1), make(chan struct{}, 1)
 	e.disk.probe = cfg.Disk
-	err := cmp.Or(checkInternals(server.VERSION, reflect.TypeFor[server.Server]()), errSublistFields)
-	if err != nil && e.clustered {
+	err := private.Check()
+	if err != nil {
 		return nil, err
 	}
 	e.SetAccepting(!cfg.HoldsBackends)
 	if cfg.JetStream {
-		err := checkAccountInternals(reflect.TypeFor[server.Account]())
-		if err != nil {
-			return nil, err
-		}
 		if err = convertStore(ctx, cfg, log); err != nil {
 			return nil, err
 		}
@@ -198,12 +196,7 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 			"fabric: embedded NATS started without JetStream; see the preceding log messages for the cause",
 		)
 	}
-	if e.clustered {
-		if meta := raftGroups(s)[metaGroup]; meta != nil {
-			return s, checkGroupInternals(meta)
-		}
-	}
-	return s, nil
+	return s, checkRunningTypes(s)
 }
 
 // serverOptions converts cfg to nats-server options.

@@ -21,7 +21,7 @@ type Storage struct {
 	Streams     []Footprint
 	Stopped     bool   // JetStream is stopped because the disk does not work
 	Compactions uint64 // the number of compactions that hawser has started
-	Err         error  // why a stream cannot be measured or compacted
+	Err         error  // why a stream cannot be measured
 }
 
 // storageWatch is the state of StorageLoop.
@@ -102,8 +102,7 @@ func (e *Server) measureStream(s *watchedStream, detail *server.StreamDetail, sp
 	// The budget needs the sizes from after a compaction, so its end is checked before they are measured.
 	isSyncing := false
 	if s.budget.compacting {
-		files, _ := findFileStore(e.server.GlobalAccount(), detail.Name) // startCompactions has checked the type
-		isSyncing = files.isSyncing()
+		isSyncing = findFileStore(e.server.GlobalAccount(), detail.Name).isSyncing()
 	}
 	s.footprint, err = s.meter.measure(e.store, detail, s.budget.compacting, now)
 	s.budget.update(&s.footprint, isSyncing, space)
@@ -128,12 +127,7 @@ func (w *storageWatch) startCompactions(account *server.Account, now time.Time) 
 		if room == 0 {
 			return
 		}
-		files, err := findFileStore(account, s.footprint.Stream)
-		if err != nil {
-			w.last.Err = err
-			return
-		}
-		if !files.isSyncing() {
+		if files := findFileStore(account, s.footprint.Stream); !files.isSyncing() {
 			s.budget.beginCompaction(&s.footprint, now)
 			files.compact()
 			w.last.Compactions++
