@@ -12,10 +12,10 @@ import (
 // leaves the process. The user cannot log in over the network.
 const systemUser = "hawser-system"
 
-// anonymous is the user assigned to clients when no credentials are configured.
+// anonymous is the user assigned to NATS connections when no credentials are configured.
 const anonymous = "anonymous"
 
-// authentication authenticates the clients of an embedded server. It accepts the
+// authentication authenticates the connections to an embedded server. It accepts the
 // configured credentials and systemUser. A custom implementation is needed because
 // nats-server cannot combine users with a token.
 type authentication struct {

@@ -129,7 +129,7 @@ func (e *Server) startCompanion() (*server.Server, error) {
 	return s, nil
 }
 
-// denyAll is an authenticator that rejects every client.
+// denyAll is an authenticator that rejects every connection.
 type denyAll struct{}
 
 // Check implements server.Authentication.

@@ -10,7 +10,7 @@ import (
 )
 
 // A failed server counts as crashed if all of its routes have closed, including the one that carries Raft. An overload
-// delays heartbeats or closes the busy route, and a single broken link is no failure. After a crash, one chosen server
+// delays peer heartbeats or closes the busy route, and a single broken link is no failure. After a crash, one chosen server
 // starts each election without the random wait of NATS. See "Publishing to a stream" in ../history/DESIGN.md.
 
 const (

@@ -260,7 +260,8 @@ func (p *poweredServer) awaitTenure(d time.Duration) {
 
 // The first server elects a leader with the second one, which is behind. The third has the confirmed message.
 func TestReplicaThatMissedTheElectionEndsEpoch(t *testing.T) {
-	// A follower learns from the next heartbeat that a message is committed. Until then, a new leader can erase it without a trace.
+	// A follower learns from the next Raft heartbeat that a message is committed. Until then, a new leader can
+	// erase it without a trace.
 	for name, knowsCommit := range map[string]bool{"committed": true, "only acknowledged": false} {
 		t.Run(name, func(t *testing.T) {
 			all := startReplicated(t)

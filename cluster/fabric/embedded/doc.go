@@ -7,7 +7,7 @@
 //     cluster has admitted the node.
 //   - A standalone server cannot be joined. A sole server is clustered, but is the only member
 //     of its JetStream cluster.
-//   - [Servers] tracks the heartbeats of the embedded servers in the NATS cluster.
+//   - [Servers] tracks the peer heartbeats of the embedded servers in the NATS cluster.
 //   - A [Group] lists the servers that count toward the JetStream quorum, whether or not
 //     they are running.
 //   - The store is the directory that holds the JetStream data. It belongs to one process

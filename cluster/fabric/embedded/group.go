@@ -23,7 +23,7 @@ type GroupServer struct {
 	Node string // node ID; empty if the member has been down ever since this server started
 	Peer string // NATS peer ID
 	Up   bool
-	Ours bool // true if the server sent a recent heartbeat and is not in another hawser cluster
+	Ours bool // true if the server sent a recent peer heartbeat and is not in another hawser cluster
 }
 
 // Up returns the number of servers that are up.
@@ -72,7 +72,7 @@ func (e *Server) Group(nodes []string) *Group {
 		if node == "" && PeerID(r.Name) == peer {
 			node = r.Name
 		}
-		// Heartbeats and routes reveal a failure in seconds, whereas NATS takes minutes.
+		// Peer heartbeats and routes reveal a failure in seconds, whereas NATS takes minutes.
 		up, known := e.servers.isUp(node, now)
 		if !known {
 			up = e.canReach(peer)

@@ -55,7 +55,7 @@ func (e *Server) URL() string {
 	return e.cfg.TLS.Scheme() + e.Listen()
 }
 
-// Listen returns the address of the client port, with the port that is in use.
+// Listen returns the address of the NATS port, with the port that is in use.
 func (e *Server) Listen() string {
 	if e.running.Load() {
 		return e.clientAddr().String()

@@ -61,11 +61,11 @@ func (in *intake) close() {
 	in.set(true)
 }
 
-// isBackend reports whether a client is neither this node nor another node that uses this server.
-// The server's own node may be waiting for the heartbeats of such a node.
+// isBackend reports whether a connection belongs neither to this node nor to another node that uses this server.
+// The server's own node may be waiting for the peer heartbeats of such a node.
 func isBackend(c server.ClientAuthentication) bool {
 	address := c.RemoteAddress()
-	words := strings.Fields(c.GetOpts().Name) // a node's link is named "hawser <node> <link>"
+	words := strings.Fields(c.GetOpts().Name) // a node's connection is named "hawser <node> <purpose>"
 	return address != nil && address.Network() != "pipe" && (len(words) < 3 || words[0] != "hawser")
 }
 

@@ -34,7 +34,7 @@ func lockForReading(owner any, lock private.Field[sync.RWMutex]) (unlock func())
 	return mu.RUnlock
 }
 
-// clientListener returns the listener of the client port. It needs no lock between Start and Shutdown, which are the
+// clientListener returns the listener of the NATS port. It needs no lock between Start and Shutdown, which are the
 // only calls of this package that write the field.
 func clientListener(s *server.Server) net.Listener { return *private.ServerListener.Of(s) }
 

@@ -32,7 +32,7 @@ func countSubscriptions(a *server.Account, subject string) int {
 	return count
 }
 
-// HasSubscribers reports whether a message on the subject would reach a client or a stream on any server
+// HasSubscribers reports whether a message on the subject would reach a connection or a stream on any server
 // of the cluster, apart from the members of one queue group.
 func (e *Server) HasSubscribers(subject, exceptGroup string) bool {
 	if e == nil || !e.running.Load() {

@@ -6,7 +6,7 @@ import "time"
 // also the longest time by which that loop delays Close.
 const closedPortPause = 5 * time.Millisecond
 
-// RefuseConnections permanently closes the client port. Call it before backends are disconnected from a
+// RefuseConnections permanently closes the NATS port. Call it before backends are disconnected from a
 // stopping server. nats.js waits for 20s if a new connection ends during the login.
 //
 // Existing connections stay open, and the node can still connect within the process.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Map makes the server rewrite the subjects that its own clients publish on. Both subjects must have the
+// Map makes the server rewrite the subjects that its own connections publish on. Both subjects must have the
 // same wildcards. The first mapping that matches a subject applies. A mapping with a new source is added at
 // the end, and one with a known source is replaced in place.
 func (e *Server) Map(from, to string) error {

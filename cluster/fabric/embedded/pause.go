@@ -68,7 +68,7 @@ func (e *Server) Export(ctx context.Context) *pausev1.Server {
 	return state
 }
 
-// KeepPort returns a copy of o in which a client port of 0 is replaced by the port that the
+// KeepPort returns a copy of o in which a NATS port of 0 is replaced by the port that the
 // previous process chose, so that backends can reconnect. The state may be nil.
 func (o Options) KeepPort(state *pausev1.Server) Options {
 	if host, port, err := SplitListen(o.Listen); err == nil && port == 0 {
@@ -90,7 +90,7 @@ func (e *Server) Inherit(ctx context.Context, state *pausev1.Server, ownPrefix s
 		return
 	}
 	now := time.Now()
-	e.lastLeader.Store(&now) // the leader's next heartbeat may be a second away
+	e.lastLeader.Store(&now) // the leader's next Raft heartbeat may be a second away
 	ctx, cancel := context.WithTimeout(ctx, routesWait)
 	defer cancel()
 	_ = ticks.Await(ctx, pausePoll, func() bool { return e.server.NumRoutes() >= int(state.GetRoutes()) })

@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// ReleaseClients closes all network connections, so that their clients reconnect to another
+// ReleaseClients closes all network connections, so that they reconnect to another
 // server. It returns the number of connections closed. The node's own in-process
 // connections stay open.
 //

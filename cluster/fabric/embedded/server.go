@@ -63,7 +63,7 @@ type Server struct {
 	lastRemoved atomic.Pointer[string]
 
 	mu           sync.Mutex   // locked during calls to start and Close
-	reservedPort net.Listener // keeps the client port bound until Admit is called; guarded by mu
+	reservedPort net.Listener // keeps the NATS port bound until Admit is called; guarded by mu
 	ended        bool         // true once Close has been called; guarded by mu
 }
 
@@ -73,17 +73,17 @@ type Options struct {
 	NodeID string
 	// Prefix is the first token of the node's subjects. If it is empty, no replica is judged or read.
 	Prefix string
-	// User and Password, or Token, are the credentials that clients and cluster peers must
+	// User and Password, or Token, are the credentials that NATS connections and cluster peers must
 	// present. If all are empty, no authentication is required.
 	User, Password, Token string
-	// PeerTimeout is how long another server is considered up after its last heartbeat.
+	// PeerTimeout is how long another server is considered up after its last peer heartbeat.
 	PeerTimeout time.Duration
 	// HoldsBackends makes the server delay the logins of backends until SetAccepting is called.
 	HoldsBackends bool
 }
 
 // Start starts a server. It returns once the server is listening and JetStream, if enabled,
-// is running. If Config.Held is set, Start only reserves the client port, and Admit starts
+// is running. If Config.Held is set, Start only reserves the NATS port, and Admit starts
 // the server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
@@ -240,7 +240,7 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 }
 
 // addCluster adds the cluster settings to options. Unless TLS is required, servers authenticate
-// to each other with the same credentials as clients, which are added to the route URLs.
+// to each other with the same credentials as other connections, which are added to the route URLs.
 func addCluster(options *server.Options, cfg Options) error {
 	cluster := cfg.Cluster
 	host, port, err := SplitListen(cluster.Listen)
@@ -323,7 +323,7 @@ func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader Stream
 	}
 }
 
-// Servers returns the heartbeat tracker for the cluster's servers, or nil if NATS is
+// Servers returns the tracker of the servers' peer heartbeats, or nil if NATS is
 // standalone or external.
 func (e *Server) Servers() *Servers {
 	if e == nil {
@@ -347,7 +347,7 @@ const (
 	clusteredGoroutines = 8
 )
 
-// Goroutines estimates the number of goroutines that the server uses for its clients,
+// Goroutines estimates the number of goroutines that the server uses for its connections,
 // streams and consumers.
 func (e *Server) Goroutines() int {
 	if e == nil || !e.running.Load() {
@@ -451,7 +451,7 @@ func (e *Server) knowsLeader() bool {
 	return meta != nil && !meta.Leaderless()
 }
 
-// canReachQuorum reports whether enough servers are sending heartbeats to elect a JetStream
+// canReachQuorum reports whether enough servers are sending peer heartbeats to elect a JetStream
 // leader. It returns false if JetStream has never had a leader.
 //
 // If the result is true but there is no leader, the cause cannot be a network partition.
@@ -475,7 +475,7 @@ func followsLeader(s *server.Server) bool {
 
 // IsAlone reports whether this node is the only subscriber to subject. If so, the node can
 // report immediately that a recipient is not connected ("gone"). IsAlone counts the
-// server's subscriptions, because other nodes may be connected to the server as clients. If
+// server's subscriptions, because other nodes may be using the server too. If
 // another program subscribes with a matching wildcard, IsAlone returns false, and the
 // response is delayed by fabric.Config.GoneDelay.
 func (e *Server) IsAlone(subject string) bool {

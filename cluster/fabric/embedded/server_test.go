@@ -12,7 +12,7 @@ import (
 )
 
 // TestEmbeddedClusterSignsIn verifies that only this process can use the system account,
-// and that clients still need the configured credentials.
+// and that NATS connections still need the configured credentials.
 func TestEmbeddedClusterSignsIn(t *testing.T) {
 	for name, c := range map[string]struct {
 		change    func(*Options)

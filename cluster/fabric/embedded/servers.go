@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// serverExpiry is how long a server may go without sending a heartbeat before it is no
+// serverExpiry is how long a server may go without sending a peer heartbeat before it is no
 // longer counted. By then, JetStream's own information about its leader is reliable.
 const serverExpiry = 10 * time.Minute
 
-// Servers tracks the heartbeats of the embedded servers in a NATS cluster.
+// Servers tracks the peer heartbeats of the embedded servers in a NATS cluster.
 //
 // During a network partition, a node on the minority side still receives its own canary
 // messages. JetStream takes 10s to detect the partition (lostQuorumInterval in
 // nats-server). The heartbeats let such a node report sooner that it is not ready.
 //
-// The majority is computed from the servers that have sent heartbeats, not from
+// The majority is computed from the servers that have sent peer heartbeats, not from
 // Cluster.Routes. NATS servers outside hawser do not send heartbeats, and one route may
 // lead to many servers. As in JetStream, one server out of two is not a majority.
 type Servers struct {
 	// Immutable after NewServers.
 	self    string
-	timeout time.Duration // how long a server is considered up after its last heartbeat
+	timeout time.Duration // how long a server is considered up after its last peer heartbeat
 
 	mu            sync.Mutex
 	cluster       string               // ID of this node's hawser cluster, if known; guarded by mu
-	lastHeartbeat map[string]time.Time // last heartbeat of each other node; guarded by mu
+	lastHeartbeat map[string]time.Time // last peer heartbeat of each other node; guarded by mu
 	foreign       map[string]bool      // nodes in a different hawser cluster; guarded by mu
 }
 
-// NewServers returns a tracker for the given node. A server is up for timeout after each heartbeat.
+// NewServers returns a tracker for the given node. A server is up for timeout after each peer heartbeat.
 func NewServers(self string, timeout time.Duration) *Servers {
 	return &Servers{self: self, timeout: timeout, lastHeartbeat: make(map[string]time.Time), foreign: make(map[string]bool)}
 }
@@ -49,7 +49,7 @@ func (s *Servers) SetCluster(cluster string) {
 	s.cluster = cluster
 }
 
-// isOurs reports whether a node has sent a recent heartbeat and does not belong to another
+// isOurs reports whether a node has sent a recent peer heartbeat and does not belong to another
 // hawser cluster.
 func (s *Servers) isOurs(node string) bool {
 	s.mu.Lock()
@@ -58,7 +58,7 @@ func (s *Servers) isOurs(node string) bool {
 	return heard && !s.foreign[node]
 }
 
-// checkMajority returns nil if a majority of the servers are sending heartbeats. Servers
+// checkMajority returns nil if a majority of the servers are sending peer heartbeats. Servers
 // that have been removed from the JetStream cluster are not counted.
 func (e *Server) checkMajority(now time.Time) error {
 	if e == nil {
@@ -74,7 +74,7 @@ func (e *Server) checkMajority(now time.Time) error {
 	return e.servers.checkMajority(now)
 }
 
-// IsUp reports whether a node's server is sending heartbeats. The second result is false if
+// IsUp reports whether a node's server is sending peer heartbeats. The second result is false if
 // the server has not sent a heartbeat within serverExpiry, and if s is nil.
 func (s *Servers) IsUp(node string) (up, known bool) { return s.isUp(node, time.Now()) }
 
@@ -86,7 +86,7 @@ func (s *Servers) Forget(node string) {
 	delete(s.foreign, node)
 }
 
-// pruneRemoved discards the servers that have stopped sending heartbeats and are not
+// pruneRemoved discards the servers that have stopped sending peer heartbeats and are not
 // members of the given group.
 func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 	s.mu.Lock()
@@ -99,7 +99,7 @@ func (s *Servers) pruneRemoved(group *Group, now time.Time) {
 	}
 }
 
-// RecordHeartbeat records a heartbeat from a node. The cluster parameter is the ID of the
+// RecordHeartbeat records a peer heartbeat from a node. The cluster parameter is the ID of the
 // node's hawser cluster, or "" if the node has not joined a cluster yet. The result is true
 // if the node was unreachable until now. Publications from that node may then have been
 // missed.
@@ -119,7 +119,7 @@ func (s *Servers) RecordHeartbeat(node, cluster string, now time.Time) (back boo
 	return known && now.Sub(before) > s.timeout
 }
 
-// checkMajority returns nil if a majority of the servers are sending heartbeats. The local server
+// checkMajority returns nil if a majority of the servers are sending peer heartbeats. The local server
 // counts toward the majority.
 func (s *Servers) checkMajority(now time.Time) error {
 	if s == nil {
@@ -146,7 +146,7 @@ func (s *Servers) isUp(node string, now time.Time) (up, known bool) {
 	return known && now.Sub(at) <= s.timeout, known
 }
 
-// Count returns the number of servers that are sending heartbeats and the total number of
+// Count returns the number of servers that are sending peer heartbeats and the total number of
 // known servers.
 func (s *Servers) Count(now time.Time) (there, all int) {
 	s.mu.Lock()

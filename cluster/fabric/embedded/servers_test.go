@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestServersCountAMajority verifies that a node is not ready unless it receives heartbeats
+// TestServersCountAMajority verifies that a node is not ready unless it receives peer heartbeats
 // from a majority of the servers. Servers that left long ago are not counted.
 func TestServersCountAMajority(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

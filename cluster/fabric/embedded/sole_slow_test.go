@@ -53,7 +53,7 @@ func TestJoinersDoNotElect(t *testing.T) {
 }
 
 // TestCrashedJoinerIsDown verifies that a server counts as down if it disappears before its node
-// has sent a heartbeat, and without NATS's shutdown event. Otherwise it could not be removed for minutes.
+// has sent a peer heartbeat, and without NATS's shutdown event. Otherwise it could not be removed for minutes.
 func TestCrashedJoinerIsDown(t *testing.T) {
 	first, _ := startWithClient(t, soleOptions(t.TempDir()))
 	second := startHeld(t, "n2")

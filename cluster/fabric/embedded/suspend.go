@@ -46,7 +46,7 @@ func (e *Server) Suspend() {
 	for _, group := range raftGroups(e.server) {
 		s.waiting.Go(func() {
 			// A follower would otherwise raise its term, and depose the leader when it returns. A leader either
-			// hands its role over, or blocks and stops sending heartbeats.
+			// hands its role over, or blocks and stops sending Raft heartbeats.
 			group.SetObserver(true)
 			_ = group.StepDown() // fails only on a follower
 		})

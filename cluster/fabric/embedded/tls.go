@@ -21,7 +21,7 @@ type TLS struct {
 	// to open a route. Otherwise, the server accepts routes with a certificate or with the
 	// password, and opens its own routes in clear text.
 	RequireRoutes bool
-	// Clients configures the gate on the client port. If Clients.TLS is nil, there is no gate, and
+	// Clients configures the gate on the NATS port. If Clients.TLS is nil, there is no gate, and
 	// so neither TLS nor credentials for tenants. The server fills in its own credentials.
 	Clients gate.ClientConfig
 }
@@ -138,7 +138,7 @@ func (t TLS) Scheme() string {
 	return "nats://"
 }
 
-// GateStats describes the connections of backends. It is zero unless the client port offers TLS.
+// GateStats describes the connections of backends. It is zero unless the NATS port offers TLS.
 func (e *Server) GateStats() gate.Stats {
 	if e == nil || !e.running.Load() || e.gates.clients == nil {
 		return gate.Stats{}
