@@ -3,10 +3,8 @@
 package install
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,52 +13,58 @@ import (
 )
 
 // TestGoModule verifies that another module can use the Go SDK and run hawser as a Go tool.
-// It installs both from a Git URL with the commands in the manual.
+// It installs both from a clone and from a Git server, with the commands in the manual.
 func TestGoModule(t *testing.T) {
 	required(t, "git")
 	if strings.Contains(harness.Module, ".") {
 		t.Skip("the module has a public path, so TestRename runs the manual's commands")
 	}
-	r := hosted(t)
-	env := r.environ(goEnviron(t, harness.Module)...)
-	app := t.TempDir()
-	sh := func(line string) string { return run(t, app, env, strings.Fields(line)...) }
-	sh("go mod init example.org/app")
-	page := harness.MustRead(t, harness.FromRoot("deploy/manual/apps/sdks.md"))
-	example := func(pattern string) string {
-		line := regexp.MustCompile("(?m)^" + pattern).FindStringSubmatch(page)
-		if line == nil {
-			t.Fatalf("the manual has no command that matches %s", pattern)
-		}
-		return strings.Replace(line[1], "git.example.org", host, 1)
-	}
-	sh(example(`(go mod edit .*@)v`) + r.tag)
-	sh(example(`(go get \S+)$`))
-	program, err := os.ReadFile("testdata/app/main.go")
+	r, err := publish(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	write(t, filepath.Join(app, "main.go"), string(program))
-	sh("go build -o app .")
-	if mod, err := os.ReadFile(filepath.Join(app, "go.mod")); err != nil || strings.Contains(string(mod), "nats") {
-		t.Errorf("the SDK brings the server's modules along (%v):\n%s", err, mod)
+	// The manual's commands must work without a tag, and must set GOPRIVATE themselves.
+	run(t, filepath.Join(r.dir, "hawser.git"), r.environ(), "git", "tag", "--delete", r.tag)
+	env := r.environ(append(goEnviron(t, harness.Module), "GOPRIVATE=")...)
+	const page, tool = "apps/sdks.md", "hawser/edge/cmd/hawser"
+	program := harness.MustRead(t, "testdata/app/main.go")
+
+	work := t.TempDir()
+	besideClone := filepath.Join(work, "app")
+	write(t, filepath.Join(besideClone, "main.go"), program)
+	run(t, work, env, "git", "clone", "--quiet", "file://"+filepath.Join(r.dir, "hawser.git"), "hawser")
+	tools := run(t, besideClone, env, "sh", "-ec", "go mod init example.org/app\n"+
+		harness.Example(t, page, "../hawser")+"go build\n"+
+		harness.Example(t, "operate/install.md", "go mod edit", "go tool hawser dev", "go tool"))
+	if !slices.Contains(strings.Fields(tools), tool) {
+		t.Errorf("beside a clone, go tool knows %q, want %s", tools, tool)
 	}
 
-	const tool = "hawser/edge/cmd/hawser"
-	sh(example(`(go get -tool .*) && go tool hawser dev$`))
-	run(t, app, env, "sh", "-ec", harness.Example(t, "operate/install.md", "go mod edit", "go tool hawser dev", ""))
+	app := t.TempDir()
+	write(t, filepath.Join(app, "main.go"), program)
+	fetch := harness.Example(t, page, "GOPRIVATE")
+	export, _, _ := strings.Cut(fetch, "\n")
+	sh := func(script string) string { return run(t, app, env, "sh", "-ec", export+"\n"+script) }
+	sh("go mod init example.org/app\n" + fetch + "go build -o app .")
+	if mod := harness.MustRead(t, filepath.Join(app, "go.mod")); strings.Contains(mod, "nats") {
+		t.Errorf("the SDK brings the server's modules along:\n%s", mod)
+	}
+
+	sh(harness.Example(t, page, "go get -tool", " && go tool hawser dev", ""))
 	if got := strings.Fields(sh("go tool")); !slices.Contains(got, tool) {
 		t.Errorf("go tool knows %q, want %s", got, tool)
 	}
 	// Build the binary that go tool would run. Using go tool itself would recompile all
 	// dependencies, because it does not accept -trimpath.
 	sh("go build -ldflags=-s -o hawser " + tool)
-	if got := strings.Fields(sh("./hawser version")); len(got) < 2 || got[1] != r.tag {
-		t.Errorf("hawser version: got %q, want %s", got, r.tag)
+	if got := strings.Fields(sh("./hawser version")); len(got) < 2 || !strings.HasPrefix(got[1], r.tag+"+") {
+		t.Errorf("hawser version: got %q, want %s and the commit", got, r.tag)
 	}
 	n := dev(t, filepath.Join(app, "hawser"))
-	if got := sh("./app ws://" + n.edge + "/ws/demo"); got != "got \"hello\"\n" {
-		t.Errorf("the program printed %q, want the message", got)
+	for _, dir := range []string{besideClone, app} {
+		if got := run(t, dir, env, filepath.Join(dir, "app"), "ws://"+n.edge+"/ws/demo"); got != "got \"hello\"\n" {
+			t.Errorf("the program in %s printed %q, want the message", dir, got)
+		}
 	}
 }
 

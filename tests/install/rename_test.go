@@ -40,7 +40,7 @@ func TestRename(t *testing.T) {
 	r := renameCopy(t)
 	bin := t.TempDir()
 	r.env = r.environ(append(goEnviron(t, publicModule), "GOBIN="+bin)...)
-	r.sh(t, bin, r.command(t, "start/quickstart.md", "CGO_ENABLED=0 go install "))
+	r.sh(t, bin, strings.Split(r.command(t, "operate/install.md", "To build the binary with Go"), "`")[1])
 	hawser := filepath.Join(bin, "hawser")
 	if got := strings.Fields(r.sh(t, bin, "./hawser version")); len(got) < 2 || got[1] != r.tag {
 		t.Errorf("hawser version: got %q, want %s", got, r.tag)
@@ -52,6 +52,7 @@ func TestRename(t *testing.T) {
 	t.Run("JavaScript", r.testJavaScript)
 	t.Run("Python", r.testPython)
 	t.Run("Downloads", r.testDownloads)
+	t.Run("FirstSteps", r.testFirstSteps)
 }
 
 // renameCopy runs the manual's command in a clone, and publishes the result.
@@ -167,6 +168,20 @@ func (r *renamed) testPython(t *testing.T) {
 	}
 }
 
+// testFirstSteps follows the downloads of the README and the quick start, and starts the result.
+func (r *renamed) testFirstSteps(t *testing.T) {
+	local := []string{
+		publicHomepage + "/releases/download/" + r.tag, "file://" + filepath.Join(r.tree, "dist"),
+		"linux-amd64", runtime.GOOS + "-" + runtime.GOARCH,
+	}
+	dir := t.TempDir()
+	r.sh(t, dir, harness.Substitute(t, r.command(t, "../../README.md", "curl -fL "), local...))
+	dev(t, filepath.Join(dir, "hawser")).stop(t)
+
+	install := harness.Substitute(t, r.command(t, "start/quickstart.md", `curl -fLO .*\n.*\n`), local...)
+	r.sh(t, dir, harness.Substitute(t, install, "sudo ", "", "/usr/local/bin", "bin")+"\nbin/hawser version")
+}
+
 func (r *renamed) testDownloads(t *testing.T) {
 	requireDpkg(t)
 	required(t, "sha256sum")
@@ -186,6 +201,7 @@ func (r *renamed) testDownloads(t *testing.T) {
 	for _, test := range []struct{ got, want string }{
 		{r.sh(t, dir, "dpkg-deb --field "+deb+" Homepage"), publicHomepage + "\n"},
 		{r.command(t, "operate/containers.md", "docker pull "), image},
+		{r.command(t, "../../README.md", "docker run "), "--network host " + image + " dev"},
 		{string(manifest), `"` + image + `"`},
 		{r.sh(t, dist, "tar xzOf hawser-chart-*.tgz hawser/values.yaml"), `repository: "` + publicImage + `"`},
 	} {

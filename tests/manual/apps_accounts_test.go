@@ -35,7 +35,7 @@ func init() {
 			runBy("TestAppOutboxSchema", "```sh"),
 			runBy("tests/outbox.TestManual", "```yaml", "GRANT USAGE", "BEGIN;", "outbox_failed"),
 		},
-		"apps/sdks.md": {runBy("tests/install.TestGoModule", "go mod edit", "go get -tool"),
+		"apps/sdks.md": {runBy("tests/install.TestGoModule", "../hawser", "GOPRIVATE", "go get -tool"),
 			validatedBy("tests/install.TestNPM", "```dockerfile")},
 		"apps/state.md":    {runBy(python+"test_the_examples_of_the_manual_run", "```python").every()},
 		"apps/testing.md":  {runBy("TestTestingPage", "```js\n")},

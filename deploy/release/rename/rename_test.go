@@ -50,6 +50,7 @@ func renamed(t *testing.T, files tree, line string) tree {
 // instruction that the command misses, or if a second run leaves a name of the first.
 func TestRenameTwice(t *testing.T) {
 	files := renamed(t, renamed(t, repository(t), firstNames), finalNames)
+	checkPublicProject(t, files)
 	z, err := gzip.NewReader(strings.NewReader(files[cpuProfile]))
 	if err != nil {
 		t.Fatal(err)
@@ -73,6 +74,49 @@ func TestRenameTwice(t *testing.T) {
 	for _, name := range []string{"edge/client/js/README.md", "edge/client/python/README.md"} {
 		if text := files[name]; strings.Contains(text, "](../") || !strings.Contains(text, "](https://final.example/Team/ws/blob/v") {
 			t.Errorf("%s must link to the repository's address, and have no relative link to another directory", name)
+		}
+	}
+}
+
+// checkPublicProject verifies that a visitor can start without Go, and can report a problem.
+func checkPublicProject(t *testing.T, files tree) {
+	t.Helper()
+	const home, download = "https://final.example/Team/ws", " https://final.example/files/"
+	for name, texts := range map[string][]string{
+		"README.md": {
+			download, "--network host final.example/ws:", "go run ./edge/cmd/hawser dev", "go test ./...", home + "/issues",
+		},
+		".github/SECURITY.md":                   {home + "/security/advisories/new"},
+		"deploy/manual/develop/contributing.md": {home + "/issues"},
+		"deploy/manual/start/quickstart.md":     {download},
+		"edge/client/js/README.md":              {"npm --prefix page install final-sdk\n"},
+	} {
+		for _, text := range texts {
+			if !strings.Contains(files[name], text) {
+				t.Errorf("%s does not contain %q", name, text)
+			}
+		}
+	}
+	if found := regexp.MustCompile(`Go 1\.|go (install|run|env)`).FindString(files["deploy/manual/start/quickstart.md"]); found != "" {
+		t.Errorf("the quick start requires Go: it contains %q", found)
+	}
+	for name, text := range files {
+		if strings.HasPrefix(name, "deploy/manual/apps/recipes/") && strings.Contains(text, "hawser.tgz") {
+			t.Errorf("%s installs the SDK from a node; add the passage to places.txt", name)
+		}
+	}
+}
+
+// TestInstructionsNeedNoRelease verifies that no guide names a tag or a download while nothing is published.
+func TestInstructionsNeedNoRelease(t *testing.T) {
+	files := repository(t)
+	if !strings.HasPrefix(files["go.mod"], "module hawser\n") {
+		t.Skip("the repository has public names")
+	}
+	published := regexp.MustCompile(`hawser[\w./]*@(v0\.[1-9]|v[1-9]|latest)|(--branch|checkout) v\d|/releases/download/v\d|docker pull`)
+	for name, text := range files {
+		if strings.HasSuffix(name, ".md") && published.MatchString(text) {
+			t.Errorf("%s contains %q, which needs a published release", name, published.FindString(text))
 		}
 	}
 }

@@ -9,7 +9,7 @@ import { until } from "./processes.js";
 const awaitStarter = (p) => until(() => p.api(p.read("api-key").trim()).publish("public.ready", true));
 
 page("start/quickstart.md", async (p) => {
-  const dev = await p.start("go install");
+  const dev = await p.start("hawser dev");
   p.write("index.html", "my page");
   p.spawn(`${p.code("http.server").trim()} ${p.port(8000)}`);
   await p.listening(8000);
