@@ -53,6 +53,9 @@ func TestRename(t *testing.T) {
 	t.Run("Python", r.testPython)
 	t.Run("Downloads", r.testDownloads)
 	t.Run("FirstSteps", r.testFirstSteps)
+	t.Run("Manual", func(t *testing.T) {
+		run(t, r.tree, environ(), "go", "test", "-vet=off", "-tags", "slow", "./tests/manual", "-run", "^TestEveryBlockIsAccountedFor$")
+	})
 }
 
 // renameCopy runs the manual's command in a clone, and publishes the result.

@@ -9,7 +9,7 @@ var _ = []bool{
 	account("optional/xds/README.md", runBy("edge/optional/xds.TestGRPC", "xds_servers")),
 	account("operate/capacity.md", runBy("tests/machines.TestManual", "sysctl", "MemoryMax")),
 	account("operate/cluster.md",
-		runBy("tests/operate.TestFirstCluster", "--origin", "hwj_", "sudo hawser doctor", "curl"),
+		runBy("tests/operate.TestFirstCluster", "--origin", "hwj_", "sudo hawser doctor", "/v1/publish"),
 		runBy("tests/machines.TestManual", "apt install", "eval", "--dir n1")),
 	account("operate/console.md", notExecutable("an interactive SSH login on another machine", "ssh -L")),
 	account("operate/containers.md",
