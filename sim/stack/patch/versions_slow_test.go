@@ -11,15 +11,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
-// natsVersions are the versions of nats-server that package embedded accepts.
-var natsVersions = []string{"v2.15.3", "v2.15.4"}
+// reviewRecords matches one file for each version of nats-server that hawser accepts.
+const reviewRecords = "../../../cluster/fabric/embedded/private/testdata/*.txt"
 
 // TestEditsApplyToEveryVersion does not compile the result, because a version may need a newer Go.
 func TestEditsApplyToEveryVersion(t *testing.T) {
-	for _, version := range natsVersions {
+	records, err := filepath.Glob(reviewRecords)
+	if err != nil || len(records) == 0 {
+		t.Fatalf("got the records %q, %v, want at least one", records, err)
+	}
+	for _, record := range records {
+		version := "v" + strings.TrimSuffix(filepath.Base(record), ".txt")
 		t.Run(version, func(t *testing.T) {
 			files, err := Apply(natsEdits, extractEditedFiles(t, version), "nats-server "+version)
 			if err != nil {
