@@ -48,7 +48,7 @@ func isClosedRoute(format string, values []any) bool {
 }
 
 // copiedStream returns the name of the stream that a notice reports as copied from its leader, or "". A follower logs
-// the notice before it counts the Raft snapshot as applied (see processCatchupSnapshot). Its leader logs the same notice.
+// the notice before it counts the Raft snapshot as applied (see processSnapshot). Its leader logs the same notice.
 // Neither holds a lock of the stream.
 func copiedStream(format string, values []any) (name string) {
 	if strings.HasPrefix(format, "Catchup for stream '%s > %s' complete") && len(values) > 1 {

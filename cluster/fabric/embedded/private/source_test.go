@@ -45,32 +45,40 @@ func findModule() string {
 func parseUpstream(t *testing.T, moduleDir string) upstream {
 	t.Helper()
 	dir := filepath.Join(moduleDir, "server")
-	entries, err := os.ReadDir(dir)
+	constants, err := os.ReadFile(filepath.Join(dir, "const.go"))
 	if err != nil {
 		t.Fatalf("cannot find the source of nats-server; set GOMODCACHE, or name its directory with -nats: %v", err)
 	}
-	source := upstream{hashes: map[string]string{}}
+	version := versionConstant.FindSubmatch(constants)
+	if version == nil {
+		t.Fatalf("const.go in %s does not declare VERSION", dir)
+	}
+	source := upstream{version: string(version[1]), hashes: map[string]string{}}
+	if err := hashPackage(dir, source.hashes); err != nil {
+		t.Fatal(err)
+	}
+	return source
+}
+
+// hashPackage adds the declarations of a package to hashes, without those of its tests.
+func hashPackage(dir string, hashes map[string]string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
 	for _, entry := range entries {
 		if filepath.Ext(entry.Name()) != ".go" || strings.HasSuffix(entry.Name(), "_test.go") {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
 		if err == nil {
-			err = hashDeclarations(string(text), source.hashes)
+			err = hashDeclarations(string(text), hashes)
 		}
 		if err != nil {
-			t.Fatalf("%s: %v", entry.Name(), err)
-		}
-		if entry.Name() == "const.go" {
-			if match := versionConstant.FindSubmatch(text); match != nil {
-				source.version = string(match[1])
-			}
+			return fmt.Errorf("%s: %w", entry.Name(), err)
 		}
 	}
-	if source.version == "" {
-		t.Fatalf("const.go in %s does not declare VERSION", dir)
-	}
-	return source
+	return nil
 }
 
 // hashDeclarations adds the declarations of one file to hashes. If several platforms declare a name, its hash covers all.

@@ -21,6 +21,9 @@ var (
 // codeName matches a name in the code font of INTERNALS.md, such as getHash or raft.run.
 var codeName = regexp.MustCompile("`(\\w+(?:\\.\\w+)?)`")
 
+// unexportedName matches the code names that can only be declarations, such as getHash and raft.trackPeer.
+var unexportedName = regexp.MustCompile(`^([a-z]\w*\.)?[a-z]+[A-Z]\w*$`)
+
 // TestUpstreamIsReviewed names the functions and constants of nats-server that INTERNALS.md mentions, and that
 // have changed since they were reviewed. A new version is compared with the latest reviewed one.
 func TestUpstreamIsReviewed(t *testing.T) {
@@ -55,6 +58,9 @@ func TestUpstreamIsReviewed(t *testing.T) {
 		report("INTERNALS.md mentions these, but they have vanished from nats-server %s:\n\t%s",
 			source.version, strings.Join(vanished, "\n\t"))
 	}
+	if unknown := findUnknown(t, mentioned, source.hashes); len(unknown) > 0 {
+		t.Errorf("INTERNALS.md mentions %q, which neither nats-server %s nor package embedded declares", unknown, source.version)
+	}
 	if *rewrite {
 		writeRecord(t, source.version, current)
 	} else if baseline != source.version {
@@ -88,6 +94,29 @@ func TestOnlyCodeChangesAHash(t *testing.T) {
 	if got, want := fmt.Sprint(compareHashes(before, after)), "[limit raft.run] [fresh] [gone]"; got != want {
 		t.Errorf("got the changed, added and vanished names %s, want %s", got, want)
 	}
+}
+
+// findUnknown returns the mentioned names that are misspelled or out of date, and would therefore not be hashed.
+func findUnknown(t *testing.T, mentioned map[string]bool, upstream map[string]string) (unknown []string) {
+	t.Helper()
+	own := map[string]string{}
+	if err := hashPackage("..", own); err != nil {
+		t.Fatal(err)
+	}
+	isKnown := map[string]bool{}
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(upstream)), slices.Collect(maps.Keys(own))) {
+		_, method, _ := strings.Cut(name, ".")
+		isKnown[name], isKnown[method] = true, true
+	}
+	for _, d := range declarations {
+		isKnown[d.owner+"."+d.name] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(mentioned)) {
+		if unexportedName.MatchString(name) && !isKnown[name] {
+			unknown = append(unknown, name)
+		}
+	}
+	return unknown
 }
 
 // selectMentioned returns the hashes of the mentioned names. A method can be mentioned without its type.
