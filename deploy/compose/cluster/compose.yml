@@ -36,7 +36,7 @@ x-environment: &environment
   HAWSER_ADMIN_KEY: /run/secrets/admin.key
 
 x-node: &node
-  image: hawser:0.6.0
+  image: hawser:0.7.0
   restart: unless-stopped
   configs:
     - {source: hawser, target: /etc/hawser/hawser.yml}

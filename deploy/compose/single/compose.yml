@@ -10,7 +10,7 @@
 
 services:
   hawser:
-    image: hawser:0.6.0
+    image: hawser:0.7.0
     restart: unless-stopped
     environment:
       HAWSER_CONFIG: /etc/hawser/hawser.yml

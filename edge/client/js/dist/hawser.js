@@ -4347,7 +4347,7 @@ function readCount(name, value) {
 }
 
 // src/options.ts
-var VERSION = "0.6.0";
+var VERSION = "0.7.0";
 var defaults = {
   clientName: "hawser-js",
   clientVersion: VERSION,

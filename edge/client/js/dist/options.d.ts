@@ -117,7 +117,7 @@ export type Settings = {
     json: Json | undefined;
 };
 /** Version of this SDK; a test holds it equal to package.json's. */
-export declare const VERSION = "0.6.0";
+export declare const VERSION = "0.7.0";
 /**
  * Fills in the defaults.
  *

@@ -124,7 +124,7 @@ export type Settings = { [K in Exclude<keyof Options, "url" | "failoverUrls" | "
 };
 
 /** Version of this SDK; a test holds it equal to package.json's. */
-export const VERSION = "0.6.0";
+export const VERSION = "0.7.0";
 
 const defaults = {
   clientName: "hawser-js",

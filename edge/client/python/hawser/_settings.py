@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from ._shared import SharedState
     from ._subscription import Subscription
 
-VERSION: Final = "0.6.0"
+VERSION: Final = "0.7.0"
 
 Token = Union[str, Callable[[], Union[str, Awaitable[str]]]]
 """A JWT, or a function that gets one."""

@@ -4272,7 +4272,7 @@ function readCount(name, value) {
   if (!Number.isSafeInteger(value) || value < 0) throw invalidValue(name, "an integer of at least 0", value);
   return value;
 }
-var VERSION = "0.6.0";
+var VERSION = "0.7.0";
 var defaults = {
   clientName: "hawser-js",
   clientVersion: VERSION,
