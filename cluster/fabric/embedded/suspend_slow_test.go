@@ -60,9 +60,14 @@ func TestStepDownAvoidsServers(t *testing.T) {
 		if all[0].IsLeading(all[1].options.NodeID, all[2].options.NodeID) {
 			t.Fatal("a role would go to an avoided server")
 		}
+		group, successor := all[0].witness.find(poweredStream).replica.group(), PeerID(all[2].options.NodeID)
+		// nats-server passes over a successor from which the leader has not heard since its election.
+		testkit.Eventually(t, "the leader has heard from its successor", func() bool {
+			return slices.ContainsFunc(group.Peers(), func(p *server.Peer) bool { return p.ID == successor && p.Current })
+		})
 		all[0].check(all[0].StepDown(testkit.Context(t), all[1].options.NodeID))
-		if group := all[0].witness.find(poweredStream).replica.group(); group.GroupLeader() != PeerID(all[2].options.NodeID) {
-			t.Fatalf("%s does not lead the stream", all[2].options.NodeID)
+		if got := group.GroupLeader(); got != successor {
+			t.Fatalf("got the leader %q, want %q", got, successor)
 		}
 	}
 }
