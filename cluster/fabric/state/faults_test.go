@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"os"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -158,6 +160,44 @@ func TestDamagedLog(t *testing.T) {
 		t.Errorf("an update of the damaged channel: got %v, want code 503", err)
 	}
 	b.expectRead("")
+}
+
+// TestReturnedRecordsAreSkipped imitates a crash after which nats-server has restored changes, but not their base,
+// in front of an intact log. See TestRolledUpMessageReturns in package embedded.
+func TestReturnedRecordsAreSkipped(t *testing.T) {
+	for _, returned := range []int{1, 2*streams.PageMessages + 1} {
+		t.Run(fmt.Sprint(returned), func(t *testing.T) {
+			a, b := openPair(t, nil)
+			url := a.fabric.URL()
+			base, change := a.write(set("kept", "1")), a.write(set("removed", "1"))
+			a.close()
+			connection := natstest.Connect(t, url)
+			js, err := jetstream.New(connection)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stored := natstest.StreamOf(t, connection, stream)
+			repeat := func(seq uint64, times int) {
+				m, err := stored.GetMsg(t.Context(), seq)
+				for i := 0; i < times && err == nil; i++ {
+					_, err = js.Publish(t.Context(), subject, m.Data) // without the header of a rollup
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			repeat(change.Seq, returned)
+			repeat(base.Seq, 1)
+			if err := stored.Purge(t.Context(), jetstream.WithPurgeSequence(change.Seq+1)); err != nil {
+				t.Fatal(err)
+			}
+			b.write(set("new", "1"))
+			if got := natstest.StreamOf(t, connection, stream).CachedInfo().State.Msgs; got != uint64(returned)+2 {
+				t.Fatalf("got %d records, want the %d returned ones, a base and a change", got, returned)
+			}
+			openNode(t, "c", url, nil).waitReady().expectRead("kept=1 new=1")
+		})
+	}
 }
 
 // TestPurgeOfAFullStream verifies that a purge works even if NATS accepts no more messages.

@@ -137,14 +137,20 @@ func (s *Store) readRecords(stream *history.Stream, subject string, after uint64
 			return nil
 		}
 		from := after
-		page := s.fetchPage(stream, streams.Query{Seq: after + 1, NextFor: subject})
-		for i := range page {
-			r, err := decodeMessage(&page[i])
-			if err != nil || !follows(r) {
+		// After a crash, nats-server can restore records that a base has replaced (see "Faults of
+		// nats-server" in ../embedded/INTERNALS.md). They are skipped, because that base follows any log.
+		for seen := after; after == from && seen < last.seq; {
+			page := s.fetchPage(stream, streams.Query{Seq: seen + 1, NextFor: subject})
+			if len(page) == 0 {
 				break
 			}
-			apply(r)
-			after = r.seq
+			for i := range page {
+				if r, err := decodeMessage(&page[i]); err == nil && follows(r) {
+					apply(r)
+					after = r.seq
+				}
+			}
+			seen = page[len(page)-1].Seq
 		}
 		if after > from {
 			continue
