@@ -91,6 +91,10 @@ func (a *appRun) saturateStream(ctx context.Context, r *Run) error {
 		feed := numbers.AddFeed(ledger.Feed{Name: channel, Class: ledger.History})
 		traffic.personal = append(traffic.personal, &scaleFeed{Feed: feed})
 	}
+	// A product has already served traffic by now, which has opened its connections and filled its caches.
+	if _, err := a.measureThroughput(ctx, traffic, func() { traffic.startCallers(ctx) }); err != nil {
+		return err
+	}
 	if err := a.measureSaturation(ctx, r, traffic); err != nil {
 		return err
 	}
