@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
 
@@ -27,6 +29,7 @@ type poweredServer struct {
 	options Options
 	js      jetstream.JetStream
 	stop    func()
+	nextLog *conditions.Log // for the next start; if nil, the log is discarded
 }
 
 func startPowered(t *testing.T, options Options) *poweredServer {
@@ -53,7 +56,7 @@ func (p *poweredServer) check(err error) {
 }
 
 func (p *poweredServer) start() {
-	p.Server, p.js = startWithClient(p.t, p.options)
+	p.Server, p.js = startWithLog(p.t, p.options, cmp.Or(p.nextLog, quietLog))
 	p.stop = p.Close
 	p.run(p.witnessLoop)
 	p.run(func(ctx context.Context) { p.diskLoop(ctx, noReader{}) })

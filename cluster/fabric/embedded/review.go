@@ -39,6 +39,9 @@ var (
 
 var errLacking = errors.New("the replica lacks messages that a trusted replica has")
 
+const regainedChannelsMessage = "NATS has restored removed records after a crash, so purged state channels may have " +
+	"their keys again; repeat the purges that must stay in effect"
+
 // A review gathers the evidence for one verdict. It is owned by the verdict's replicaLoop.
 type review struct {
 	*Server
@@ -180,8 +183,9 @@ func (r *review) accountForLoss(ctx context.Context, info *jetstream.StreamInfo)
 // examineOwn returns what the replica can show without the others.
 func (r *review) examineOwn(ctx context.Context) (streams.Verdict, error) {
 	v := r.verdict
+	isState := v.replica.config().Discard == server.DiscardNew
 	// The leader serves the reads of state itself, whereas each read of history is verified.
-	if !r.isScrubbed && v.replica.config().Discard == server.DiscardNew {
+	if !r.isScrubbed && isState {
 		select {
 		case r.witness.scrubs <- struct{}{}:
 		case <-ctx.Done():
@@ -206,7 +210,11 @@ func (r *review) examineOwn(ctx context.Context) (streams.Verdict, error) {
 	if isCopy {
 		v.counts.forgetMessages(v.replica.name)
 	}
-	_, err := v.compareCount(between)
+	before, _ := v.counts.get(v.replica.name)
+	now, err := v.compareCount(between)
+	if isState && now.hasRegainedChannelsSince(before) {
+		r.log.Warn(regainedChannelsMessage, "stream", v.replica.name)
+	}
 	switch {
 	case !v.replica.IsServing():
 		return "", errCatchingUp
