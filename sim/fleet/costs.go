@@ -72,7 +72,7 @@ type Costs struct {
 // DefaultCosts returns the costs for this version of hawser.
 func DefaultCosts() Costs {
 	return Costs{
-		Handshake:       390 * time.Microsecond,
+		Handshake:       470 * time.Microsecond,
 		Resume:          40 * time.Microsecond,
 		Subscribe:       63 * time.Microsecond,
 		SubscribeOnCore: 42 * time.Microsecond,
