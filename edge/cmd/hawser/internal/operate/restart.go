@@ -254,7 +254,7 @@ func (x *restart) withResumeAdvice(err error, left []string) error {
 	case !x.restarted:
 		return fmt.Errorf("%w\nto continue: %s %s", err, again, rest)
 	case len(left) > 0:
-		return fmt.Errorf("%w\n%s; once hawser doctor finds no problems, continue with: %s %s",
+		return fmt.Errorf("%w\n%s; once hawser doctor finds no problem other than different versions, continue with: %s %s",
 			err, running, again, rest)
 	}
 	return fmt.Errorf("%w\n%s, and no other nodes remain to be restarted", err, running)
