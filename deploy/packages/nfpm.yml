@@ -21,6 +21,7 @@ contents:
   - {src: LICENSES-THIRD-PARTY.txt, dst: /usr/share/hawser/LICENSES-THIRD-PARTY.txt}
   - {src: README.md, dst: /usr/share/hawser/README.md}
   - {src: CHANGELOG.md, dst: /usr/share/hawser/CHANGELOG.md}
+  - {src: .github, dst: /usr/share/hawser/.github, type: tree}
   - {src: edge, dst: /usr/share/hawser/edge, type: tree}
   - {src: proto, dst: /usr/share/hawser/proto, type: tree}
   - {src: deploy, dst: /usr/share/hawser/deploy, type: tree}

@@ -157,7 +157,8 @@ func (b *build) checkVersion() error {
 func (b *build) files() ([]file, error) {
 	all := append([]file{{name: "hawser", mode: 0o755, body: b.binary}}, b.licences...)
 	documents := []string{
-		"README.md", "CHANGELOG.md", "proto/PROTOCOL.md", "edge/client/js/README.md", "edge/client/python/README.md",
+		"README.md", "CHANGELOG.md", ".github/SECURITY.md", "proto/PROTOCOL.md",
+		"edge/client/js/README.md", "edge/client/python/README.md",
 	}
 	for _, name := range documents {
 		f, err := b.file(name)
