@@ -27,7 +27,7 @@ const (
 // Config configures a Watch.
 type Config struct {
 	Self peers.ID
-	// Start is the time from which the peer heartbeats count the uptime.
+	// Start is the reference time for the uptime that peer heartbeats report.
 	Start time.Time
 	// Interval and Timeout are those of the peer heartbeats.
 	Interval, Timeout time.Duration

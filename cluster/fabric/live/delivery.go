@@ -70,7 +70,7 @@ type Config struct {
 	IsExternal, IsNumbered bool
 	// HasJetStream is true if the embedded servers can have streams.
 	HasJetStream bool
-	// Start is the time from which the peer heartbeats count the uptime.
+	// Start is the reference time for the uptime that peer heartbeats report.
 	Start time.Time
 	// Interval and Timeout are those of the peer heartbeats.
 	Interval, Timeout time.Duration

@@ -69,7 +69,7 @@ const (
 	DiskSuspended
 )
 
-// Heartbeat is a peer heartbeat, which every node sends to all others. It is encoded as JSON.
+// Heartbeat is the status report that every node sends to all others (a peer heartbeat). It is encoded as JSON.
 type Heartbeat struct {
 	Status
 	// Number counts the heartbeats that were sent while the process was accepting. If one of them

@@ -75,6 +75,9 @@ func downloadNATS(t *testing.T, version string) string {
 	out, err := cmd.Output()
 	var result struct{ Zip, Error string }
 	if json.Unmarshal(out, &result) != nil || result.Zip == "" {
+		if os.Getenv("CI") == "true" { // a skip would hide a wrong version number
+			t.Fatalf("cannot download nats-server %s: %v: %s", version, err, result.Error)
+		}
 		t.Skipf("cannot download nats-server %s: %v: %s", version, err, result.Error)
 	}
 	return result.Zip
