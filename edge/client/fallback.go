@@ -46,6 +46,23 @@ func (c *Client) recordAnswer(r *round, err *DisconnectError) {
 	}
 }
 
+// recordAttempt records the outcome of an attempt, which used HTTP streaming if streams is true.
+func (c *Client) recordAttempt(r *round, streams bool, err *DisconnectError) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case err == nil:
+		if streams {
+			c.way.Streamed()
+		}
+	case r.upgrade || r.failback: // the current connection stays in use
+	case streams && err.Advice == cause.Stop:
+		c.way.Rejected()
+	default:
+		c.way.Missed(streams)
+	}
+}
+
 // recordEnd records the end of a socket that the node had accepted. Its goroutines must have exited.
 func (c *Client) recordEnd(s *socket) {
 	if s.streams {

@@ -1,9 +1,15 @@
 package client
 
 import (
+	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
+	"fmt"
+	"io"
 	"net"
+	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -93,6 +99,59 @@ func TestFallbackAfterHandshake(t *testing.T) {
 			})
 		})
 	}
+}
+
+// serveOneStream responds to a request like a proxy that cuts every WebSocket handshake, in front of a
+// node that accepts one stream and then goes down. It returns "W" or "S" for a request that opens a connection.
+func serveOneStream(conn net.Conn, stream *atomic.Pointer[net.Conn]) string {
+	request, err := http.ReadRequest(bufio.NewReader(conn))
+	if err != nil {
+		_ = conn.Close()
+		return ""
+	}
+	command, _ := io.ReadAll(request.Body)
+	opens := request.Method == http.MethodPost && !request.URL.Query().Has("stream")
+	if opens && stream.CompareAndSwap(nil, &conn) {
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n{\"stream\":\"s\"}\n")
+		return "S"
+	}
+	defer conn.Close()
+	switch {
+	case opens:
+		return "S"
+	case request.Method == http.MethodGet:
+		return "W"
+	}
+	var connect struct{ ID int }
+	_ = json.Unmarshal(command, &connect)
+	_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
+	_, _ = fmt.Fprintf(*stream.Load(), "{\"id\":%d,\"connected\":{\"session\":\"s\"}}\n", connect.ID)
+	return ""
+}
+
+func TestStreamThatHasWorkedIsPreferred(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var stream atomic.Pointer[net.Conn]
+		var tried recorder
+		c := start(t, newFake(t), func(cfg *Config) {
+			cfg.Dial = func(context.Context, string, string) (net.Conn, error) {
+				ours, theirs := net.Pipe()
+				go func() { tried.add("%s", serveOneStream(theirs, &stream)) }() // exits after one request
+				return ours, nil
+			}
+		})
+		if err := c.Connect(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		_ = (*stream.Load()).Close()
+		<-time.After(10 * time.Minute)
+		synctest.Wait()
+		tried.mu.Lock()
+		defer tried.mu.Unlock()
+		if got, want := strings.Join(tried.lines, ""), "WWS"+"SSSSW"+"SSSSW"; !strings.HasPrefix(got, want) {
+			t.Errorf("got the attempts %s, want them to begin with %s", got, want)
+		}
+	})
 }
 
 func TestNoFallbackIfWebSocketsWork(t *testing.T) {

@@ -114,11 +114,7 @@ func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(
 			}
 		}
 	}
-	if streams && (o.err == nil || !r.failback) { // after a failed failback, the current stream stays in use
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.way.Stream(o.err == nil)
-	}
+	c.recordAttempt(r, streams, o.err)
 	return o, answer
 }
 

@@ -15,6 +15,9 @@ import (
 const (
 	// The client tries HTTP streaming after maxFailed consecutive WebSockets have failed.
 	maxFailed = 2
+	// If the last connection used HTTP streaming, streamTries attempts use it for each one that
+	// uses a WebSocket.
+	streamTries = 4
 	// FirstLook is how long the client uses HTTP streaming before it checks whether
 	// WebSockets work again. Each later interval is longer, up to one hour.
 	FirstLook = 10 * time.Second
@@ -27,6 +30,9 @@ type Way struct {
 	broken  float64       // the sum of the doubts since the last WebSocket without a doubt
 	streams bool          // the next connection uses HTTP streaming
 	look    time.Duration // the interval before the next check; 0 stands for FirstLook
+
+	streamed bool // the last connection was a stream, and the node has not responded on a WebSocket since
+	missed   int  // failed attempts since that connection
 }
 
 // Streams reports whether the next connection should use HTTP streaming.
@@ -44,7 +50,23 @@ func (w *Way) Blocked(sure bool) bool {
 }
 
 // Answered records that the node has responded on a WebSocket.
-func (w *Way) Answered() { w.failed = 0 }
+func (w *Way) Answered() { w.failed, w.streamed = 0, false }
+
+// Streamed records that the node has accepted a stream.
+func (w *Way) Streamed() { w.streams, w.streamed, w.missed = true, true, 0 }
+
+// Missed records a failed attempt, which used HTTP streaming if streams is true.
+func (w *Way) Missed(streams bool) {
+	if w.streamed {
+		w.missed++
+		w.streams = w.missed%(streamTries+1) < streamTries
+	} else if streams {
+		w.streams = false
+	}
+}
+
+// Rejected records that a stream was rejected permanently, so that the next attempt uses a WebSocket.
+func (w *Way) Rejected() { w.streams, w.streamed = false, false }
 
 // Stream sets whether the next connection uses HTTP streaming.
 func (w *Way) Stream(streams bool) { w.streams = streams }

@@ -102,7 +102,7 @@ export class Groups {
       // The grace period applies to the first group that fails in an outage, and to a busy group that has told the client when to retry.
       const restMs = Math.ceil(this.#leaveAt - this.#env.now());
       if (restMs > 0 && (floorMs || (!this.#left.length && !this.#exhausted))) return Math.max(floorMs, Math.min(usualMs, restMs));
-      if (this.#way.next() === this.#env.Stream) return floorMs + soonMs; // try HTTP streaming first, because a proxy may be blocking WebSockets
+      if (this.#way.due) return floorMs + soonMs; // try HTTP streaming first, because a proxy may be blocking WebSockets
     }
     const from = this.current;
     this.routeOf().endRound();

@@ -5,6 +5,9 @@ import type { WebSocketConstructor } from "./options.js";
 /** WebSockets in a row that have failed before a stream is tried. */
 const MAX_FAILED = 2;
 
+/** If the last connection was a stream, this many attempts use a stream for each one that uses a WebSocket. */
+const STREAM_TRIES = 4;
+
 /** The wait before a look whether WebSockets pass by now, in ms: the first one, and the longest. Each is twice the one before. */
 const FIRST_LOOK_MS = 10_000;
 const LAST_LOOK_MS = 3_600_000;
@@ -26,7 +29,8 @@ export class Way {
   #socket: Link | undefined; // the link that is in use or was the last to be, if it is a WebSocket
   #streams = false; // a stream is in use, or was the last to be
   #failedIn: number[] = []; // #failed of each group that was left since the last connection
-  #streamed = false; // the last connection was a stream
+  #streamed = false; // the last connection was a stream, and the node has not responded on a WebSocket since
+  #missed = 0; // failed attempts since that connection
   #lookMs = FIRST_LOOK_MS;
   #stop: Stop = () => {};
 
@@ -42,20 +46,22 @@ export class Way {
     return !!this.#env.Stream && this.#broken >= MAX_FAILED;
   }
 
+  /** Whether enough WebSockets have failed for the next attempt to use a stream. */
+  get due(): boolean {
+    return !!this.#env.Stream && this.#failed >= MAX_FAILED;
+  }
+
   /** What the next link is made of. */
   next(): WebSocketConstructor {
-    const { Stream } = this.#env;
-    return Stream && (this.#streams || this.#failed === MAX_FAILED) ? Stream : this.#WebSocket;
+    return this.#streams || this.due ? this.#env.Stream! : this.#WebSocket;
   }
 
   /** A link of `made` was never welcomed; `answered`: the node has responded on it. */
   missed(made: WebSocketConstructor, answered: boolean): void {
-    if (made === this.#env.Stream) {
-      this.#streams = false;
-      this.#failed = 0;
-    } else {
-      this.#failed = answered ? 0 : Math.min(this.#failed + 1, MAX_FAILED);
-    }
+    const stream = made === this.#env.Stream;
+    this.#failed = stream || answered ? 0 : this.#failed + 1;
+    this.#streamed &&= stream || !answered;
+    this.#streams = this.#streamed && ++this.#missed % (STREAM_TRIES + 1) < STREAM_TRIES;
   }
 
   /** A link that was welcomed has ended. */
@@ -72,7 +78,7 @@ export class Way {
       this.#broken = 0;
       this.#lookMs = FIRST_LOOK_MS;
     }
-    this.#failed = 0;
+    this.#failed = this.#missed = 0;
     this.#failedIn = [];
     this.#streams = this.#streamed = link.made === this.#env.Stream;
     this.#socket = this.#streams ? undefined : link;
@@ -82,7 +88,7 @@ export class Way {
   /** Each group counts its own failed handshakes. With a shared count, all HTTP streaming attempts could go to the group that is down. */
   changeGroup(from: number, to: number): void {
     this.#failedIn[from] = this.#failed;
-    this.#failed = this.#failedIn[to] ?? (this.#streamed ? MAX_FAILED : 0);
+    this.#failed = this.#failedIn[to] ?? 0;
   }
 
   /** No link is in use any more. */
@@ -91,16 +97,14 @@ export class Way {
   }
 
   #wait(url: string): void {
-    this.#stop = this.#env.after(Math.min(this.#lookMs, LAST_LOOK_MS), () => this.#look(url));
-    this.#lookMs *= 2;
-  }
-
-  #look(url: string): void {
-    this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
-      if (passes) this.#lookMs *= 5; // a return that fails delays commands, unlike a check that fails
-      this.#wait(url);
-      if (passes) this.#back(url);
+    this.#stop = this.#env.after(Math.min(this.#lookMs, LAST_LOOK_MS), () => {
+      this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
+        if (passes) this.#lookMs *= 5; // a return that fails delays commands, unlike a check that fails
+        this.#wait(url);
+        if (passes) this.#back(url);
+      });
     });
+    this.#lookMs *= 2;
   }
 }
 

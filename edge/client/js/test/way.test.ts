@@ -44,9 +44,30 @@ test("a stream takes the place of WebSockets that do not open", async () => {
   await streams[0]!.die();
   await redial();
   assert.deepEqual([sockets.length, streams.length], [2, 2], "what worked is tried first");
-  await streams[1]!.die();
+});
+
+test("a client that was using a stream tries a WebSocket only in every fifth attempt", async () => {
+  const { streams, sockets, socket, redial } = await streaming();
+  let tried = "";
+  for (let n = 0; n < 11; n++) {
+    const before = sockets.length;
+    await (tried.endsWith("W") ? socket() : streams.at(-1)!).die();
+    await redial();
+    tried += sockets.length > before ? "W" : "S";
+  }
+  assert.equal(tried, "SSSSWSSSSWS");
+});
+
+test("a client stops preferring a stream once the node has responded on a WebSocket", async () => {
+  const { streams, sockets, socket, redial } = await streaming();
+  for (let n = 0; n < 5; n++) {
+    await streams[n]!.die();
+    await redial();
+  }
+  await socket().open();
+  await socket().die(1012);
   await redial();
-  assert.equal(sockets.length, 3, "and then a WebSocket");
+  assert.deepEqual([sockets.length, streams.length], [4, 5]);
 });
 
 test("a WebSocket takes the place of the stream once one carries a message", async () => {

@@ -305,7 +305,7 @@ class Connection:
             loss = self._way.missed(link, loss, bool(race.round.queue) and not loss.floor)
         elif link.welcome and link in (self._link, self._move and self._move.heir):
             self._way.lost(link, loss)
-        if self._way.streams and not link.streams and not (race and race.round.upgrade):
+        if self._way.due and not link.streams and not (race and race.round.upgrade):
             log.info("WebSockets are blocked; falling back to HTTP streaming")
         if loss.foreign and self._worked:  # mostly a proxy without its server
             loss = loss._replace(advice="retry")

@@ -101,7 +101,7 @@ class Groups:
             rest = round(self._leave_at - self._loop.time(), 3)  # a timer may fire slightly early
             if rest > 0 and (floor or not (self._left or self._exhausted)):
                 return max(floor, min(usual, rest))
-            if self._way.streams:  # try HTTP streaming first, because a proxy may be blocking WebSockets
+            if self._way.due:  # try HTTP streaming first, because a proxy may be blocking WebSockets
                 return floor + soon
         old = self.current
         self._routes[old].end_round()

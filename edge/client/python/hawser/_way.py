@@ -14,6 +14,9 @@ from ._websocket import TEXT, explain
 MAX_FAILED: Final = 2
 """WebSockets in a row that have failed before a stream is tried."""
 
+STREAM_TRIES: Final = 4
+"""If the last connection was a stream, this many attempts use a stream for each one that uses a WebSocket."""
+
 FIRST_LOOK, LAST_LOOK = 10.0, 3600.0
 """The wait before a look whether WebSockets pass by now: the first one, and the longest. Each is twice the one before."""
 
@@ -32,6 +35,8 @@ class Way:
         self._socket: Link | None = None  # the link that is in use or was the last to be, if it is a WebSocket
         self._blocked: Loss | None = None  # of the WebSocket that the next stream is tried for
         self._failed_in: dict[int, int] = {}  # _failed of each group that was left since the last connection
+        self._streamed = False  # the last connection was a stream, and the node has not responded on a WebSocket since
+        self._missed = 0  # failed attempts since that connection
         self._wait = FIRST_LOOK
         self._looking: asyncio.Task[None] | None = None
 
@@ -39,6 +44,11 @@ class Way:
     def doubts(self) -> bool:
         """Whether WebSockets have kept failing after their welcome, so that a new one should be tested at once."""
         return self._broken >= MAX_FAILED
+
+    @property
+    def due(self) -> bool:
+        """Whether the next link is a stream because a WebSocket has just been blocked."""
+        return self._blocked is not None
 
     def lost(self, link: Link, loss: Loss) -> None:
         """A link that was welcomed has ended."""
@@ -53,9 +63,13 @@ class Way:
 
         Failures count once in a round, because a dead URL does not show that WebSockets are blocked.
         """
-        self.streams = False
+        answered = link.is_open and not link.doubt
+        if answered and not link.streams:
+            self._streamed = False
+        self._missed += 1
+        self.streams = self._streamed and self._missed % (STREAM_TRIES + 1) < STREAM_TRIES
         blocked, self._blocked = self._blocked, None
-        if link.streams or (link.is_open and not link.doubt):
+        if link.streams or answered:
             self._failed, self._suspected = 0, False
         if link.streams:  # refused for good, too? That may be the answer of a node without streams
             return blocked if blocked and loss.advice == "stop" else loss
@@ -76,6 +90,7 @@ class Way:
             self._broken, self._wait = 0.0, FIRST_LOOK
         self._socket = None if link.streams else link
         self._failed_in.clear()
+        self._streamed, self._missed = link.streams, 0
         self.streams, self._failed, self._blocked, self._suspected = link.streams, 0, None, False
         if link.streams:
             self._looking = self._spawn(self._look(link, upgrade))

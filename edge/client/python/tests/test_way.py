@@ -76,6 +76,31 @@ class Fallback(unittest.TestCase):
             with self.subTest(name):
                 self.assertEqual(count_websockets(spoil), want)
 
+    def test_a_stream_that_has_worked_is_preferred(self) -> None:
+        tried = ""
+
+        async def story() -> None:
+            nonlocal tried
+            client = hawser.connect(URL)
+            connecting = asyncio.create_task(client.connect())
+            await settled()
+            for _ in range(19):
+                dial = dials[-1]
+                tried += "S" if isinstance(dial, PaperStream) else "W"
+                dial.reached = True
+                if len(tried) == 3:
+                    await dial.welcome()
+                answers = len(tried) >= 18  # the node responds on this WebSocket
+                await (build_spoiler(False, 1013, by_node=True)(dial) if answers else dial.die())
+                while dials[-1] is dial:
+                    await asyncio.sleep(0.125)
+            await client.close()
+            await asyncio.gather(connecting, return_exceptions=True)
+
+        with paper() as dials, unittest.mock.patch.object(_stream, "Stream", PaperStream), unittest.mock.patch("hawser._connection.log"):
+            play(story)
+        self.assertEqual(tried, "WWS" + "SSSSW" * 3 + "W")
+
 
 class Health(unittest.IsolatedAsyncioTestCase):
     async def test_the_check_needs_a_message(self) -> None:

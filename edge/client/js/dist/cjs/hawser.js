@@ -2626,6 +2626,7 @@ function prepend(urls, url) {
   return [url, ...remove(urls, url)];
 }
 var MAX_FAILED = 2;
+var STREAM_TRIES = 4;
 var FIRST_LOOK_MS = 1e4;
 var LAST_LOOK_MS = 36e5;
 var LOOK_TIMEOUT_MS = 1e4;
@@ -2644,7 +2645,9 @@ var Way = class {
   #failedIn = [];
   // #failed of each group that was left since the last connection
   #streamed = false;
-  // the last connection was a stream
+  // the last connection was a stream, and the node has not responded on a WebSocket since
+  #missed = 0;
+  // failed attempts since that connection
   #lookMs = FIRST_LOOK_MS;
   #stop = () => {
   };
@@ -2658,19 +2661,20 @@ var Way = class {
   get doubts() {
     return !!this.#env.Stream && this.#broken >= MAX_FAILED;
   }
+  /** Whether enough WebSockets have failed for the next attempt to use a stream. */
+  get due() {
+    return !!this.#env.Stream && this.#failed >= MAX_FAILED;
+  }
   /** What the next link is made of. */
   next() {
-    const { Stream } = this.#env;
-    return Stream && (this.#streams || this.#failed === MAX_FAILED) ? Stream : this.#WebSocket;
+    return this.#streams || this.due ? this.#env.Stream : this.#WebSocket;
   }
   /** A link of `made` was never welcomed; `answered`: the node has responded on it. */
   missed(made, answered) {
-    if (made === this.#env.Stream) {
-      this.#streams = false;
-      this.#failed = 0;
-    } else {
-      this.#failed = answered ? 0 : Math.min(this.#failed + 1, MAX_FAILED);
-    }
+    const stream = made === this.#env.Stream;
+    this.#failed = stream || answered ? 0 : this.#failed + 1;
+    this.#streamed &&= stream || !answered;
+    this.#streams = this.#streamed && ++this.#missed % (STREAM_TRIES + 1) < STREAM_TRIES;
   }
   /** A link that was welcomed has ended. */
   lost({ made, doubt }) {
@@ -2685,7 +2689,7 @@ var Way = class {
       this.#broken = 0;
       this.#lookMs = FIRST_LOOK_MS;
     }
-    this.#failed = 0;
+    this.#failed = this.#missed = 0;
     this.#failedIn = [];
     this.#streams = this.#streamed = link.made === this.#env.Stream;
     this.#socket = this.#streams ? void 0 : link;
@@ -2694,22 +2698,21 @@ var Way = class {
   /** Each group counts its own failed handshakes. With a shared count, all HTTP streaming attempts could go to the group that is down. */
   changeGroup(from, to) {
     this.#failedIn[from] = this.#failed;
-    this.#failed = this.#failedIn[to] ?? (this.#streamed ? MAX_FAILED : 0);
+    this.#failed = this.#failedIn[to] ?? 0;
   }
   /** No link is in use any more. */
   stop() {
     this.#stop();
   }
   #wait(url) {
-    this.#stop = this.#env.after(Math.min(this.#lookMs, LAST_LOOK_MS), () => this.#look(url));
-    this.#lookMs *= 2;
-  }
-  #look(url) {
-    this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
-      if (passes) this.#lookMs *= 5;
-      this.#wait(url);
-      if (passes) this.#back(url);
+    this.#stop = this.#env.after(Math.min(this.#lookMs, LAST_LOOK_MS), () => {
+      this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
+        if (passes) this.#lookMs *= 5;
+        this.#wait(url);
+        if (passes) this.#back(url);
+      });
     });
+    this.#lookMs *= 2;
   }
 };
 function checkHealth(env, made, url, done) {
@@ -2823,7 +2826,7 @@ var Groups = class {
       if (this.#untried.length > 0) return usualMs;
       const restMs = Math.ceil(this.#leaveAt - this.#env.now());
       if (restMs > 0 && (floorMs || !this.#left.length && !this.#exhausted)) return Math.max(floorMs, Math.min(usualMs, restMs));
-      if (this.#way.next() === this.#env.Stream) return floorMs + soonMs;
+      if (this.#way.due) return floorMs + soonMs;
     }
     const from = this.current;
     this.routeOf().endRound();
