@@ -15,6 +15,7 @@ import (
 
 	"hawser/edge/node/config"
 	"hawser/tests/harness"
+	"hawser/tests/testkit"
 )
 
 const day = 24 * time.Hour
@@ -22,7 +23,11 @@ const day = 24 * time.Hour
 // TestLogoutsLockNobodyOut starts a node with the logouts of the last 90 days, and logs out three more users.
 func TestLogoutsLockNobodyOut(t *testing.T) {
 	t.Run("expired", func(t *testing.T) {
-		node, c := startWithLogouts(t, 250_000, 16*time.Minute)
+		users := 250_000
+		if testkit.RaceEnabled { // reading the file would take most of the time that a node has to start
+			users = 60_000
+		}
+		node, c := startWithLogouts(t, users, 16*time.Minute)
 		c.call(c.tenant, "refresh", `"user":"dan","new_token":true,"for_ms":1`)
 		c.call(c.tenant, "refresh", `"user":"eve","new_token":true`)
 		c.call(c.tenant, "refresh", `"user":"eve","new_token":true,"for_ms":1`)

@@ -263,7 +263,9 @@ func TestRemovalIsFinal(t *testing.T) {
 	t.Parallel()
 	regions := setup{
 		Config: removalConfig(earlierRules, true),
-		Args:   []string{"--applications.listen=127.0.0.1:0"},
+		// The test makes many changes while a voter is down. With the default timeout, a busy
+		// machine can keep the other two from holding a leader.
+		Args:   []string{"--applications.listen=127.0.0.1:0", "--cluster.leader_timeout=3s"},
 		Errors: append([]string{"nats error", "configuration not reloaded"}, harness.EvictionErrors...),
 	}
 	s := removalStory{&pair{WAN: regionstest.NewWAN(t, 0)}, t}
