@@ -25,11 +25,13 @@ func TestRestartInMemoryEndsEpoch(t *testing.T) {
 }
 
 func TestReaderWaitsForATrustedLeader(t *testing.T) {
+	t.Parallel()
 	p := startFilled(t)
 	p.stop()
 	p.Server, p.js = startWithClient(t, p.options) // without the loops, so that no review trusts the replica
 	inquiry, info := &streams.Inquiry{Prefix: "hw", Log: quietLog, IsReader: true}, p.info(nil)
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	// Until its patience ends, any inquiry waits for a replica that is starting.
+	ctx, cancel := context.WithTimeout(t.Context(), streams.InquiryPatience+2*time.Second)
 	defer cancel()
 	if _, err := inquiry.Run(ctx, p.js, info); err == nil {
 		t.Error("the inquiry has passed before the leader's review")
