@@ -502,8 +502,8 @@ var mutants = []mutant{
 		file:   "cluster/fabric/live/losses.go",
 		old:    "return isNew || time.Until(until) > 0",
 		new:    "return isNew && until.IsZero()",
-		wants:  "P15",
-		tries:  []try{schedules},
+		wants:  "TestOnlyACrashIsARisk",
+		tries:  on(testsTier, "cluster/fabric"),
 	},
 	{
 		name:   "failover",
