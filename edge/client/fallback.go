@@ -46,7 +46,7 @@ func (c *Client) recordAnswer(r *round, err *DisconnectError) {
 	}
 }
 
-// recordAttempt records the outcome of an attempt, which used HTTP streaming if streams is true.
+// recordAttempt records the outcome of a connection attempt. Pass true if it used HTTP streaming.
 func (c *Client) recordAttempt(r *round, streams bool, err *DisconnectError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -71,7 +71,7 @@ func (now count) hasLostSince(before count, c *server.StreamConfig, between span
 }
 
 // hasRegainedChannelsSince reports whether the replica has more channels than the writes since the earlier count can
-// have added. See "Faults of nats-server" in INTERNALS.md. Writes to existing channels can hide such a gain.
+// have added. See "Faults of nats-server" in INTERNALS.md. Writes to existing channels can hide such an increase.
 func (now count) hasRegainedChannelsSince(before count) bool {
 	return now.Epoch == before.Epoch && now.Subjects > before.Subjects &&
 		uint64(now.Subjects-before.Subjects)+before.Last > now.Last

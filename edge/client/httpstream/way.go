@@ -15,8 +15,8 @@ import (
 const (
 	// The client tries HTTP streaming after maxFailed consecutive WebSockets have failed.
 	maxFailed = 2
-	// If the last connection used HTTP streaming, streamTries attempts use it for each one that
-	// uses a WebSocket.
+	// After losing an HTTP stream, the client makes streamTries streaming attempts before each
+	// WebSocket attempt.
 	streamTries = 4
 	// FirstLook is how long the client uses HTTP streaming before it checks whether
 	// WebSockets work again. Each later interval is longer, up to one hour.
@@ -52,10 +52,10 @@ func (w *Way) Blocked(sure bool) bool {
 // Answered records that the node has responded on a WebSocket.
 func (w *Way) Answered() { w.failed, w.streamed = 0, false }
 
-// Streamed records that the node has accepted a stream.
+// Streamed records a successful connection over HTTP streaming.
 func (w *Way) Streamed() { w.streams, w.streamed, w.missed = true, true, 0 }
 
-// Missed records a failed attempt, which used HTTP streaming if streams is true.
+// Missed records a failed connection attempt. Pass true if the attempt used HTTP streaming.
 func (w *Way) Missed(streams bool) {
 	if w.streamed {
 		w.missed++

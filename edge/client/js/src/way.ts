@@ -5,7 +5,7 @@ import type { WebSocketConstructor } from "./options.js";
 /** WebSockets in a row that have failed before a stream is tried. */
 const MAX_FAILED = 2;
 
-/** If the last connection was a stream, this many attempts use a stream for each one that uses a WebSocket. */
+/** After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt. */
 const STREAM_TRIES = 4;
 
 /** The wait before a look whether WebSockets pass by now, in ms: the first one, and the longest. Each is twice the one before. */

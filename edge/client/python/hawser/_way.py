@@ -15,7 +15,7 @@ MAX_FAILED: Final = 2
 """WebSockets in a row that have failed before a stream is tried."""
 
 STREAM_TRIES: Final = 4
-"""If the last connection was a stream, this many attempts use a stream for each one that uses a WebSocket."""
+"""After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt."""
 
 FIRST_LOOK, LAST_LOOK = 10.0, 3600.0
 """The wait before a look whether WebSockets pass by now: the first one, and the longest. Each is twice the one before."""
