@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/cluster/admin/api"
 	"hawser/cluster/regions/regionstest"
 	"hawser/edge/auth"
 	appapi "hawser/edge/backend/api"
@@ -272,6 +273,11 @@ func TestRemovalIsFinal(t *testing.T) {
 	s.West = startRegion(t, "west", nil, regions)
 	regions.Nodes = 3
 	s.East = startRegion(t, "east", s.WAN, regions)
+	// If a busy machine delayed the heartbeats of two nodes shortly before the crash of the third,
+	// the ring would freeze. A crash is still noticed at once, because the node's port is closed.
+	if _, err := s.East.Admin().SetHealthPolicy(testkit.Context(t), api.HealthPolicy{SuspectAfter: 20}); err != nil {
+		t.Fatal(err)
+	}
 	s.West.run(0, s.East.invite()...)
 	s.awaitUp()
 
