@@ -29,6 +29,9 @@ pusher:
 type scripted struct {
 	conn *wsclient.Socket
 	t    *testing.T
+	// ignoresDegraded makes keepPinging skip the notices and move requests of a degraded node. The slow upgrade of
+	// another core node can cause them.
+	ignoresDegraded bool
 }
 
 func (n *node) dialScripted(path string, subprotocols ...string) *scripted {

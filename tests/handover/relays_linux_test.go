@@ -82,7 +82,9 @@ func TestRelayedClients(t *testing.T) {
 	slow.MustCall(t, `"subscribe":{"channel":"fire.large"}`)
 	const publications = 40
 	fillSocket(t, home, publications).Wire.Close()
-	stop := home.dialFallback(entry).keepPinging()
+	fallback := home.dialFallback(entry)
+	fallback.ignoresDegraded = true
+	stop := fallback.keepPinging()
 	home.awaitKinds("carriable", map[string]float64{"relayed": 3, "websocket": 0})
 	entry.awaitKinds("carriable", map[string]float64{"relayed": 2, "websocket": 0})
 	entry.awaitKinds("uncarriable", map[string]float64{"relayed": 1})

@@ -111,6 +111,9 @@ func (s *scripted) keepPinging() (stop func()) {
 			last = stopping.Load()
 			<-time.After(10 * time.Millisecond)
 			got := s.conn.Ask(`{"id":%d,"ping":{}}`, id)
+			for s.ignoresDegraded && strings.Contains(got, `"degraded"`) {
+				got = s.conn.NextText()
+			}
 			if !strings.HasPrefix(got, fmt.Sprintf(`{"id":%d,"pong"`, id)) {
 				s.t.Errorf("got %s; want the response to ping %d", got, id)
 				return

@@ -17,8 +17,10 @@ type PlainClient struct {
 	Wire         *HeldConn
 	// IgnoresMoves makes Next skip the requests to move to another node.
 	IgnoresMoves bool
-	// IgnoresDegraded makes Next skip "degraded" notices, which the upgrade of a core node can cause.
+	// IgnoresDegraded makes Next skip "degraded" notices, which the upgrade of a core node can cause. It also
+	// skips the position that a degraded node gives a moving client, and the withdrawal of that position.
 	IgnoresDegraded bool
+	isMarked        bool // the client has such a position
 }
 
 // HeldConn can hold back the second half of a write, which splits a TLS record.
@@ -75,11 +77,21 @@ func (c *PlainClient) Next() (Reply, error) {
 	for {
 		r, err := c.Raw.Next()
 		isIgnoredMove := c.IgnoresMoves && strings.HasPrefix(r.Text, `{"move":`)
-		isIgnoredNotice := c.IgnoresDegraded && strings.HasPrefix(r.Text, `{"degraded":`)
+		isIgnoredNotice := c.IgnoresDegraded && c.trackDegradation(r.Text)
 		if !isIgnoredMove && !isIgnoredNotice {
 			return r, err
 		}
 	}
+}
+
+// trackDegradation reports whether a message is one that a degraded node sends without being asked.
+func (c *PlainClient) trackDegradation(text string) bool {
+	if !strings.HasPrefix(text, `{"subscribed":`) {
+		return strings.HasPrefix(text, `{"degraded":`)
+	}
+	wasMarked := c.isMarked
+	c.isMarked = strings.Contains(text, `"incarnation":"incomplete"`)
+	return wasMarked || c.isMarked
 }
 
 // MustCall is like Call, but fails the test on an error.
