@@ -143,7 +143,7 @@ func (s *socket) probe(ctx context.Context, frames int64) {
 func (c *Client) nextLook() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.way.NextLook()
+	return c.way.PlanLook(time.Now())
 }
 
 func (c *Client) recordLook(passed bool) {

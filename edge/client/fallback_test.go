@@ -148,7 +148,7 @@ func TestStreamThatHasWorkedIsPreferred(t *testing.T) {
 		synctest.Wait()
 		tried.mu.Lock()
 		defer tried.mu.Unlock()
-		if got, want := strings.Join(tried.lines, ""), "WWS"+"SSSSW"+"SSSSW"; !strings.HasPrefix(got, want) {
+		if got, want := strings.Join(tried.lines, ""), "WWS"+"SSSSSSSW"+"SSSSSSSW"; !strings.HasPrefix(got, want) {
 			t.Errorf("got the attempts %s, want them to begin with %s", got, want)
 		}
 	})

@@ -16,8 +16,9 @@ const (
 	// The client tries HTTP streaming after maxFailed consecutive WebSockets have failed.
 	maxFailed = 2
 	// After losing an HTTP stream, the client makes streamTries streaming attempts before each
-	// WebSocket attempt.
-	streamTries = 4
+	// WebSocket attempt. They take about 25 seconds, so a short outage does not waste an attempt
+	// on a blocked WebSocket.
+	streamTries = 7
 	// FirstLook is how long the client uses HTTP streaming before it checks whether
 	// WebSockets work again. Each later interval is longer, up to one hour.
 	FirstLook = 10 * time.Second
@@ -30,6 +31,7 @@ type Way struct {
 	broken  float64       // the sum of the doubts since the last WebSocket without a doubt
 	streams bool          // the next connection uses HTTP streaming
 	look    time.Duration // the interval before the next check; 0 stands for FirstLook
+	lookAt  time.Time     // when the next check is due; zero if none is planned
 
 	streamed bool // the last connection was a stream, and the node has not responded on a WebSocket since
 	missed   int  // failed attempts since that connection
@@ -50,7 +52,7 @@ func (w *Way) Blocked(sure bool) bool {
 }
 
 // Answered records that the node has responded on a WebSocket.
-func (w *Way) Answered() { w.failed, w.streamed = 0, false }
+func (w *Way) Answered() { w.failed, w.streamed, w.lookAt = 0, false, time.Time{} }
 
 // Streamed records a successful connection over HTTP streaming.
 func (w *Way) Streamed() { w.streams, w.streamed, w.missed = true, true, 0 }
@@ -86,8 +88,17 @@ func (w *Way) Ended(doubt float64) {
 // tested at once.
 func (w *Way) Doubts() bool { return w.broken >= maxFailed }
 
-// NextLook returns how long to wait before checking whether WebSockets work again.
+// NextLook returns the interval between two checks of whether WebSockets work again.
 func (w *Way) NextLook() time.Duration { return max(w.look, FirstLook) }
+
+// PlanLook returns how long to wait before the next check. A check that is already planned keeps
+// its time, so that short streams cannot postpone it forever.
+func (w *Way) PlanLook(now time.Time) time.Duration {
+	if w.lookAt.IsZero() {
+		w.lookAt = now.Add(w.NextLook())
+	}
+	return max(w.lookAt.Sub(now), 0)
+}
 
 // Looked records the result of such a check. The interval grows faster after a check that has
 // passed, because a return to WebSockets that fails delays commands.
@@ -96,7 +107,7 @@ func (w *Way) Looked(passed bool) {
 	if passed {
 		factor = 10
 	}
-	w.look = min(factor*w.NextLook(), lastLook)
+	w.look, w.lookAt = min(factor*w.NextLook(), lastLook), time.Time{}
 }
 
 // healthPath returns the path of the health endpoint, normally /ws/health. If a load

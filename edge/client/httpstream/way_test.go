@@ -59,3 +59,23 @@ func TestNextLook(t *testing.T) {
 		}
 	}
 }
+
+func TestNewStreamDoesNotPostponeLook(t *testing.T) {
+	var w Way
+	start := time.Now()
+	for i, step := range []struct {
+		event    func()
+		at, want time.Duration
+	}{
+		{w.Streamed, 0, 10 * time.Second},
+		{w.Streamed, 8 * time.Second, 2 * time.Second},
+		{w.Streamed, 16 * time.Second, 0},
+		{func() { w.Looked(false) }, 17 * time.Second, 20 * time.Second},
+		{w.Answered, time.Minute, 20 * time.Second},
+	} {
+		step.event()
+		if got := w.PlanLook(start.Add(step.at)); got != step.want {
+			t.Errorf("step %d: got a wait of %v, want %v", i, got, step.want)
+		}
+	}
+}

@@ -90,6 +90,7 @@ export class Link {
   #readAt = 0; // when the last message came
   #welcomedAt = Infinity;
   #used = false; // a command has followed the welcome
+  #responded = false; // the node has responded to such a command
   #stopTimer: Stop; // one timer: connect deadline, then the next ping, then its pong
   #probing = false; // a ping is out
   #silent = false; // lost as no pong came
@@ -140,6 +141,11 @@ export class Link {
   /** Whether connect went out, and nothing has come back: a node may read it yet, however this ends. */
   get unanswered(): boolean {
     return this.#opened && !this.#welcomed && !this.#farewell && !this.#refusal;
+  }
+
+  /** Whether commands have followed the welcome, and the node has responded to none of them. */
+  get unheard(): boolean {
+    return this.#used && !this.#responded;
   }
 
   /** Whether it was lost as nothing came any more: its host may have vanished. */
@@ -236,6 +242,7 @@ export class Link {
     if (message.disconnect) {
       this.#farewell = message.disconnect;
     } else if (this.#welcomed) {
+      if (message.id || message.pong) this.#responded = true;
       this.#owner.received(message);
     } else if (message.error && message.id === CONNECT_ID) {
       this.#refused(message.error);

@@ -5,8 +5,11 @@ import type { WebSocketConstructor } from "./options.js";
 /** WebSockets in a row that have failed before a stream is tried. */
 const MAX_FAILED = 2;
 
-/** After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt. */
-const STREAM_TRIES = 4;
+/**
+ * After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt.
+ * They take about 25 seconds, so a short outage does not waste an attempt on a blocked WebSocket.
+ */
+const STREAM_TRIES = 7;
 
 /** The wait before a look whether WebSockets pass by now, in ms: the first one, and the longest. Each is twice the one before. */
 const FIRST_LOOK_MS = 10_000;
@@ -32,6 +35,7 @@ export class Way {
   #streamed = false; // the last connection was a stream, and the node has not responded on a WebSocket since
   #missed = 0; // failed attempts since that connection
   #lookMs = FIRST_LOOK_MS;
+  #lookAt = 0; // when the next health check is due, or 0; a new stream keeps it, so that short streams cannot postpone it forever
   #stop: Stop = () => {};
 
   /** `back` is called when a WebSocket to `url` can take the place of the stream in use. The checks continue until it has. */
@@ -65,10 +69,14 @@ export class Way {
   }
 
   /** A link that was welcomed has ended. */
-  lost({ made, doubt }: Link): void {
-    if (made === this.#env.Stream || !doubt) return;
-    this.#broken += doubt;
-    this.#streams = this.doubts;
+  lost({ made, doubt, unheard }: Link): void {
+    if (made === this.#env.Stream) {
+      // The connect command is part of the request that opens a stream, so the welcome does not prove that commands pass.
+      if (unheard) this.#streams = this.#streamed = false;
+    } else if (doubt) {
+      this.#broken += doubt;
+      this.#streams = this.doubts;
+    }
   }
 
   /** `link` is in use from here on. */
@@ -83,6 +91,7 @@ export class Way {
     this.#streams = this.#streamed = link.made === this.#env.Stream;
     this.#socket = this.#streams ? undefined : link;
     if (this.#streams) this.#wait(link.url);
+    else this.#lookAt = 0;
   }
 
   /** Each group counts its own failed handshakes. With a shared count, all HTTP streaming attempts could go to the group that is down. */
@@ -97,14 +106,18 @@ export class Way {
   }
 
   #wait(url: string): void {
-    this.#stop = this.#env.after(Math.min(this.#lookMs, LAST_LOOK_MS), () => {
+    if (!this.#lookAt) {
+      this.#lookAt = this.#env.now() + Math.min(this.#lookMs, LAST_LOOK_MS);
+      this.#lookMs *= 2;
+    }
+    this.#stop = this.#env.after(Math.max(0, this.#lookAt - this.#env.now()), () => {
       this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
+        this.#lookAt = 0;
         if (passes) this.#lookMs *= 5; // a return that fails delays commands, unlike a check that fails
         this.#wait(url);
         if (passes) this.#back(url);
       });
     });
-    this.#lookMs *= 2;
   }
 }
 

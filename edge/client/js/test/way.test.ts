@@ -46,28 +46,55 @@ test("a stream takes the place of WebSockets that do not open", async () => {
   assert.deepEqual([sockets.length, streams.length], [2, 2], "what worked is tried first");
 });
 
-test("a client that was using a stream tries a WebSocket only in every fifth attempt", async () => {
+test("a client that was using a stream tries a WebSocket only in every eighth attempt", async () => {
   const { streams, sockets, socket, redial } = await streaming();
   let tried = "";
-  for (let n = 0; n < 11; n++) {
+  for (let n = 0; n < 17; n++) {
     const before = sockets.length;
     await (tried.endsWith("W") ? socket() : streams.at(-1)!).die();
     await redial();
     tried += sockets.length > before ? "W" : "S";
   }
-  assert.equal(tried, "SSSSWSSSSWS");
+  assert.equal(tried, "SSSSSSSWSSSSSSSWS");
 });
 
 test("a client stops preferring a stream once the node has responded on a WebSocket", async () => {
   const { streams, sockets, socket, redial } = await streaming();
-  for (let n = 0; n < 5; n++) {
+  for (let n = 0; n < 8; n++) {
     await streams[n]!.die();
     await redial();
   }
   await socket().open();
   await socket().die(1012);
   await redial();
-  assert.deepEqual([sockets.length, streams.length], [4, 5]);
+  assert.deepEqual([sockets.length, streams.length], [4, 8]);
+});
+
+test("a stream on which no command has passed is not preferred", async () => {
+  for (const [name, message, want] of [
+    ["only a push", { direct: {} }, [3, 1]],
+    ["a response", { id: 2 }, [2, 2]],
+    ["a pong", { pong: {} }, [2, 2]],
+  ] as const) {
+    const { client, streams, sockets, redial } = await streaming();
+    void client.publish("news", 1).catch(() => {});
+    await settled();
+    await streams[0]!.say(message);
+    await streams[0]!.die();
+    await redial();
+    assert.deepEqual([sockets.length, streams.length], want, name);
+  }
+});
+
+test("a new stream does not postpone the health check", async () => {
+  const { world, sockets, streams, socket, redial } = await streaming();
+  await world.advance(8_000);
+  await streams[0]!.die();
+  await redial();
+  await streams[1]!.welcome({ ping_ms: 1e9 });
+  assert.equal(sockets.length, 2);
+  await world.advance(2_000);
+  assert.equal(socket().url, "ws://host/ws/health");
 });
 
 test("a WebSocket takes the place of the stream once one carries a message", async () => {

@@ -14,8 +14,11 @@ from ._websocket import TEXT, explain
 MAX_FAILED: Final = 2
 """WebSockets in a row that have failed before a stream is tried."""
 
-STREAM_TRIES: Final = 4
-"""After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt."""
+STREAM_TRIES: Final = 7
+"""After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt.
+
+They take about 25 seconds, so a short outage does not waste an attempt on a blocked WebSocket.
+"""
 
 FIRST_LOOK, LAST_LOOK = 10.0, 3600.0
 """The wait before a look whether WebSockets pass by now: the first one, and the longest. Each is twice the one before."""
@@ -38,6 +41,7 @@ class Way:
         self._streamed = False  # the last connection was a stream, and the node has not responded on a WebSocket since
         self._missed = 0  # failed attempts since that connection
         self._wait = FIRST_LOOK
+        self._look_at: float | None = None  # when the next health check is due; a new stream does not postpone it
         self._looking: asyncio.Task[None] | None = None
 
     @property
@@ -94,6 +98,8 @@ class Way:
         self.streams, self._failed, self._blocked, self._suspected = link.streams, 0, None, False
         if link.streams:
             self._looking = self._spawn(self._look(link, upgrade))
+        else:
+            self._look_at = None
 
     def change_group(self, old: int, new: int) -> None:
         """Each group counts its own blocked handshakes.
@@ -109,10 +115,14 @@ class Way:
             self._looking.cancel()
 
     async def _look(self, link: Link, upgrade: Callable[[str], None]) -> None:
+        loop = asyncio.get_running_loop()
         while True:
-            await asyncio.sleep(self._wait)
-            self._wait = min(2 * self._wait, LAST_LOOK)
-            if await self.is_healthy(link.url):
+            if self._look_at is None:
+                self._look_at = loop.time() + self._wait
+            await asyncio.sleep(self._look_at - loop.time())
+            passes = await self.is_healthy(link.url)
+            self._look_at, self._wait = None, min(2 * self._wait, LAST_LOOK)
+            if passes:
                 self._wait = min(5 * self._wait, LAST_LOOK)  # a return that fails delays commands, unlike a check that fails
                 upgrade(link.url)
 

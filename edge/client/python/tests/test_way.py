@@ -84,13 +84,13 @@ class Fallback(unittest.TestCase):
             client = hawser.connect(URL)
             connecting = asyncio.create_task(client.connect())
             await settled()
-            for _ in range(19):
+            for _ in range(28):
                 dial = dials[-1]
                 tried += "S" if isinstance(dial, PaperStream) else "W"
                 dial.reached = True
                 if len(tried) == 3:
                     await dial.welcome()
-                answers = len(tried) >= 18  # the node responds on this WebSocket
+                answers = len(tried) >= 27  # the node responds on this WebSocket
                 await (build_spoiler(False, 1013, by_node=True)(dial) if answers else dial.die())
                 while dials[-1] is dial:
                     await asyncio.sleep(0.125)
@@ -99,7 +99,24 @@ class Fallback(unittest.TestCase):
 
         with paper() as dials, unittest.mock.patch.object(_stream, "Stream", PaperStream), unittest.mock.patch("hawser._connection.log"):
             play(story)
-        self.assertEqual(tried, "WWS" + "SSSSW" * 3 + "W")
+        self.assertEqual(tried, "WWS" + "SSSSSSSW" * 3 + "W")
+
+    def test_a_new_stream_does_not_postpone_the_health_check(self) -> None:
+        is_healthy = unittest.mock.AsyncMock(return_value=False)
+        checks = []
+
+        async def story() -> None:
+            way = Way(unittest.mock.Mock(), asyncio.create_task)
+            for _ in range(5):
+                way.use(unittest.mock.Mock(streams=True), unittest.mock.Mock())
+                await asyncio.sleep(8)
+                way.stop()
+                checks.append(is_healthy.await_count)
+            await settled()
+
+        with unittest.mock.patch.object(Way, "is_healthy", is_healthy):
+            play(story)
+        self.assertEqual(checks, [0, 1, 1, 2, 2])  # after 10 and 30 seconds
 
 
 class Health(unittest.IsolatedAsyncioTestCase):

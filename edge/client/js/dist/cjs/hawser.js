@@ -500,6 +500,8 @@ var Link = class {
   #welcomedAt = Infinity;
   #used = false;
   // a command has followed the welcome
+  #responded = false;
+  // the node has responded to such a command
   #stopTimer;
   // one timer: connect deadline, then the next ping, then its pong
   #probing = false;
@@ -548,6 +550,10 @@ var Link = class {
   /** Whether connect went out, and nothing has come back: a node may read it yet, however this ends. */
   get unanswered() {
     return this.#opened && !this.#welcomed && !this.#farewell && !this.#refusal;
+  }
+  /** Whether commands have followed the welcome, and the node has responded to none of them. */
+  get unheard() {
+    return this.#used && !this.#responded;
   }
   /** Whether it was lost as nothing came any more: its host may have vanished. */
   get silent() {
@@ -633,6 +639,7 @@ var Link = class {
     if (message.disconnect) {
       this.#farewell = message.disconnect;
     } else if (this.#welcomed) {
+      if (message.id || message.pong) this.#responded = true;
       this.#owner.received(message);
     } else if (message.error && message.id === CONNECT_ID) {
       this.#refused(message.error);
@@ -2626,7 +2633,7 @@ function prepend(urls, url) {
   return [url, ...remove(urls, url)];
 }
 var MAX_FAILED = 2;
-var STREAM_TRIES = 4;
+var STREAM_TRIES = 7;
 var FIRST_LOOK_MS = 1e4;
 var LAST_LOOK_MS = 36e5;
 var LOOK_TIMEOUT_MS = 1e4;
@@ -2649,6 +2656,8 @@ var Way = class {
   #missed = 0;
   // failed attempts since that connection
   #lookMs = FIRST_LOOK_MS;
+  #lookAt = 0;
+  // when the next health check is due, or 0; a new stream keeps it, so that short streams cannot postpone it forever
   #stop = () => {
   };
   /** `back` is called when a WebSocket to `url` can take the place of the stream in use. The checks continue until it has. */
@@ -2677,10 +2686,13 @@ var Way = class {
     this.#streams = this.#streamed && ++this.#missed % (STREAM_TRIES + 1) < STREAM_TRIES;
   }
   /** A link that was welcomed has ended. */
-  lost({ made, doubt }) {
-    if (made === this.#env.Stream || !doubt) return;
-    this.#broken += doubt;
-    this.#streams = this.doubts;
+  lost({ made, doubt, unheard }) {
+    if (made === this.#env.Stream) {
+      if (unheard) this.#streams = this.#streamed = false;
+    } else if (doubt) {
+      this.#broken += doubt;
+      this.#streams = this.doubts;
+    }
   }
   /** `link` is in use from here on. */
   use(link) {
@@ -2694,6 +2706,7 @@ var Way = class {
     this.#streams = this.#streamed = link.made === this.#env.Stream;
     this.#socket = this.#streams ? void 0 : link;
     if (this.#streams) this.#wait(link.url);
+    else this.#lookAt = 0;
   }
   /** Each group counts its own failed handshakes. With a shared count, all HTTP streaming attempts could go to the group that is down. */
   changeGroup(from, to) {
@@ -2705,14 +2718,18 @@ var Way = class {
     this.#stop();
   }
   #wait(url) {
-    this.#stop = this.#env.after(Math.min(this.#lookMs, LAST_LOOK_MS), () => {
+    if (!this.#lookAt) {
+      this.#lookAt = this.#env.now() + Math.min(this.#lookMs, LAST_LOOK_MS);
+      this.#lookMs *= 2;
+    }
+    this.#stop = this.#env.after(Math.max(0, this.#lookAt - this.#env.now()), () => {
       this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
+        this.#lookAt = 0;
         if (passes) this.#lookMs *= 5;
         this.#wait(url);
         if (passes) this.#back(url);
       });
     });
-    this.#lookMs *= 2;
   }
 };
 function checkHealth(env, made, url, done) {
