@@ -88,10 +88,11 @@ func TestFrozenNATS(t *testing.T) {
 	frozen := time.Now()
 	testkit.Eventually(t, "/readyz is red", func() bool { return !h.Ready() })
 	t.Logf("/readyz was red %v after NATS froze; the promise is 5 s", time.Since(frozen).Round(time.Millisecond))
-	_, reason, err := harness.Get("http://" + h.Admin + "/readyz")
-	if err != nil || !strings.Contains(reason, "canary") {
-		t.Errorf("/readyz says %q, %v; want the canary in it", reason, err)
-	}
+	// The missing heartbeats can make the node unready slightly before the canary does.
+	testkit.Eventually(t, "/readyz names the canary", func() bool {
+		_, reason, err := harness.Get("http://" + h.Admin + "/readyz")
+		return err == nil && strings.Contains(reason, "canary")
+	})
 	n.Signal(syscall.SIGCONT)
 	testkit.Eventually(t, "/readyz is green again", h.Ready)
 	harness.PublishFire(t, harness.ConnectApp(t, n.URL()), "news", []byte(`1`))

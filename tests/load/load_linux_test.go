@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -117,14 +119,19 @@ func (q *questions) stop() {
 func TestTenThousand(t *testing.T) {
 	const connections, channels, rounds = 10_000, 100, 10
 	harness.NeedFiles(t, 20_000)
-	asked := harness.FreePort(t)
+	asked, dataDir := harness.FreePort(t), filepath.Join(t.TempDir(), "data")
 	h := harness.Start(t, harness.Setup{
-		Plain: true,
-		Args:  append(slices.Clone(unlimited), "--edge.balancer_listen="+asked),
+		Plain:   true,
+		DataDir: dataDir,
+		Args:    append(slices.Clone(unlimited), "--edge.balancer_listen="+asked),
 	})
 	nc := harness.ConnectApp(t, h.NATS)
 	harness.First(harness.ConnectRaw(t, h, "")).Goodbye() // the first connection makes one-time allocations
 	awaitTrustedReplica(t, nc, "HW_hw_JOURNAL")
+	testkit.Eventually(t, "the disk probe has opened its file, which stays open", func() bool {
+		_, err := os.Stat(filepath.Join(dataDir, "disk.probe"))
+		return err == nil
+	})
 	before := h.Footprint()
 
 	balancers, began := askOn(t, asked), time.Now()

@@ -3,6 +3,8 @@
 package machines
 
 import (
+	"bytes"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -60,7 +62,13 @@ func secrets(t *testing.T, c *cluster, w *crowd) {
 	run(t, c.hawser, "cert", "node", fresh, m.id(), "--host", m.address())
 	m.put(t, filepath.Join(fresh, m.id()+".crt"), "/etc/hawser/tls/node.crt", "644")
 	m.put(t, filepath.Join(fresh, m.id()+".key"), "/etc/hawser/tls/node.key", "640")
-	eventually(t, m.id()+" has the new certificate in use", func() bool {
+	pair, err := tls.LoadX509KeyPair(filepath.Join(fresh, m.id()+".crt"), filepath.Join(fresh, m.id()+".key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The node loads the files during its next handshake, which may not happen in an idle cluster.
+	eventually(t, m.id()+" presents the new certificate", func() bool { return m.presents(t, pair) })
+	eventually(t, m.id()+" logs the change", func() bool {
 		return m.command(
 			"journalctl --no-pager -o cat -u hawser -n 20 | grep -q 'peer certificate reloaded'",
 		).Run() == nil
@@ -69,6 +77,17 @@ func secrets(t *testing.T, c *cluster, w *crowd) {
 	if n := w.cut(); n > 0 {
 		t.Errorf("%d clients lost their connection, want none", n)
 	}
+}
+
+// presents reports whether the machine's peer port presents the certificate of pair.
+func (m *machine) presents(t *testing.T, pair tls.Certificate) bool {
+	dialer := tls.Dialer{Config: &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}}
+	conn, err := dialer.DialContext(bounded(t), "tcp", m.address()+":8070")
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	return bytes.Equal(conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Raw, pair.Certificate[0])
 }
 
 // cloudInit adds a machine with deploy/cloud-init/user-data.yml and then removes it.

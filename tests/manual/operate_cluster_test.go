@@ -125,7 +125,8 @@ var maintenanceSteps = []operatorStep{
 		page:   "../reference/manual-setup",
 		marker: "sh\nhawser cert node",
 		run:    "rm pki/node-1.*; . example; install_files",
-		check:  "grep 'peer certificate reloaded' node-1.log",
+		// The node loads the files during its next handshake, so curl starts one.
+		check: "curl -sk -m 5 https://10.0.0.1:8070 || true; grep 'peer certificate reloaded' node-1.log",
 	},
 	{page: "settings", marker: "apply /etc", shows: "```text", run: `cp /etc/hawser/hawser.yml /etc/hawser/old.yml
 		sed -i '/^channels:/a\  - {pattern: "orders:*", subscribe: token, publish: refuse, class: history}' /etc/hawser/hawser.yml`,
