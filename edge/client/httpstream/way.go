@@ -16,8 +16,8 @@ const (
 	// The client tries HTTP streaming after maxFailed consecutive WebSockets have failed.
 	maxFailed = 2
 	// After losing an HTTP stream, the client makes streamTries streaming attempts before each
-	// WebSocket attempt. They take about 25 seconds, so a short outage does not waste an attempt
-	// on a blocked WebSocket.
+	// WebSocket attempt. These attempts take about 25 seconds, so the client does not try
+	// a blocked WebSocket during a short outage.
 	streamTries = 7
 	// FirstLook is how long the client uses HTTP streaming before it checks whether
 	// WebSockets work again. Each later interval is longer, up to one hour.
@@ -88,11 +88,11 @@ func (w *Way) Ended(doubt float64) {
 // tested at once.
 func (w *Way) Doubts() bool { return w.broken >= maxFailed }
 
-// NextLook returns the interval between two checks of whether WebSockets work again.
+// NextLook returns the current interval between WebSocket health checks.
 func (w *Way) NextLook() time.Duration { return max(w.look, FirstLook) }
 
-// PlanLook returns how long to wait before the next check. A check that is already planned keeps
-// its time, so that short streams cannot postpone it forever.
+// PlanLook schedules the next health check and returns the time until it is due. It never
+// reschedules a pending check, because short-lived streams could then postpone it forever.
 func (w *Way) PlanLook(now time.Time) time.Duration {
 	if w.lookAt.IsZero() {
 		w.lookAt = now.Add(w.NextLook())

@@ -143,7 +143,7 @@ export class Link {
     return this.#opened && !this.#welcomed && !this.#farewell && !this.#refusal;
   }
 
-  /** Whether commands have followed the welcome, and the node has responded to none of them. */
+  /** True if the client has sent commands since it connected, but none has received a response. */
   get unheard(): boolean {
     return this.#used && !this.#responded;
   }

@@ -7,7 +7,7 @@ const MAX_FAILED = 2;
 
 /**
  * After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt.
- * They take about 25 seconds, so a short outage does not waste an attempt on a blocked WebSocket.
+ * These attempts take about 25 seconds, so the client does not try a blocked WebSocket during a short outage.
  */
 const STREAM_TRIES = 7;
 
@@ -35,7 +35,7 @@ export class Way {
   #streamed = false; // the last connection was a stream, and the node has not responded on a WebSocket since
   #missed = 0; // failed attempts since that connection
   #lookMs = FIRST_LOOK_MS;
-  #lookAt = 0; // when the next health check is due, or 0; a new stream keeps it, so that short streams cannot postpone it forever
+  #lookAt = 0; // when the next health check is due, or 0 if none is scheduled; a new stream does not postpone it
   #stop: Stop = () => {};
 
   /** `back` is called when a WebSocket to `url` can take the place of the stream in use. The checks continue until it has. */
@@ -71,7 +71,7 @@ export class Way {
   /** A link that was welcomed has ended. */
   lost({ made, doubt, unheard }: Link): void {
     if (made === this.#env.Stream) {
-      // The connect command is part of the request that opens a stream, so the welcome does not prove that commands pass.
+      // The connect command is part of the request that opens a stream, so its response does not prove that command requests work.
       if (unheard) this.#streams = this.#streamed = false;
     } else if (doubt) {
       this.#broken += doubt;

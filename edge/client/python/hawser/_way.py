@@ -17,7 +17,7 @@ MAX_FAILED: Final = 2
 STREAM_TRIES: Final = 7
 """After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt.
 
-They take about 25 seconds, so a short outage does not waste an attempt on a blocked WebSocket.
+These attempts take about 25 seconds, so the client does not try a blocked WebSocket during a short outage.
 """
 
 FIRST_LOOK, LAST_LOOK = 10.0, 3600.0

@@ -551,7 +551,7 @@ var Link = class {
   get unanswered() {
     return this.#opened && !this.#welcomed && !this.#farewell && !this.#refusal;
   }
-  /** Whether commands have followed the welcome, and the node has responded to none of them. */
+  /** True if the client has sent commands since it connected, but none has received a response. */
   get unheard() {
     return this.#used && !this.#responded;
   }
@@ -2657,7 +2657,7 @@ var Way = class {
   // failed attempts since that connection
   #lookMs = FIRST_LOOK_MS;
   #lookAt = 0;
-  // when the next health check is due, or 0; a new stream keeps it, so that short streams cannot postpone it forever
+  // when the next health check is due, or 0 if none is scheduled; a new stream does not postpone it
   #stop = () => {
   };
   /** `back` is called when a WebSocket to `url` can take the place of the stream in use. The checks continue until it has. */
