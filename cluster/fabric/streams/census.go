@@ -1,6 +1,9 @@
 package streams
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // A census counts the reports of a stream's replicas.
 type census struct {
@@ -11,6 +14,7 @@ type census struct {
 
 	intact, suspect, silent, comparing int
 	uncompared                         int // the replicas that are intact unless their comparison with the leader fails
+	overloaded                         int // the replicas that are out of contact, but may only have a full link
 	harmless                           int // the replicas whose loss followed the election
 	assumed                            int // the intact replicas on servers that no node embeds
 	late                               int // the replicas without a loss that were started after the election
@@ -27,6 +31,8 @@ func (c *census) add(w Witness) {
 	case w.Err != nil && !w.isForeign():
 		if w.IsInContact {
 			c.silent++
+		} else if w.hasRoute() {
+			c.overloaded++
 		}
 	case r.Loss != "" && !isAccountedFor && r.IsHarmless:
 		c.harmless++
@@ -87,11 +93,20 @@ func (c *census) isConclusive() bool {
 	return worst.isProven(true) && !c.needsComparison && c.leader != nil
 }
 
-// isProofLate reports whether the leader is intact, and the running replicas that have yet to report could prove the epoch.
+// isProofLate reports whether the running replicas that have yet to report could prove the epoch. The copy of a stream
+// fills a link, so it can delay the report of any replica, including the leader, and the Raft heartbeats too.
 func (c *census) isProofLate() bool {
 	best := *c
-	best.intact += c.silent + c.uncompared
-	return c.isLeaderIntact && best.isProven(false)
+	best.intact += c.silent + c.overloaded + c.uncompared
+	best.isLeaderIntact = c.isLeaderIntact || c.leader.Report.Loss == ""
+	return best.isProven(false)
+}
+
+// isOverdue reports whether an inquiry has waited long enough for a late proof. It waits for the leader's report without a
+// limit, because no node can use the stream without that report, even in a new epoch.
+func (c *census) isOverdue(waited time.Duration) bool {
+	hasLeaderReport := c.leader.Err == nil || c.leader.isForeign()
+	return waited >= proofPatience && hasLeaderReport
 }
 
 // An outcome is the result of one round of an inquiry.

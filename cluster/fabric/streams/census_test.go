@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -22,9 +23,19 @@ func TestOutcomes(t *testing.T) {
 		restarted = Witness{IsInContact: true, Report: ReplicaReport{IsLate: true, Verdict: Trusted}}
 		repaired  = Witness{IsInContact: true, Report: ReplicaReport{Loss: "new", IsLate: true}}
 		silent    = Witness{IsInContact: true, Err: context.DeadlineExceeded}
+		congested = Witness{Err: context.DeadlineExceeded}
 		down      = Witness{Err: nats.ErrNoResponders}
 	)
-	awaited := []string{"a replica has missed the election", "a report is delayed"}
+	awaited := []string{
+		"a replica has missed the election",
+		"a report is delayed",
+		"the heartbeats are delayed too",
+		"the leader's report is delayed",
+		"the leader's report is delayed during a move",
+		"all other reports are delayed",
+		"the leader has lost writes",
+		"the leader has lost writes, and a report is delayed",
+	}
 	for _, c := range []struct {
 		name           string
 		replicas       []Witness // starting with the leader
@@ -43,7 +54,14 @@ func TestOutcomes(t *testing.T) {
 		{"a restart and then a repair", []Witness{intact, repaired, restarted}, false, keepEpoch, keepEpoch},
 		{"a restart and then a loss", []Witness{intact, harmless, restarted}, false, keepEpoch, keepEpoch},
 		{"a report is delayed", []Witness{intact, lost, silent}, false, askAgain, renewEpoch},
+		{"the heartbeats are delayed too", []Witness{intact, lost, congested}, false, askAgain, renewEpoch},
+		{"the leader's report is delayed", []Witness{silent, lost, intact}, false, askAgain, renewEpoch},
+		{"the leader's report is delayed during a move", []Witness{silent, lost, intact}, true, askAgain, renewEpoch},
+		{"all other reports are delayed", []Witness{silent, lost, silent}, false, askAgain, renewEpoch},
+		{"the leader's report would prove nothing", []Witness{silent, lost, down}, false, askAgain, renewEpoch},
 		{"the leader has lost writes", []Witness{lost, intact, late}, false, askAgain, renewEpoch},
+		{"the leader has lost writes, and a report is delayed", []Witness{lost, intact, silent}, false, askAgain, renewEpoch},
+		{"the leader has lost writes, and a replica is down", []Witness{lost, intact, down}, false, askAgain, renewEpoch},
 		{"two replicas are starting", []Witness{intact, starting, starting}, false, askAgain, keepEpoch},
 		{"a loss after the election", []Witness{intact, harmless, silent}, false, askAgain, keepEpoch},
 		{"two losses after the election", []Witness{intact, harmless, harmless}, false, keepEpoch, keepEpoch},
@@ -67,6 +85,25 @@ func TestOutcomes(t *testing.T) {
 		}
 		if first, finally := count.outcome(true), count.outcome(false); first != c.first || finally != c.finally {
 			t.Errorf("%s: got the outcomes %d and %d, want %d and %d", c.name, first, finally, c.first, c.finally)
+		}
+	}
+}
+
+func TestProofIsOverdueOnlyWithLeadersReport(t *testing.T) {
+	for _, c := range []struct {
+		leaderErr error
+		waited    time.Duration
+		want      bool
+	}{
+		{nil, proofPatience - 1, false},
+		{nil, proofPatience, true},
+		{nats.ErrNoResponders, proofPatience, true}, // a foreign server never reports
+		{context.DeadlineExceeded, time.Hour, false},
+	} {
+		count := census{replicas: 3}
+		count.add(Witness{IsLeader: true, IsInContact: true, Err: c.leaderErr})
+		if got := count.isOverdue(c.waited); got != c.want {
+			t.Errorf("after %v with the error %v: got %v, want %v", c.waited, c.leaderErr, got, c.want)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 // InquiryPatience is how long an epoch waits for the replicas that could save it.
 const InquiryPatience = 5 * time.Second
 
-// proofPatience replaces InquiryPatience if an intact leader is in contact with such a replica, whose report may be
+// proofPatience replaces InquiryPatience if there is a route to such a replica, whose report may be
 // waiting behind a copy. It is also how long a server waits for a proof if its own loss may have followed the election.
 const proofPatience = 30 * time.Second
 
@@ -113,7 +113,7 @@ func (q *Inquiry) runRound(
 	if !hasSameRecord || LeadershipOf(info) != q.term || !info.Created.Equal(q.created) {
 		return info, nil
 	}
-	outcome, isOverdue := count.outcome(isPatient), time.Since(q.began) >= proofPatience
+	outcome, isOverdue := count.outcome(isPatient), count.isOverdue(time.Since(q.began))
 	if outcome == renewEpoch && count.isProofLate() && !isOverdue {
 		outcome = askAgain
 	}

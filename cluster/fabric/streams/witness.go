@@ -98,6 +98,9 @@ type Witness struct {
 // isForeign reports whether the replica is on a running server that no node embeds.
 func (w *Witness) isForeign() bool { return errors.Is(w.Err, nats.ErrNoResponders) && w.IsInContact }
 
+// hasRoute reports whether the query could be sent to the replica's server, even if no response has arrived.
+func (w *Witness) hasRoute() bool { return !errors.Is(w.Err, nats.ErrNoResponders) }
+
 // HasNoVerdict reports whether the replica is on a running server that does not judge its replicas.
 func (w *Witness) HasNoVerdict() bool { return w.isForeign() || w.Err == nil && w.Report.Verdict == "" }
 

@@ -114,6 +114,7 @@ var regressions = []part{
 		damaged: 2,
 	},
 	// Restarts in turn ended the epoch, because the copy of a stream delayed a replica's report (fixed in 9b183295).
+	// In rare runs, the copy delays the report of the stream's leader.
 	storagePlan{
 		seed: 51, nodes: 4,
 		link:     network.Link{Latency: 2 * time.Millisecond, Jitter: 1 * time.Millisecond, Bandwidth: 262144},
