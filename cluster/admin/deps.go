@@ -53,6 +53,8 @@ type Members interface {
 	Demote(ctx context.Context, id string, prevIndex uint64) error
 	// Remove removes a member from the group.
 	Remove(ctx context.Context, id string, prevIndex uint64) error
+	// BeginRemoval keeps nodes from registering until end is called. See placement.Group.BeginRemoval.
+	BeginRemoval(ctx context.Context) (end func(), err error)
 }
 
 // RaftNode exposes the status of this node's Raft instance and transfers leadership.

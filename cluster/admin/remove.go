@@ -72,6 +72,28 @@ func (s *Server) removeNode(c *call) (any, error) {
 	if err := s.evacuateNATS(c, id, input.Abandon, c.dryRun()); err != nil {
 		return nil, err
 	}
+	outcome, err := s.removeMember(c, cmd, n)
+	if err != nil || outcome.DryRun {
+		return outcome, err
+	}
+	if pending := s.removeNATSServer(c.r.Context(), id, input.Abandon); pending != "" {
+		outcome.Message += "; the node's NATS server is still a member of JetStream, " +
+			"and the leader will remove it as soon as possible: " + pending
+	}
+	return outcome, nil
+}
+
+// removeMember removes a node from the ring and from the Raft group. No node can register in between.
+func (s *Server) removeMember(c *call, cmd *clusterv1.Command, n *clusterv1.Node) (*api.Outcome, error) {
+	v := s.voterIfLeader()
+	if v == nil {
+		return nil, errNotLeader
+	}
+	end, err := v.Members.BeginRemoval(c.r.Context())
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	outcome, err := c.submitCommand(cmd)
 	if err != nil || outcome.DryRun {
 		return outcome, err
@@ -80,13 +102,9 @@ func (s *Server) removeNode(c *call) (any, error) {
 	if ring.IsCore(n) && slices.ContainsFunc(c.view.State.GetNodes(), (*clusterv1.Node).GetNatsClient) {
 		said = append(said, "the leader will make another node a core node")
 	}
-	if err := s.removeVoter(c, id); err != nil {
+	if err := s.removeVoter(c, cmd.GetRemoveNode().GetId()); err != nil {
 		said = append(said,
 			fmt.Sprintf("the node is still in the Raft group, and the autopilot will remove it: %v", err))
-	}
-	if pending := s.removeNATSServer(c.r.Context(), id, input.Abandon); pending != "" {
-		said = append(said, "the node's NATS server is still a member of JetStream, "+
-			"and the leader will remove it as soon as possible: "+pending)
 	}
 	outcome.Message = strings.Join(said, "; ")
 	return outcome, nil

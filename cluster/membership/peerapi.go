@@ -103,28 +103,40 @@ func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this node is not a voter", http.StatusMisdirectedRequest)
 		return
 	}
-	asked := command.GetRegisterNode()
-	if asked != nil && m.wasRemoved(r.Context(), asked.GetNode(), r.Header.Get(headerJoined)) {
-		http.Error(w, ErrRemoved.Error(), http.StatusGone)
-		return
-	}
-	if record := command.GetRegisterNode().GetNode(); ring.IsOutdated(record) {
-		writeProto(w, m.refuseOutdated(r.Context(), record, command.Actor))
-		return
-	}
-	result, err := m.Group.Propose(r.Context(), command)
-	if err == nil {
-		writeProto(w, result)
-		return
-	}
+	result, err := m.proposeForPeer(r.Context(), command, r.Header.Get(headerJoined))
 	var notLeader *placement.NotLeaderError
 	switch {
+	case err == nil:
+		writeProto(w, result)
+	case errors.Is(err, ErrRemoved):
+		http.Error(w, err.Error(), http.StatusGone)
 	case errors.As(err, &notLeader):
 		w.Header().Set(headerLeader, notLeader.Leader)
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 	default: // the caller can safely retry the command
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	}
+}
+
+// proposeForPeer proposes another node's command. It refuses the registration of a removed or outdated node.
+// The "joined" parameter is the value of headerJoined.
+func (m *Member) proposeForPeer(ctx context.Context, command *clusterv1.Command, joined string) (*clusterv1.Result, error) {
+	if command.GetRegisterNode() == nil {
+		return m.Group.Propose(ctx, command)
+	}
+	end, err := m.Group.BeginRegistration(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	record := command.GetRegisterNode().GetNode()
+	if err := m.checkNotRemoved(ctx, record, joined); err != nil {
+		return nil, err
+	}
+	if ring.IsOutdated(record) {
+		return m.refuseOutdated(ctx, record, command.GetActor()), nil
+	}
+	return m.Group.Propose(ctx, command)
 }
 
 // isStaleIncarnation reports whether the ring contains a later incarnation of the calling
@@ -135,22 +147,28 @@ func isStaleIncarnation(record *clusterv1.Node, incarnation string) bool {
 	return err == nil && start < record.GetIncarnation()
 }
 
-// wasRemoved reports whether a registering node has been removed and must join again. A
+// checkNotRemoved returns ErrRemoved if a registering node has been removed and must join again. A
 // node counts as removed if another machine has taken its ID. It also counts as removed if
-// it is missing from both the ring and the Raft configuration. The "joined" parameter is
-// the value of headerJoined. The result can be true only on the leader.
-func (m *Member) wasRemoved(ctx context.Context, asked *clusterv1.Node, joined string) bool {
+// it is missing from both the ring and the Raft configuration. Only the leader can tell, so
+// any other node returns the error of its read.
+func (m *Member) checkNotRemoved(ctx context.Context, asked *clusterv1.Node, joined string) error {
 	node := asked.GetId()
 	view, _, err := m.Group.Read(ctx, placement.Linearizable)
 	if err != nil {
-		return false // proposing the command will fail and report that this node is not the leader
+		return err
 	}
 	if record := view.Node(node); record != nil {
 		joinedMs, err := strconv.ParseInt(joined, 10, 64)
-		return err == nil && isSuccessor(startOf(record), joinedMs, asked.GetPeerAddr())
+		if err == nil && isSuccessor(startOf(record), joinedMs, asked.GetPeerAddr()) {
+			return ErrRemoved
+		}
+		return nil
 	}
 	servers, _, err := m.Group.Servers()
-	return err == nil && !slices.ContainsFunc(servers, func(s placement.Server) bool { return s.ID == node })
+	if err == nil && !slices.ContainsFunc(servers, func(s placement.Server) bool { return s.ID == node }) {
+		return ErrRemoved
+	}
+	return err
 }
 
 // serveRing responds with the ring. If the caller already has the current ring and has set

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"hawser/cluster/ring"
 	"hawser/proto/support/conditions"
@@ -72,6 +73,7 @@ type Group struct {
 	lastLeader      leadership    // the latest state with a leader; only leaderLoop uses it
 	autopilot       autopilotState
 	proposals       proposals
+	registrations   *semaphore.Weighted // see BeginRemoval
 
 	mu     sync.Mutex
 	hints  map[string]string // guarded by mu; peer addresses that may be missing from the cluster state
@@ -122,6 +124,7 @@ func newGroup(ctx context.Context, cfg Config, deps Deps) *Group {
 	g.leadershipFailure = g.log.New(conditions.Kind{Began: "this node was elected Raft leader but cannot establish leadership yet", Grace: conditions.DefaultGrace})
 	g.autopilotFailure = g.log.New(conditions.Kind{Began: "autopilot cannot change the Raft membership", Grace: 3 * conditions.DefaultGrace})
 	g.autopilot.turn = make(chan struct{}, 1)
+	g.registrations = semaphore.NewWeighted(allRegistrations)
 	for _, v := range cfg.Peers {
 		g.hints[v.ID] = v.Addr
 	}

@@ -337,6 +337,9 @@ func (m *Member) Remove(_ context.Context, id string, _ uint64) error {
 	return nil
 }
 
+// BeginRemoval implements admin.Members. It has nothing to wait for, because the fake nodes never register again.
+func (m *Member) BeginRemoval(context.Context) (end func(), err error) { return func() {}, nil }
+
 // Stats implements admin.RaftNode.
 func (m *Member) Stats() map[string]string {
 	return map[string]string{"state": "Leader", "term": "1"}
