@@ -26,6 +26,9 @@ const (
 // reservedElement matches the parts of a module path that have a special meaning to the go command.
 var reservedElement = regexp.MustCompile(`/(internal|vendor)(/|$)|/v[0-9.]+$`)
 
+// lastModulePath is the limit up to which Go initializes package xconnect before net/http. See that package.
+const lastModulePath = "vendor/"
+
 // schemeAndHost matches the part of an address in which case does not matter.
 var schemeAndHost = regexp.MustCompile(`^(\w+://)?[^/]*`)
 
@@ -70,6 +73,10 @@ func parseNames(args []string) (names, error) {
 	}
 	if element := reservedElement.FindString(n.module); element != "" {
 		err = errors.Join(err, fmt.Errorf("invalid -repository value: %q has a special meaning in a Go module path", element))
+	}
+	if n.module > lastModulePath {
+		err = errors.Join(err, fmt.Errorf("invalid -repository value: the module path %s sorts after %q, which would turn off "+
+			"WebSockets over HTTP/2; use another host name, for example one without www", n.module, lastModulePath))
 	}
 	n.downloads = cmp.Or(n.downloads, n.homepage()+"/releases/download/vVERSION")
 	return n, err

@@ -158,6 +158,7 @@ func TestInvalidNames(t *testing.T) {
 		"-repository=https://example.org:8443/hawser", "-repository=https://example.org/hawser/v2",
 		"-repository=https://example.org/internal/hawser", "-npm=", "-npm=Hawser", "-npm=team/hawser", "-python=",
 		"-python=hawser-", "-image=", "-image=team/hawser", "-image=example.org/hawser:1", "-downloads=http://example.org",
+		"-repository=https://www.example.org/hawser",
 	} {
 		name, _, _ := strings.Cut(option, "=")
 		if _, err := parseNames(append(strings.Fields(firstNames), option)); err == nil || !strings.Contains(err.Error(), "invalid "+name) {

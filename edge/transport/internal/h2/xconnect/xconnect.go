@@ -7,8 +7,9 @@
 //
 // This package must therefore be initialized before net/http. Go initializes packages in
 // import path order once their dependencies are ready (Go specification, "Program
-// initialization"). The package imports only os, and its path sorts before "net/http". The
-// HTTP/2 tests in edge/transport fail if a Go release changes this behavior.
+// initialization"). The package imports only os, and its path sorts before those of the
+// packages below "vendor/" that net/http imports. deploy/release/rename refuses a later module
+// path. The HTTP/2 tests in edge/transport fail if a Go release changes this behavior.
 package xconnect
 
 import "os"
