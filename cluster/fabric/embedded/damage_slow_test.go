@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -415,5 +416,47 @@ func TestDamagedReplicaWaitsForTheComparison(t *testing.T) {
 	awaitRepairs(t, all)
 	if epoch := all[0].epoch(); epoch != "" {
 		t.Errorf("got the new epoch %q, want none", epoch)
+	}
+}
+
+// TestCutOffOnlyBlockIsALoss writes to the block again before the verdict can notice that its end has moved back.
+func TestCutOffOnlyBlockIsALoss(t *testing.T) {
+	t.Parallel()
+	for name, at := range map[string]int{"at its start": 0, "in its middle": 4096} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const messages = 4
+			options := soleOptions(t.TempDir())
+			options.Cluster = Cluster{}
+			p := startPowered(t, options)
+			must(p.js.CreateStream(t.Context(), blockedConfig(true, 1)))
+			fill := func() {
+				for i := range messages {
+					must(p.js.Publish(t.Context(), poweredStream+".a", payloadOf(i)))
+				}
+			}
+			fill()
+			p.awaitTrust()
+			p.check(p.durability.sync((*syncer).syncAll, false))
+			v := p.witness.find(poweredStream)
+
+			func() {
+				v.examining.Lock()
+				defer v.examining.Unlock()
+				block := must(os.ReadFile(p.blockFile()))
+				clear(block[at:][:2048]) // includes the head of a record
+				p.check(os.WriteFile(p.blockFile(), block, 0o600))
+				testkit.Eventually(t, "the server cuts off the block", func() bool {
+					v.replica.Release(0, messages+1) // takes effect 10 seconds after the last write
+					runtime.GC()                     // the server keeps a weak pointer to the block
+					_, err := v.replica.store.LoadMsg(messages, nil)
+					return err != nil && v.replica.state().LastSeq < messages
+				})
+				fill()
+			}()
+			if v.IsServing() && p.epoch() == "" {
+				t.Error("got a trusted replica in the old epoch, want a damaged one")
+			}
+		})
 	}
 }

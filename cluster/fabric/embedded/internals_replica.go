@@ -131,6 +131,18 @@ func (r Replica) reportedLosses() losses {
 	if r.store.Type() != server.FileStorage {
 		return losses{}
 	}
+	for {
+		first := r.state().FirstSeq
+		if l := r.countLosses(first); l.retained == 0 || r.state().FirstSeq == first {
+			return l
+		}
+		// The server may have removed a block meanwhile, and have reported its messages.
+	}
+}
+
+// countLosses takes the first sequence number of a file store. The end of its oldest block would not do, because the server
+// goes on writing to a block that it has cut off.
+func (r Replica) countLosses(first uint64) losses {
 	defer lockForReading(r.store, private.StoreLock)()
 	lost, blocks := *private.StoreLosses.Of(r.store), private.StoreBlocks.Of(r.store)
 	if lost == nil || blocks.Len() == 0 {
@@ -139,8 +151,8 @@ func (r Replica) reportedLosses() losses {
 	oldest := blocks.Index(0).Pointer()
 	defer lockForReading(oldest, private.BlockLock)()
 	removed := 0
-	if *private.BlockBytes.Of(oldest) > 0 { // a block that is cut off ends before its lost messages, unless its file is missing
-		removed, _ = slices.BinarySearch(lost.Msgs, lastSeqOf(oldest)+1)
+	if *private.BlockBytes.Of(oldest) > 0 { // a missing file moves the first sequence number past its lost messages
+		removed, _ = slices.BinarySearch(lost.Msgs, first)
 	}
 	return losses{all: len(lost.Msgs), retained: len(lost.Msgs) - removed, isTruncated: len(lost.Msgs) == 0}
 }
