@@ -3,6 +3,7 @@
 package clustered
 
 import (
+	"syscall"
 	"time"
 
 	"hawser/sim/stack/machine"
@@ -151,6 +152,55 @@ var regressions = []part{
 			},
 		},
 		damaged: 1,
+	},
+	// A state stream stayed trusted after nats-server had cut off its only block (fixed in 9a1c8937).
+	storagePlan{
+		seed: 2072135101, nodes: 4,
+		link:  network.Link{Latency: 100 * time.Microsecond, Jitter: 50 * time.Microsecond, Bandwidth: 1048576},
+		limit: 3, historyBytes: 67108864, wideNode: 3,
+		incidents: []incident{
+			{
+				outages: []outage{
+					{
+						action: keepUp, node: 2,
+						damage: &machine.Damage{
+							Harm: machine.ZeroedSector, Stream: "HW_hw_STATE_board*", IsNewest: true,
+							Seed: 2728992418599250767,
+						},
+					},
+				},
+				ends: []int{0}, length: 20 * time.Second,
+			},
+			{
+				outages: []outage{{action: powerOff, node: 1}, {action: freeze, node: 0}}, ends: []int{0, 1},
+				length: 2 * time.Second, mayEndEpoch: true,
+			},
+			{
+				outages: []outage{{action: failWrites, node: 0, errno: syscall.EROFS}}, ends: []int{0},
+				length: 20 * time.Second, mayEndEpoch: true,
+			},
+			{
+				outages: []outage{{action: shutDown, node: 2}}, ends: []int{0}, length: 1 * time.Second,
+				restore: &restoration{method: machine.OverwriteChanged, isStopped: true, age: 4 * time.Second},
+			},
+			{
+				outages: []outage{
+					{action: powerOff, node: 1},
+					{action: powerOff, node: 2, delay: 1512 * time.Millisecond},
+					{action: isolate, node: 0, lag: 7819 * time.Millisecond},
+				},
+				ends: []int{0, 1, 2}, length: 4 * time.Second, mayEndEpoch: true,
+			},
+			{
+				outages: []outage{
+					{action: isolate, node: 2},
+					{action: powerOff, node: 1, delay: 6717 * time.Millisecond, lag: 6907 * time.Millisecond},
+					{action: powerOff, node: 0, lag: 2593 * time.Millisecond},
+				},
+				ends: []int{0, 1, 2}, length: 2 * time.Second, isLate: true, mayEndEpoch: true,
+			},
+		},
+		damaged: 2,
 	},
 	// A new leader that had been isolated kept a node out of the ring for five minutes (fixed in 2e02233f).
 	schedule{
