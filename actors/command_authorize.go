@@ -23,9 +23,9 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 		d.Ticket = e.Ticket
 		c.filterSubscribe(q, d)
 	}
-	switch d := c.dialect(); {
-	case d != nil && e.Token != "":
-		c.verifyPermit(d, e, func(verified session.Decided) {
+	switch {
+	case c.dialect() != nil && e.Token != "":
+		c.verifyToken(e.User, e.Channel, e.Token, func(verified session.Decided) {
 			if verified.Err != nil || !verified.Permit.NeedsHook || e.GrantOnly {
 				authorized(verified)
 				return
@@ -39,39 +39,22 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 				authorized(verified)
 			})
 		})
-	case e.Grant != "" && c.system.grants != nil && c.system.grants.IsGranted(c.grantScope(e.Channel, e.ByLogin), e.Grant):
-		c.send(session.Decided{Ticket: e.Ticket})
+	case c.hasValidGrant(e.Channel, e.Grant, e.ByLogin):
+		c.send(session.Decided{Ticket: e.Ticket, ByGrant: true})
+	case e.Token != "":
+		c.verifyToken(e.User, e.Channel, e.Token, func(d session.Decided) {
+			if d.Err != nil && e.Permitted { // the client does not need the token
+				d = session.Decided{}
+			}
+			authorized(d)
+		})
 	case e.Permitted:
 		authorized(session.Decided{})
-	case e.Token != "":
-		c.verifySubscription(e, authorized)
 	case e.GrantOnly:
 		c.send(session.Decided{Ticket: e.Ticket, Err: errInvalidGrant})
 	default:
 		c.askBackend(q, authorized)
 	}
-}
-
-// verifySubscription decides on a subscribe command by its subscription token.
-func (c *Conn) verifySubscription(e session.RequestDecision, decided func(session.Decided)) {
-	done := func(err error) { decided(session.Decided{Err: err, ByToken: true}) }
-	verifier, supported := c.system.authenticator.(ports.SubscriptionVerifier)
-	if !supported {
-		done(errNoSubscriptionTokens)
-		return
-	}
-	verifier.VerifySubscription(c.tenant, e.User, e.Channel, e.Token, done)
-}
-
-// verifyPermit is like verifySubscription for a client that speaks a dialect.
-func (c *Conn) verifyPermit(d ports.Dialect, e session.RequestDecision, decided func(session.Decided)) {
-	s := c.system
-	d.VerifySubscription(ports.Credential{Tenant: c.tenant, Session: c.sessionID, User: e.User, Channel: e.Channel, Token: e.Token}, func(p session.Permit, err error) {
-		if err == nil && s.directory.isBlocked(c.tenant, p.User, s.clock.Now()) {
-			err = errUserBlocked
-		}
-		decided(session.Decided{Err: err, ByToken: true, Permit: &p})
-	})
 }
 
 // noDecider is the Decider to use when no hooks are configured. It rejects every request.

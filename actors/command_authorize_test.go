@@ -146,12 +146,12 @@ func TestUndecided(t *testing.T) {
 // channelTokens accepts subscription tokens such as "ann on doc".
 type channelTokens struct{ ports.Authenticator }
 
-func (channelTokens) VerifySubscription(_, user, channel, token string, done func(error)) {
+func (channelTokens) VerifySubscription(_, user, channel, token string, done func(ports.Identity, error)) {
 	if token != user+" on "+channel {
-		done(statusError{403, "bad subscription token", false})
+		done(ports.Identity{}, statusError{403, "bad subscription token", false})
 		return
 	}
-	done(nil)
+	done(ports.Identity{}, nil)
 }
 
 // permissiveApp allows every command and records the channels that it was asked about.

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // This file holds the clients' commands, and the results of those in progress, while the node may have missed the
-// removal of a user. The removals pass, so they take effect first. See Deps.HoldsCommands.
+// removal of a user. The removals pass, so they take effect first. See Deps.HoldsCommands and Deps.EndsHold.
 
 const (
 	// heldFrameBytes approximates the memory of a decoded frame apart from its payload.
@@ -88,12 +89,21 @@ func (s *System) ReleaseCommands() {
 
 func (s *System) isHolding() bool { return s.holdsCommands != nil && s.holdsCommands() }
 
+// AwaitAllActors is like AwaitActors for all connections.
+func (s *System) AwaitAllActors(ctx context.Context) { awaitActors(ctx, s.Snapshot()) }
+
 // admit passes an event to Conn.handle, unless the event must wait.
 func (c *Conn) admit(e session.Event) {
 	held := c.shard.heldConns.find(c)
-	isOpen := held == nil && !c.system.isHolding()
-	if isOpen || c.passesGate(e, held) {
+	if held == nil && !c.system.isHolding() {
 		c.handle(e)
+		return
+	}
+	if c.passesGate(e, held) {
+		c.handleWhileHolding(e)
+		return
+	}
+	if c.system.isRefusing() && c.refuse(e, held) {
 		return
 	}
 	bytes := frameBytes(e)
@@ -101,7 +111,7 @@ func (c *Conn) admit(e session.Event) {
 		c.frames.Add(-1) // the socket's reader must not wait, because it may serve other sockets too
 		if !c.reserveHeld(held, bytes) {
 			c.system.recorder.Dropped(ports.DropHeld, 1)
-			c.handle(session.Disconnect{Code: cause.Overload, RetryAfter: c.system.config.RetryAfter})
+			c.handleWhileHolding(session.Disconnect{Code: cause.Overload, RetryAfter: c.system.config.RetryAfter})
 			return
 		}
 	}
@@ -117,10 +127,10 @@ func (c *Conn) admit(e session.Event) {
 // passesGate reports whether an event may overtake the connection's held events, which may be nil. Every event that is
 // not listed waits, so that a new command needs no change here.
 func (c *Conn) passesGate(e session.Event, held *heldEvents) bool {
-	isClosing := c.isDown() || c.session.State() >= session.Disconnecting
+	isClosing := c.isClosing()
 	switch e := e.(type) {
 	case session.Disconnect, session.Terminate, session.Fenced, session.Move, session.RulesChanged, topicsEnded,
-		session.ServerSubscribe, session.ServerUnsubscribe, session.ServerRefresh, expired, renewed, rawAnswer:
+		session.ServerSubscribe, session.ServerUnsubscribe, session.ServerRefresh, expired, reviewDue, renewed, rawAnswer:
 		return true
 	case session.Acquired, retryRejoins: // a rejoin must precede the deliveries, and the shard holds what a join reads
 		return true
@@ -128,8 +138,8 @@ func (c *Conn) passesGate(e session.Event, held *heldEvents) bool {
 		return isClosing
 	case session.PingFrame, session.PongFrame: // the rate limit needs the frames in the order of their arrival
 		return isClosing || held == nil || held.bytes == 0
-	case session.SocketClosed: // a client may close its socket right after a command
-		return isClosing || held == nil
+	case session.SocketClosed: // a client may close its socket right after a command or a raw message
+		return isClosing || held == nil && !c.IsRaw()
 	case rawTask:
 		return e.passesGate
 	}
@@ -161,7 +171,7 @@ func (c *Conn) reserveHeld(held *heldEvents, bytes int) bool {
 	return true
 }
 
-// runHeld handles the connection's held events. They are held again if the node has fallen behind again.
+// runHeld admits the connection's held events again. Those that must still wait are held again.
 func (c *Conn) runHeld() {
 	held := c.shard.heldConns.remove(c)
 	c.system.heldBytes.Add(-int64(held.bytes))
@@ -194,15 +204,21 @@ func (s *shard) hold(m any) bool {
 }
 
 // releaseHeld continues everything that the shard and its connections have held, unless the node still holds commands.
+// If the node is refusing commands, it releases the connections so that their commands fail, and keeps holding the
+// results of reads.
 func (s *shard) releaseHeld() {
 	isEmpty := len(s.heldResults) == 0 && s.heldConns.count.Load() == 0
-	if isEmpty || s.system.isHolding() {
+	switch {
+	case isEmpty:
 		return
-	}
-	results := s.heldResults
-	s.heldResults = nil
-	for _, m := range results {
-		s.handle(m)
+	case !s.system.isHolding():
+		results := s.heldResults
+		s.heldResults = nil
+		for _, m := range results {
+			s.handle(m)
+		}
+	case !s.system.isRefusing():
+		return
 	}
 	for _, c := range s.heldConns.takeDue() {
 		c.mailbox.Post(rawTask{run: c.runHeld, passesGate: true}, (*connActor)(c))

@@ -54,6 +54,7 @@ type Conn struct {
 	stopped     atomic.Bool   // the actor has stopped, so further events are discarded
 	failed      atomic.Bool   // the actor has panicked, and discards events until the shard stops it
 	dropped     atomic.Uint32 // number of publications dropped; see ConnState
+	reviewAt    atomic.Uint32 // like expires, for the first subscription that expires; see scheduleReview
 	issued      atomic.Uint32 // iat of the token that identified the user; see setIssued
 
 	// Owned by the actor.
@@ -247,6 +248,8 @@ func (c *Conn) handle(e session.Event) {
 			return
 		}
 		c.storePrivateClaims(e)
+		c.step(c.describeCredential(e))
+		return
 	case session.SocketClosed:
 		c.endRaw()
 	case session.Fenced:
@@ -292,6 +295,9 @@ func (c *Conn) handle(e session.Event) {
 		return
 	case expired:
 		c.handleExpiry()
+		return
+	case reviewDue:
+		c.step(session.ReviewDue{Now: c.system.clock.Now()})
 		return
 	case renewed:
 		c.extendLogin(e.identity)
@@ -367,6 +373,12 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 		c.setExpiry(e.Expires)
 	case session.RequestDecision:
 		c.requestDecision(e)
+	case session.VerifyGrounds:
+		c.verifyGrounds(e)
+	case session.AskHookAgain:
+		c.askHookAgain(e)
+	case session.ScheduleReview:
+		c.scheduleReview(e.At)
 	case session.Acquire:
 		c.prepareWatch(e.Channel, e.Attempt, nil) // runs in parallel with the broker subscription
 		c.acquireTopic(e)
@@ -524,13 +536,14 @@ func (c *Conn) join(e session.Join) {
 		since = tail.SnapshotSince(nil).Position
 	}
 	c.sendJoin(join{
-		conn:    c,
-		topic:   t,
-		id:      e.ID,
-		attempt: e.Attempt,
-		since:   since,
-		watch:   e.Watch,
-		grant:   c.issueGrant(e),
+		conn:      c,
+		topic:     t,
+		id:        e.ID,
+		attempt:   e.Attempt,
+		since:     since,
+		watch:     e.Watch,
+		grant:     c.issueGrant(e),
+		expiresMs: c.expiryInMs(e),
 	})
 }
 

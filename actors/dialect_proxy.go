@@ -95,7 +95,7 @@ func (c *Conn) askBackend(q ports.DecisionRequest, done func(session.Decided)) {
 			return
 		}
 	}
-	c.system.decider.Decide(q, func(data []byte, err error) { done(session.Decided{Data: data, Err: err}) })
+	c.system.decider.Decide(q, func(data []byte, err error) { done(session.Decided{Data: data, Err: err, ByHook: true}) })
 }
 
 // callProxy reports whether the connection's proxy has taken an RPC.

@@ -53,20 +53,20 @@ func (relabeled) Verify(c ports.Credential, done func(ports.Identity, error)) {
 	done(ports.Identity{User: c.Token, SignIn: true}, nil)
 }
 
-func (relabeled) VerifySubscription(c ports.Credential, done func(session.Permit, error)) {
+func (relabeled) VerifySubscription(c ports.Credential, done func(session.Permit, ports.Identity, error)) {
 	var token struct {
 		User, Data string
 		Publish    bool
 	}
 	if json.Unmarshal([]byte(c.Token), &token) != nil {
-		done(session.Permit{}, errFake401)
+		done(session.Permit{}, ports.Identity{}, errFake401)
 		return
 	}
 	p := session.Permit{User: token.User, Publish: token.Publish}
 	if token.Data != "" {
 		p.Data = []byte(token.Data)
 	}
-	done(p, nil)
+	done(p, ports.Identity{}, nil)
 }
 
 func (relabeled) Data(_ ports.Wire, payloads ...[]byte) *outbox.Frame {

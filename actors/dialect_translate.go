@@ -20,6 +20,9 @@ type translated struct {
 	hasGap bool
 	// isLoginChecked is set when the login deadline of a raw path has passed. The shard actor owns it.
 	isLoginChecked bool
+	// hasClosedInHold is set if the connection was closing while the node held commands, so that a removal may not
+	// have found it. The connection's actor owns it.
+	hasClosedInHold bool
 }
 
 // dialect returns the connection's dialect, or nil if it speaks one of hawser's own protocols.
@@ -71,18 +74,13 @@ func (c *Conn) outputOf(out *ports.Translation) *outbox.Frame {
 	return f
 }
 
-// followUp runs a translation's commands, and then applies its Close and Async fields.
+// followUp runs a translation's commands, and then applies its Close field.
 func (c *Conn) followUp(out *ports.Translation) {
 	if len(out.Commands) > 0 {
 		c.send(session.Issued{Messages: out.Commands})
 	}
 	if out.Close != 0 {
 		c.shard.send(closeRequest{c, out.Close}) // the shard queues its current message for the client first
-	}
-	if out.Async != nil {
-		out.Async(func(resume func(*ports.Translation)) {
-			c.runTranslator(func(_ ports.Translator, out *ports.Translation) { resume(out) })
-		})
 	}
 }
 

@@ -83,7 +83,7 @@
 //   - A connection's actor runs on whichever goroutine sends it an event. It handles one
 //     event at a time (see package mailbox). It owns the protocol state and the list of
 //     acquired topics. It never blocks.
-//   - A shard's actor runs on protoactor's default dispatcher, on a goroutine that exits
+//   - A shard's actor runs on a goroutine that exits
 //     when the shard's mailbox is empty. It owns the subscriber lists, the recoveries in
 //     progress and the flush list. System.Close waits for it.
 //   - The I/O engine's reader for a socket calls Conn.Message, Ping, Pong and Fail.
@@ -127,7 +127,8 @@
 //     unsolicited "subscribed" message that reports the gap.
 //   - Every client is notified when the node becomes degraded or recovers. It receives each
 //     notification once, in order.
-//   - While Deps.HoldsCommands is true, no command begins, and no result of a read reaches a client.
+//   - While Deps.HoldsCommands is true, no command begins, and no result of a read reaches a client. Once
+//     Deps.EndsHold is true too, logins and commands fail instead of waiting.
 //   - Only errors and pongs may precede the "connected" message.
 //   - Each successful Broker.Subscribe is matched by one Broker.Unsubscribe after the last
 //     subscriber has left.

@@ -44,7 +44,8 @@ func (h *Handover) Export() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("actors: export connections: %w", err)
 	}
-	state := &carriedv1.State{Version: HandoverVersion, Connections: make([][]byte, len(conns))}
+	state := &carriedv1.State{Version: HandoverVersion, Connections: make([][]byte, len(conns)),
+		HasClosedDefault: h.system.hasClosedDefault(), HasFilteredClaims: true}
 	frames := frameTable{state: state, indexes: make(map[*outbox.Frame]uint32), channels: make(map[any]uint32)}
 	for _, x := range conns {
 		if x.record == nil {

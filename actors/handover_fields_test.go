@@ -26,27 +26,27 @@ func TestHandoverFields(t *testing.T) {
 		conn: {
 			carried: "tenant opened wire keepsURL out seen expires established dropped session journalHandle " +
 				"sessionID user generation since pinged degradationID",
-			rebuilt: "invoker system shard transport counted slot held nextOfUser prevOfUser slots",
+			rebuilt: "invoker system shard transport reviewAt counted slot held nextOfUser prevOfUser slots",
 			dropped: "mailbox frames stopped failed dirty issued"},
 		sessionType: {
 			carried: "phase closeCause strikes moving flags superseded warnedAt setup stateTime user claims " +
 				"subs transient messages bytes usesSDK",
 			rebuilt: "config refreshing attempts inFlight presenceInFlight group"},
 		fieldType(sessionType, "subs"): {
-			carried: "channel id joined present watch byServer byToken wantsAccess",
-			rebuilt: "attempt readOnly",
+			carried: "channel id joined present watch byServer grounds wantsAccess",
+			rebuilt: "attempt readOnly verifying",
 		},
-		fieldType(sessionType, "claims"): {carried: "subscribe publish public path permits"},
+		fieldType(sessionType, "claims"): {carried: "subscribe publish public path permits credential", rebuilt: "withdrawals"},
 		transient: {
 			carried: "handshake connect trace queued login channels memberData",
 			rebuilt: "opening decisions updates"},
-		reflect.TypeFor[session.Permit]():    {carried: "User Claims Data Publish", dropped: "NeedsHook"},
+		reflect.TypeFor[session.Permit]():    {carried: "User Claims Data Publish EndsMs", dropped: "NeedsHook"},
 		reflect.TypeFor[session.Handshake](): {carried: "Token Remote Header Path Raw", rebuilt: "Group"},
 		reflect.TypeFor[session.Selection](): {carried: "Filter Latest"},
 		reflect.TypeFor[ports.Wire]():        {carried: "Protocol Deflate", rebuilt: "Bytes"},
 		reflect.TypeFor[translated](): {
 			carried: "translator lastBeat hasGap",
-			rebuilt: "Transport mu isLoginChecked",
+			rebuilt: "Transport mu isLoginChecked hasClosedInHold",
 		},
 		reflect.TypeFor[topicSlot]():   {carried: "topic", rebuilt: "index watching"},
 		reflect.TypeFor[login]():       {carried: "request identity", rebuilt: "renewing epoch attempts"},
@@ -54,7 +54,7 @@ func TestHandoverFields(t *testing.T) {
 		reflect.TypeFor[stateCursor](): {carried: "topic at started", rebuilt: "serial behind missed resumes"},
 		reflect.TypeFor[directory](): {
 			carried: "blocked absent departures",
-			rebuilt: "mu sessions users perTenant reserved",
+			rebuilt: "mu sessions users perTenant reserved superseded",
 		},
 		out: {carried: "sealed held queue", rebuilt: "mu bytes", dropped: "abandoned"},
 		fieldType(out, "queue"): {
@@ -66,7 +66,7 @@ func TestHandoverFields(t *testing.T) {
 			carried: "recoveries userWatchers cursors stateReaders moves outstanding",
 			rebuilt: "spawner number slice system pid credits done watchers newestWaiters mu table protocols " +
 				"delayedUsers passes",
-			dropped: "dirty flushScheduled actions pingFrame pings duePings lastSweep probeCredit lastProbed " +
+			dropped: "dirty flushScheduled actions pingFrame pings duePings lastSweep pongExtension probeCredit lastProbed " +
 				"burst burstBytes " +
 				"fanouts sharedFetches ending refused marked stopping sweeping heldResults heldConns",
 		},

@@ -39,6 +39,7 @@ func newSampleLineage(t *testing.T) *lineage {
 	filtered.exchange(red)
 	filtered.say(rpcMessage(3, "shop.order", "1"))
 	filtered.conn.Move(&clientv1.Move{Node: "n2", WithinMs: 1000})
+	l.w.settle()
 	l.attach(codec.JSON).say(connectMessage(1, "later", ""))
 	pusher := l.attach(codec.Pusher)
 	pusher.say(connectMessage(1, "", ""))

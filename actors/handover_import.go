@@ -26,6 +26,8 @@ type Import struct {
 	system  *System
 	records [][]byte        // an entry is nil once it has been used
 	frames  []*outbox.Frame // immutable; an entry is nil if the frame is invalid
+
+	hadClosedDefault, hadFilteredClaims bool // immutable; see carriedv1.State
 }
 
 // maxHeartbeatAgeMs exceeds every heartbeat interval, and is far from where System.millis wraps around.
@@ -46,6 +48,7 @@ func (s *System) Import(encoded []byte) (*Import, error) {
 			state.Version, HandoverVersion)
 	}
 	im := &Import{system: s, records: state.Connections, frames: make([]*outbox.Frame, len(state.Frames))}
+	im.hadClosedDefault, im.hadFilteredClaims = state.HasClosedDefault, state.HasFilteredClaims
 	for i, frame := range state.Frames {
 		if len(frame.Data) > 0 && frame.Slow <= uint32(outbox.SlowConflate) {
 			f := outbox.NewFrame(frame.Data)
@@ -90,6 +93,9 @@ func (im *Import) Attach(record uint32, p AttachParams) (*Conn, error) {
 	c.mailbox.Post(visit{run: func() { // runs immediately, and makes all other events wait
 		p.Bind(c)
 		c.continueImported(r, first)
+		if !im.hadClosedDefault {
+			c.reviewDefaultRule(r)
+		}
 	}}, (*connActor)(c))
 	return c, nil
 }
@@ -139,6 +145,9 @@ func (im *Import) newConn(
 		generation: r.Generation,
 		since:      r.SinceUnixMs,
 	}
+	if !im.hadFilteredClaims {
+		c.filterImportedClaims(r.Session)
+	}
 	c.session, first, err = session.Import(s.config.sessionsFor(c.tenant), r.Session, group,
 		s.logins.invalidations.epoch(), s.clock.Now())
 	if err != nil {
@@ -147,6 +156,8 @@ func (im *Import) newConn(
 	if err := checkRecord(r, c); err != nil {
 		return nil, first, err
 	}
+	// Release 0.7.0 carries no credential. A withdrawal since the connection was opened must apply to it.
+	c.session.RestoreCredential(r.Session.Credential, session.Credential{IssuedMs: c.since}, (*withdrawals)(c))
 	out, err := im.outboxOf(r.Outbox)
 	if err != nil {
 		return nil, first, err
@@ -247,6 +258,9 @@ func (c *Conn) continueImported(r *carriedv1.Connection, first session.Imported)
 		owner, wasKicked = s.directory.adopt(c, s.config.Node)
 	} else if r.Session.Reservation.GetResumed() {
 		s.directory.adoptReservation(c)
+	}
+	if r.Established && !owner {
+		s.directory.noteSuperseded(c)
 	}
 	if r.Established {
 		c.enterPresence("", nil, nil)
@@ -372,7 +386,7 @@ func (c *Conn) replayEvent(e *carriedv1.Event) {
 		c.send(session.Fenced{})
 	case carriedv1.Event_KIND_MOVE, carriedv1.Event_KIND_INVITE:
 		if e.Move != nil {
-			c.send(session.Move{Move: e.Move, Stay: e.Kind == carriedv1.Event_KIND_INVITE})
+			c.requestMove(session.Move{Move: e.Move, Stay: e.Kind == carriedv1.Event_KIND_INVITE})
 		}
 	case carriedv1.Event_KIND_SOCKET_CLOSED:
 		c.Kick(cause.Shutdown, 0) // the outbox has been discarded, so the connection must not continue

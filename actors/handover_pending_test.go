@@ -31,9 +31,11 @@ func TestHandoverCarriesLateEvents(t *testing.T) {
 	h := l.freeze()
 	p.say(pingMessage(2))
 	p.conn.Move(&clientv1.Move{Node: "n2", WithinMs: 1000})
+	l.w.settle()
 	state := l.export(h)
 	l.replace(h)
 	l.load(state)
+	l.w.settle()
 	p.wants(`{"id":2,"pong":{}}`, `{"move":{"node":"n2","within_ms":1000}}`)
 }
 

@@ -320,6 +320,7 @@ func TestHandoverKeepsDeadlines(t *testing.T) {
 	peers := map[*peer]string{l.dial("ann expires=14s"): "14 token_expired", l.dial("bob"): "21 pong_timeout"}
 	moving := l.dial("eve")
 	moving.conn.Move(&clientv1.Move{WithinMs: 9000})
+	l.w.settle()
 	peers[moving] = "9 moved"
 	for second := 1; second < 23; second++ {
 		if second < 15 {

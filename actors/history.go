@@ -2,6 +2,7 @@ package actors
 
 import (
 	"math"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -118,4 +119,11 @@ func (s *System) Purged(tenant, channel string, seq uint64, notify bool) {
 			s.sendPosition(v, it, position)
 		}
 	}
+}
+
+// DropCachedData keeps the node from serving the publications and the state that it has in memory, because it may have
+// missed their purge. Publications from before the given time that are still on their way are not buffered either.
+func (s *System) DropCachedData(before time.Time) {
+	s.topics.droppedMs.Store(before.UnixMilli())
+	s.hot.Clear()
 }

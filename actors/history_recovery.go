@@ -336,7 +336,7 @@ func (r *recovery) subscribed(at *clientv1.Position, recovered bool, replayed in
 		return ports.Reply{}
 	}
 	return ports.Reply{Replayed: replayed, Message: &clientv1.ServerMessage{Id: r.id, Body: &clientv1.ServerMessage_Subscribed{
-		Subscribed: &clientv1.Subscribed{Channel: r.topic.key.channel, Recoverable: true, Position: at, Recovered: recovered, Grant: r.grant}}}}
+		Subscribed: &clientv1.Subscribed{Channel: r.topic.key.channel, Recoverable: true, Position: at, Recovered: recovered, Grant: r.grant, ExpiresMs: r.expiresMs}}}}
 }
 
 // putExtra queues either a recovery's reply and all of its frames, or nothing.

@@ -36,8 +36,12 @@ type (
 		from    string // for a resumed session, the node that issued the resume token; empty if unknown
 		// superseded is the resume token of a client that did not resume its session.
 		superseded string
-		greeting   *session.RawGreeting // copied from session.Open
-		err        error
+		// These fields are copied from session.Open.
+		greeting      *session.RawGreeting
+		credential    session.Credential
+		tokenChannels []string
+
+		err error
 	}
 )
 
@@ -219,13 +223,15 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 	c.setExpiry(e.Expires)
 	c.setIssued(e.Issued)
 	result := journalOpened{
-		id:       e.ID,
-		expires:  e.Expires,
-		issued:   e.Issued,
-		epoch:    e.Epoch,
-		resumed:  resumed,
-		from:     from,
-		greeting: e.Greeting,
+		id:            e.ID,
+		expires:       e.Expires,
+		issued:        e.Issued,
+		epoch:         e.Epoch,
+		resumed:       resumed,
+		from:          from,
+		greeting:      e.Greeting,
+		credential:    e.Credential,
+		tokenChannels: e.TokenChannels,
 	}
 	if !resumed {
 		result.superseded = e.ResumeToken
@@ -281,6 +287,7 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 		return
 	}
 	if older != nil {
+		older.shard.send(markSuccessor{older, c})
 		older.send(session.Fenced{})
 	}
 	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) {
@@ -304,6 +311,7 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 	}
 	s.reportSuperseded(c, e.superseded)
 	c.enterPresence("", nil, nil)
+	c.dropWithdrawnChannels(e.tokenChannels, e.credential) // a later withdrawal finds c in the directory
 	c.announceChannels()
 	if c.queueGreeting(e.greeting) {
 		defer c.flush() // a client that has the greeting must be able to receive direct messages
@@ -343,10 +351,15 @@ func (c *Conn) scheduleExpiry(t time.Time) {
 		c.expires.Store(0)
 		return
 	}
-	now := c.system.clock.Now()
-	at := math.Ceil(now.Sub(c.system.start).Seconds() + t.Sub(now).Seconds())
+	c.expires.Store(c.system.secondOf(t))
+}
+
+// secondOf returns the first second since System.start at which t has passed. The result is never 0.
+func (s *System) secondOf(t time.Time) uint32 {
+	now := s.clock.Now()
+	at := math.Ceil(now.Sub(s.start).Seconds() + t.Sub(now).Seconds())
 	// Clamped, because some token issuers set the expiry to the year 9999.
-	c.expires.Store(uint32(min(max(at, 1), math.MaxUint32)))
+	return uint32(min(max(at, 1), math.MaxUint32))
 }
 
 // restoreJournalEntry asks the actor to record its connection in the journal again. The

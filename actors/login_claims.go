@@ -10,9 +10,6 @@ import (
 // ClaimFilter applies auth.public_claims and auth.app_claims to claims that come from the
 // backend rather than from a token. An Authenticator may optionally implement it.
 type ClaimFilter interface {
-	// FiltersClaims reports whether auth.public_claims or auth.app_claims is configured. If
-	// neither is configured, all claims from the backend are public.
-	FiltersClaims() bool
 	// SplitClaims splits a JSON object of claims in two. The first result contains the
 	// claims that other clients may see. The second result contains the claims to pass to
 	// the backend, merged with the "private" argument. An empty result is returned as nil.
@@ -20,18 +17,24 @@ type ClaimFilter interface {
 }
 
 // filterClaims applies the ClaimFilter to the claims in a refresh request from the backend
-// API.
+// API. Without a ClaimFilter, no claim is public.
 func (c *Conn) filterClaims(e session.ServerRefresh) session.ServerRefresh {
-	filter, ok := c.system.authenticator.(ClaimFilter)
-	if e.Claims == nil || !ok || !filter.FiltersClaims() {
+	if e.Claims == nil || e.IsPublic {
 		return e
 	}
-	public, private := filter.SplitClaims(e.Claims, c.system.private.claims(c))
+	public, private := c.system.splitClaims(e.Claims, c.system.private.claims(c))
 	c.system.private.set(c, private)
 	if e.Claims = public; public == nil {
 		e.Claims = []byte("{}") // nil would keep the previous claims
 	}
 	return e
+}
+
+func (s *System) splitClaims(claims, private []byte) (public, updated []byte) {
+	if filter, ok := s.authenticator.(ClaimFilter); ok {
+		return filter.SplitClaims(claims, private)
+	}
+	return nil, private
 }
 
 // privateClaims stores the claims that are passed to the backend. They are stored outside

@@ -44,7 +44,8 @@ func (c *Conn) signIn(e session.Verified) (ok bool) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return false
 	}
-	if c.system.checkRevocation(c.tenant, c.user, e.Identity.Issued) != nil { // CloseRevoked could not find c until now
+	hasOldSignature := s.dialects.listsUsers(c.wire.Protocol) && c.precedesDemand(c.user)
+	if hasOldSignature || s.checkRevocation(c.tenant, c.user, e.Identity.Issued) != nil { // CloseRevoked could not find c until now
 		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return false
 	}

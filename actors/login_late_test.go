@@ -169,6 +169,7 @@ func TestStreamsEndWithATemporaryError(t *testing.T) {
 		"session moved to":      func(_ *world, c *client, _ string) { c.conn.Kick(cause.Moved, 0) },
 		"session moved": func(w *world, c *client, resumeToken string) {
 			c.conn.Move(&clientv1.Move{WithinMs: 60_000})
+			w.settle()
 			w.resume("ann", resumeToken)
 		},
 	} {

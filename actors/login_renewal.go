@@ -113,7 +113,7 @@ func (c *Conn) extendLogin(id ports.Identity) {
 		l.identity, l.renewing, l.attempts = id, false, 0
 		// An RPC login or the message hook may have assigned a user to a client that connected anonymously.
 		id.User = c.user
-		c.handle(session.Verified{Refresh: true, Identity: id, Now: c.system.clock.Now()})
+		c.handle(session.Verified{Refresh: true, IsRenewal: true, Identity: id, Now: c.system.clock.Now()})
 	}
 }
 

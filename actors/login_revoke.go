@@ -16,7 +16,7 @@ var (
 	errNoIssueTime = status.Permanent(status.Unauthorized,
 		`the backend has demanded a new token for this user, so the token needs an "iat" claim`)
 	errMayBeRevoked = status.Permanent(status.Unauthorized,
-		`the tenant's list of revoked tokens is full, so the token needs an "iat" claim`)
+		`the tenant's oldest token demands have been replaced by a cutoff, so the token needs an "iat" claim`)
 )
 
 // The values of Conn.issued other than these two are Unix seconds.
@@ -52,7 +52,16 @@ func (s *System) CloseRevoked(
 		sessions++
 		lacksIssueTime = lacksIssueTime || issued == issuedMissing
 	}
+	s.closeSuperseded(tenant, user, "", cause.TokenExpired)
+	s.KickEarlierMembers(tenant, user, cause.TokenExpired, cutoff)
 	return sessions, lacksIssueTime
+}
+
+// precedesDemand reports whether c was opened before the user's tokens were revoked. Its signatures, which have no
+// time, may then be from before that too.
+func (c *Conn) precedesDemand(user string) bool {
+	list, supported := c.system.grants.(ports.TokenRevocations)
+	return supported && c.since < list.TokensRevokedAt(c.tenant, user).UnixMilli()
 }
 
 // checkRevocation returns an error if the backend has revoked a token with the given
@@ -111,6 +120,7 @@ func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
 		sessions++
 	}
 	if until.After(s.clock.Now()) {
+		s.closeSuperseded(tenant, user, "", cause.Forbidden)
 		s.KickMembers(tenant, user, cause.Forbidden)
 	}
 	return sessions

@@ -33,7 +33,7 @@ var moveBackoff = backoff.Policy{First: 2 * time.Second, Max: math.MaxInt64}
 // the client does not, the node closes the connection after m.WithinMs milliseconds, plus
 // or minus Config.TickInterval. The close cause is cause.Moved in both cases.
 //
-// If the node may lack publications, the move is a gap on the channels without history; see Deps.MayLack.
+// The move is a gap on the channels without history.
 //
 // A second call replaces the first request. Move does nothing if the session is not open
 // yet. It may be called from any goroutine. The caller must not modify m afterward.

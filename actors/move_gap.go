@@ -5,18 +5,16 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// This file makes a move a gap if the node may lack publications without history.
+// A move is a gap on the channels without history. Clients of protocol 1.8 report that gap by themselves, and
+// this file makes older clients report it too.
 //
-// The gap must follow the client's new subscription, which this node neither sees nor can announce to the
-// other node. The client therefore carries the news itself. The node marks each of its channels without history with
-// a position that no node can recover from. The client sends that position when it subscribes again, and reports
-// a gap because the response does not say "recovered". Every release of the SDKs and of the server behaves in that way.
-//
-// Only a gap makes a client discard a position. A client that has stayed therefore gets one when the node has
-// recovered. It would otherwise get it at its next planned move.
+// The gap must follow the client's new subscription, which this node does not see. The node therefore marks each
+// of the channels with a position from which no node can recover. The client sends that position when it subscribes
+// again, and reports a gap because the response does not say "recovered". A client that stays keeps the position,
+// because its next move or reconnect is a gap in any case.
 
-// lackingEpoch is the epoch of the position that marks a channel.
-const lackingEpoch = "incomplete"
+// markEpoch is the epoch of the position that marks a channel.
+const markEpoch = "incomplete"
 
 // markAndMove is the shard message that marks a connection's channels before its client is asked to move.
 type markAndMove struct {
@@ -24,23 +22,24 @@ type markAndMove struct {
 	move session.Move // not sent if its Move field is nil
 }
 
-// mayLack returns the result of Deps.MayLack.
-func (s *System) mayLack() bool { return s.lacks != nil && s.lacks() }
-
-// requestMove sends a move request to the client, after the marks if they are necessary.
-func (c *Conn) requestMove(move session.Move) {
-	if c.system.mayLack() {
-		c.shard.send(markAndMove{c, move})
-		return
-	}
-	c.send(move)
-}
+// requestMove sends the marks and then the move request to the client.
+func (c *Conn) requestMove(move session.Move) { c.shard.send(markAndMove{c, move}) }
 
 // markIfPassingThrough marks a client that has resumed its session on a degraded node. An SDK leaves such a
 // node without being asked.
 func (c *Conn) markIfPassingThrough() {
-	if c.generation > 1 && c.CanMove() && c.system.mayLack() {
+	if c.generation > 1 && c.CanMove() && c.system.Degraded() != DegradedHistory {
 		c.shard.send(markAndMove{conn: c})
+	}
+}
+
+// markSuccessor is the shard message that passes a connection's mark on to the local connection that has replaced it.
+// If a move leads back to the same node, an SDK tries its next URL without being asked.
+type markSuccessor struct{ older, newer *Conn }
+
+func (s *shard) markSuccessor(m markSuccessor) {
+	if s.marked[m.older] && m.newer.CanMove() {
+		m.newer.shard.send(markAndMove{conn: m.newer})
 	}
 }
 
@@ -74,28 +73,6 @@ func (s *shard) markChannel(c *Conn, channel string) {
 		Channel:     channel,
 		Recoverable: true,
 		Recovered:   true,
-		Position:    &clientv1.Position{Incarnation: lackingEpoch},
+		Position:    &clientv1.Position{Incarnation: markEpoch},
 	}}})
-}
-
-// sweepMarks marks the clients that were asked to move before the node began to lack publications. Once it
-// lacks none, each call removes the marks of one slice of connections, which spreads their reloads.
-func (s *shard) sweepMarks() {
-	if len(s.marked) == 0 && s.system.moving.Load() == 0 {
-		return
-	}
-	lacks, budget := s.system.mayLack(), s.slice
-	if !lacks && len(s.marked) == 0 {
-		return
-	}
-	for _, c := range s.snapshot(nil) {
-		switch {
-		case lacks && !s.marked[c] && c.Moving():
-			s.mark(c)
-		case !lacks && s.marked[c] && budget > 0:
-			budget--
-			delete(s.marked, c)
-			s.reportLoss(reportLoss{c, func(string, string) bool { return true }})
-		}
-	}
 }

@@ -2,7 +2,6 @@ package actors
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,61 +15,64 @@ func markOf(channel string) string {
 	return `{"subscribed":{"channel":"` + channel + `","recoverable":true,"position":{"incarnation":"incomplete"},"recovered":true}}`
 }
 
-// newLackingWorld returns a node, a client with one channel of each class, and the value of Deps.MayLack.
-func newLackingWorld(t *testing.T) (*world, *client, *atomic.Bool) {
-	w, lacks := newWorld(t, nil), new(atomic.Bool)
-	w.system.lacks = lacks.Load
+// newMovingWorld returns a node, and a client with a channel with history and a channel without.
+func newMovingWorld(t *testing.T) (*world, *client) {
+	w := newWorld(t, nil)
 	w.stream("kept")
 	c := w.dial("ann").subscribe("live", "kept")
 	c.take()
-	return w, c, lacks
+	return w, c
 }
 
-func TestMoveFromHealthyNodeIsNoGap(t *testing.T) {
-	w, c, _ := newLackingWorld(t)
-	c.conn.Invite(moveTo("wss://n2.example", time.Minute))
-	w.tick(2 * time.Second)
-	c.wants(toldMove)
+func TestMoveIsAGapWithoutHistory(t *testing.T) {
+	for name, request := range map[string]func(*Conn, *clientv1.Move){"move": (*Conn).Move, "invite": (*Conn).Invite} {
+		t.Run(name, func(t *testing.T) {
+			w, c := newMovingWorld(t)
+			stays := w.dial("bob").subscribe("live")
+			stays.take()
+			request(c.conn, moveTo("wss://n2.example", time.Minute))
+			w.settle()
+			c.wants(markOf("live"), toldMove)
+			c.subscribe("late").wants(`{"id":100,"subscribed":{"channel":"late"}}`, markOf("late"))
+			c.conn.ReportLoss(func(_, channel string) bool { return channel == "live" })
+			w.settle()
+			c.wants(`{"subscribed":{"channel":"live"}}`, markOf("live"))
+			stays.wants()
+
+			moved := w.dial("ann")
+			moved.take()
+			moved.say(subscribeSince(2, "live", &clientv1.Position{Incarnation: markEpoch}))
+			w.settle()
+			moved.wants(`{"id":2,"subscribed":{"channel":"live"}}`)
+		})
+	}
 }
 
-func TestMoveFromLackingNodeIsAGap(t *testing.T) {
-	w, c, lacks := newLackingWorld(t)
-	lacks.Store(true)
+func TestClientThatDeclinesAMoveHasNoGap(t *testing.T) {
+	w, c := newMovingWorld(t)
 	c.conn.Invite(moveTo("wss://n2.example", time.Minute))
-	w.settle()
+	w.tick(5 * time.Second)
 	c.wants(markOf("live"), toldMove)
-	c.subscribe("late").wants(`{"id":100,"subscribed":{"channel":"late"}}`, markOf("late"))
-	c.conn.ReportLoss(func(_, channel string) bool { return channel == "live" })
-	w.tick(2 * time.Second)
-	c.wants(`{"subscribed":{"channel":"live"}}`, markOf("live"))
-
-	moved := w.dial("ann")
-	moved.take()
-	moved.say(subscribeSince(2, "live", &clientv1.Position{Incarnation: lackingEpoch}))
-	w.settle()
-	moved.wants(`{"id":2,"subscribed":{"channel":"live"}}`)
-
-	lacks.Store(false)
-	w.tick(3 * time.Second)
-	c.wants(`{"subscribed":{"channel":"live"}}`, `{"subscribed":{"channel":"late"}}`)
-	moved.wants()
 }
 
-func TestLackDuringDrainMarksWaitingClients(t *testing.T) {
-	w, c, lacks := newLackingWorld(t)
-	stays := w.dial("bob").subscribe("live")
-	stays.take()
-	c.conn.Move(moveTo("wss://n2.example", time.Minute))
-	lacks.Store(true)
-	w.tick(time.Second)
-	c.wants(toldMove, markOf("live"))
-	stays.wants()
+func TestClientThatMovesBackToItsNodeIsMarked(t *testing.T) {
+	for _, isInvited := range []bool{true, false} {
+		w := newWorld(t, nil)
+		c := w.dial("ann")
+		token := c.connected().ResumeToken
+		if isInvited {
+			c.conn.Invite(moveTo("wss://n2.example", time.Minute))
+			w.settle()
+		}
+		if got := w.resume("ann", token).subscribe("live").got(); strings.Contains(got, markOf("live")) != isInvited {
+			t.Errorf("got %s, want a mark: %v", got, isInvited)
+		}
+	}
 }
 
 func TestClientThatMovesThroughDegradedNodeIsMarked(t *testing.T) {
-	w, _, lacks := newLackingWorld(t)
+	w := newWorld(t, nil)
 	token := w.dial("bob").connected().ResumeToken
-	lacks.Store(true)
 	w.system.SetDegraded(true, "nats")
 	for c, want := range map[*client]bool{w.resume("bob", token): true, w.dial("cid"): false} {
 		if got := c.subscribe("live").got(); strings.Contains(got, markOf("live")) != want {

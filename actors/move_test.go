@@ -24,6 +24,7 @@ func TestMoveHere(t *testing.T) {
 	token := one.connected().ResumeToken
 	one.subscribe("news").take()
 	one.conn.Move(moveTo("wss://n2.example", 10*time.Second))
+	w.settle()
 	one.wants(`{"move":{"url":"wss://n2.example","node":"n2","within_ms":10000,"reason":"drain"}}`)
 	if !one.conn.Moving() || w.system.Stats().Moving != 1 {
 		t.Errorf("moving %v, %d in all; want true and 1", one.conn.Moving(), w.system.Stats().Moving)
@@ -68,6 +69,7 @@ func TestMoveIsOver(t *testing.T) {
 		all = append(all, c)
 	}
 	all[4].conn.Move(moveTo("wss://n9.example", 20*time.Second)) // replaces the first request
+	w.settle()
 	stays := w.dial("bob")
 	w.tick(4 * time.Second)
 	if got := w.recorder.closedBy(cause.Moved); got != 0 {
@@ -95,6 +97,7 @@ func TestMoveBeforeConnected(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.dial("later")
 	c.conn.Move(moveTo("wss://n2.example", time.Second))
+	w.settle()
 	if _, _, _, ok := c.conn.Session(); ok || c.conn.Moving() {
 		t.Error("a connection without a session moves")
 	}
@@ -128,6 +131,7 @@ func TestMoveIsToldAgain(t *testing.T) {
 	one := w.dial("ann")
 	one.connected()
 	one.conn.Move(moveTo("wss://n2.example", 10*time.Second))
+	w.settle()
 	const word = `{"move":{"url":"wss://n2.example","node":"n2","within_ms":10000,"reason":"drain"}}`
 	one.wants(word)
 	w.tick(time.Second)
@@ -154,6 +158,7 @@ func TestMoveKeepsURL(t *testing.T) {
 	client.conn.keepsURL = true
 	shared := moveTo("ws://10.0.0.2:8080", 10*time.Second)
 	client.conn.Move(shared)
+	w.settle()
 	client.wants(`{"move":{"node":"n2","within_ms":10000,"reason":"drain"}}`)
 	if shared.GetUrl() == "" {
 		t.Error("Move has changed its argument")

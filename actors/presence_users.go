@@ -1,10 +1,12 @@
 package actors
 
 import (
+	"context"
 	"math"
 	"slices"
 	"time"
 
+	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -79,6 +81,8 @@ func (s *shard) startUserEvents(m *membersRead) {
 		if s.system.directory.isBlocked(m.conn.tenant, m.self.User, s.system.clock.Now()) { // the block followed the check of the permit
 			m.conn.Kick(cause.Forbidden, 0)
 		}
+		// The same applies to a logout and to the backend's unsubscribe, which find the connection from now on.
+		_ = m.conn.checkSignature(ports.GrantScope{Tenant: m.conn.tenant, User: m.self.User, Channel: m.channel}, nil)
 	}
 }
 
@@ -103,27 +107,69 @@ func (s *System) KickEarlierMembers(tenant, user string, code cause.Code, before
 
 func (s *System) kickMembers(m kickMember) {
 	for _, sh := range s.shards {
-		sh.mu.Lock()
-		needed := false
-		for p, conns := range sh.protocols {
-			needed = needed || conns > 0 && s.dialects.listsUsers(codec.Protocol(p))
-		}
-		sh.mu.Unlock()
-		if needed {
+		if sh.listsUsers() {
 			sh.send(m)
 		}
 	}
 }
 
-func (s *shard) kickMember(m kickMember) {
+// listsUsers reports whether the shard has a connection whose dialect lists users. It may be called from any goroutine.
+func (s *shard) listsUsers() (found bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p, conns := range s.protocols {
+		found = found || conns > 0 && s.system.dialects.listsUsers(codec.Protocol(p))
+	}
+	return found
+}
+
+// findMembers asks a shard for the connections whose permits name a user.
+type findMembers struct {
+	userKey
+	found chan<- []*Conn // has room for the result
+}
+
+// addMembers returns conns along with the other connections whose permits name the user.
+func (s *System) addMembers(ctx context.Context, conns []*Conn, user userKey) []*Conn {
+	for _, sh := range s.shards {
+		if !sh.listsUsers() {
+			continue
+		}
+		found := make(chan []*Conn, 1)
+		sh.send(findMembers{user, found})
+		select {
+		case members := <-found:
+			for _, c := range members {
+				if !slices.Contains(conns, c) {
+					conns = append(conns, c)
+				}
+			}
+		case <-sh.done:
+		case <-ctx.Done():
+		}
+	}
+	return conns
+}
+
+// membersOf returns the connections whose permits name a user, once for each channel.
+func (s *shard) membersOf(key userKey) (members []*Conn) {
 	for t, users := range s.userWatchers {
-		if t.key.tenant != m.tenant {
+		if t.key.tenant != key.tenant {
 			continue
 		}
 		for c, user := range users {
-			if user == m.user && c.opened <= m.openedBefore {
-				c.Kick(m.code, 0)
+			if user == key.user {
+				members = append(members, c)
 			}
+		}
+	}
+	return members
+}
+
+func (s *shard) kickMember(m kickMember) {
+	for _, c := range s.membersOf(m.userKey) {
+		if c.opened <= m.openedBefore {
+			c.Kick(m.code, 0)
 		}
 	}
 }

@@ -182,7 +182,7 @@ func (c rawConn) mayOutliveSocket() bool {
 	case cause.Kicked, cause.Forbidden, cause.TokenExpired, cause.ConnectTimeout, cause.RateLimited, cause.Internal:
 		return false
 	}
-	return c.established.Load() && c.system.checkAccess(c.tenant, c.user) == nil
+	return c.established.Load() && !c.translated().hasClosedInHold && c.system.checkAccess(c.tenant, c.user) == nil
 }
 
 // Backlog implements ports.RawConn.

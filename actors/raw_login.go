@@ -32,6 +32,10 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 		done(nil, err)
 		return
 	}
+	if s.isHolding() {
+		done(nil, errBehind)
+		return
+	}
 	// A login that begins during a hold is repeated after it.
 	a := &session.Approval{Changes: s.logins.gate.changes.Load()}
 	login := ports.LoginRequest{Tenant: tenant, Handshake: h}

@@ -43,6 +43,15 @@ func (c *Conn) logFailure(e session.Event) (hidesReplies bool) {
 			c.logError(command, channel, e.Err)
 			return true
 		}
+	case session.GroundsVerified:
+		if e.Err != nil && !e.Request.IsSilent {
+			c.logError("refresh", e.Request.Channel, e.Err)
+			return true
+		}
+	case session.HookAnswered:
+		if e.Err != nil {
+			c.logError("subscribe", e.Request.Channel, e.Err)
+		}
 	case session.Responded:
 		if e.Err != nil {
 			c.logDeniedRPC(session.ErrorMessageFor(0, e.Err).GetError())

@@ -107,6 +107,7 @@ func (c *Conn) dialectName() string {
 // may be called from any goroutine.
 func (s *System) KickSession(tenant, session string) (had bool) {
 	c := s.directory.invalidateSession(sessionKey{tenant, session}, s.clock.Now())
+	s.closeSuperseded(tenant, "", session, cause.Kicked)
 	if c != nil {
 		c.Kick(cause.Kicked, 0)
 	}
@@ -118,6 +119,7 @@ func (s *System) CloseSession(tenant, session string, code cause.Code) {
 	if c := s.directory.session(tenant, session); c != nil {
 		c.Kick(code, 0)
 	}
+	s.closeSuperseded(tenant, "", session, code)
 }
 
 // sessionRef returns c's identity. ok is false if c does not currently own its session.

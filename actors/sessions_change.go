@@ -25,8 +25,9 @@ type Change struct {
 
 // Renewal overrides a token's expiry time and claims until the client sends a new token.
 type Renewal struct {
-	Expires time.Duration // time until the token expires; 0 keeps the current expiry time
-	Claims  []byte        // new public claims; nil keeps the current claims
+	Expires  time.Duration // time until the token expires; 0 keeps the current expiry time
+	Claims   []byte        // new claims; nil keeps the current claims
+	IsPublic bool          // Claims is the "info" of a Centrifugo backend, which other clients see in full
 }
 
 // ChangeFailure describes why a session could not be subscribed to a channel.
@@ -51,6 +52,13 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 			conns = append(conns, conn)
 		}
 	}
+	var superseded []*Conn
+	if c.Unsubscribe != nil {
+		superseded = s.directory.supersededConns(c.Tenant, c.User, c.Session)
+	}
+	if c.Unsubscribe != nil && c.Session == "" && c.User != "" {
+		conns = s.addMembers(ctx, conns, userKey{c.Tenant, c.User})
+	}
 	if !c.OpenedBefore.IsZero() {
 		conns = slices.DeleteFunc(conns, func(conn *Conn) bool { return conn.since >= c.OpenedBefore.UnixMilli() })
 	}
@@ -60,6 +68,7 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 	}
 	done, failed := make(map[*Conn]bool), make(map[*Conn]bool)
 	for _, channel := range channels { // one channel at a time, because a user may have many connections
+		s.changeAll(ctx, superseded, c, channel) // their sessions are counted with the newer connections
 		for conn, err := range s.changeAll(ctx, conns, c, channel) {
 			if err == nil {
 				done[conn] = true
@@ -118,7 +127,7 @@ func (c Change) event(ticket uint32, channel string, now time.Time) session.Even
 	case c.Unsubscribe != nil:
 		return session.ServerUnsubscribe{Ticket: ticket, Channel: channel}
 	}
-	renew := session.ServerRefresh{Ticket: ticket, Claims: c.Renew.Claims, Now: now}
+	renew := session.ServerRefresh{Ticket: ticket, Claims: c.Renew.Claims, IsPublic: c.Renew.IsPublic, Now: now}
 	if c.Renew.Expires > 0 {
 		renew.Expires = now.Add(c.Renew.Expires)
 	}
@@ -198,21 +207,40 @@ func (s *System) HasRecipient(tenant, user, session string) bool {
 // large enough to be served in slices.
 func (s *System) AwaitDeliveries(ctx context.Context, tenant, user, session string) {
 	for _, c := range s.directory.connsOf(ports.TraceTarget{Tenant: tenant, User: user, Session: session}) {
-		reached := make(milestone)
-		c.shard.send(reached)
-		select {
-		case <-reached:
-		case <-c.shard.done:
-		case <-ctx.Done():
-			return
-		}
+		c.shard.await(ctx)
+	}
+}
+
+// AwaitShards waits until every shard has handled the messages that are queued for it, or until ctx is done.
+func (s *System) AwaitShards(ctx context.Context) {
+	for _, shard := range s.shards {
+		shard.await(ctx)
+	}
+}
+
+// await waits until the shard has handled the messages that are queued for it, or until ctx is done.
+func (s *shard) await(ctx context.Context) {
+	if ctx.Err() != nil {
+		return
+	}
+	reached := make(milestone)
+	s.send(reached)
+	select {
+	case <-reached:
+	case <-s.done:
+	case <-ctx.Done():
 	}
 }
 
 // AwaitActors waits until the connections of a user, or else of a session, have handled the events that were sent to
 // them, or until ctx is done. A connection that was kicked before the call then receives no further message.
 func (s *System) AwaitActors(ctx context.Context, tenant, user, session string) {
-	for _, c := range s.directory.connsOf(ports.TraceTarget{Tenant: tenant, User: user, Session: session}) {
+	conns := s.directory.connsOf(ports.TraceTarget{Tenant: tenant, User: user, Session: session})
+	awaitActors(ctx, append(conns, s.directory.supersededConns(tenant, user, session)...))
+}
+
+func awaitActors(ctx context.Context, conns []*Conn) {
+	for _, c := range conns {
 		reached := make(chan struct{})
 		c.send(rawTask{run: func() { close(reached) }, passesGate: true})
 		if c.isDown() {

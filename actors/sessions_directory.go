@@ -28,6 +28,8 @@ type directory struct {
 	// session. A connection claims its session once the journal has accepted the
 	// connection. The map is guarded by mu.
 	reserved map[string][]*Conn
+	// superseded holds the open connections whose session a newer connection has taken. It is guarded by mu.
+	superseded map[*Conn]struct{}
 
 	perTenant map[string]int // guarded by mu; number of connections that count toward each tenant's limit
 
@@ -62,8 +64,15 @@ type departure struct {
 const maxResumable = 1 << 17
 
 func newDirectory() *directory {
-	return &directory{sessions: make(map[string]*Conn), users: make(map[userKey]*Conn), perTenant: make(map[string]int),
-		reserved: make(map[string][]*Conn), blocked: make(map[userKey]int64), absent: make(map[sessionKey]absence)}
+	return &directory{
+		sessions:   make(map[string]*Conn),
+		users:      make(map[userKey]*Conn),
+		perTenant:  make(map[string]int),
+		reserved:   make(map[string][]*Conn),
+		superseded: make(map[*Conn]struct{}),
+		blocked:    make(map[userKey]int64),
+		absent:     make(map[sessionKey]absence),
+	}
 }
 
 // expire removes the sessions that disconnected before the given time. It also enforces
@@ -152,7 +161,7 @@ func (d *directory) claim(c *Conn, self string) (older *Conn, holder string, ref
 		return nil, "", cause.Replaced
 	}
 	if older != nil {
-		d.unlink(older)
+		d.supersede(older)
 	}
 	if absent.holder != nil {
 		holder = absent.holder.Node
@@ -184,6 +193,7 @@ func (d *directory) removeConn(c *Conn, now time.Time) {
 	defer d.mu.Unlock()
 	d.cancelReservation(c)
 	d.setCounted(c, false)
+	delete(d.superseded, c)
 	if d.sessions[c.sessionID] == c {
 		d.markAbsent(c.key(), d.absent[c.key()].holder, now)
 		d.unlink(c)

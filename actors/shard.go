@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -24,14 +25,15 @@ const maxBacklog = 1024
 // other files.
 type (
 	join struct {
-		conn    *Conn
-		topic   *topic
-		id      uint32 // id of the client's command
-		attempt uint32
-		since   *clientv1.Position // channel position after which to recover missed publications; may be nil
-		watch   bool               // also send presence join and leave events
-		grant   string             // grant to send to the client; empty unless this is a server-side subscription
-		rejoin  *session.Rejoin    // nil unless the subscription was imported in a handover
+		conn      *Conn
+		topic     *topic
+		id        uint32 // id of the client's command
+		attempt   uint32
+		since     *clientv1.Position // channel position after which to recover missed publications; may be nil
+		watch     bool               // also send presence join and leave events
+		grant     string             // grant to send to the client; empty unless this is a server-side subscription
+		expiresMs uint64             // the value of Subscribed.expires_ms
+		rejoin    *session.Rejoin    // nil unless the subscription was imported in a handover
 	}
 	leave struct {
 		conn    *Conn
@@ -46,8 +48,12 @@ type (
 	}
 	detach       struct{ conn *Conn }
 	flushRequest struct{ conn *Conn } // sent when the connection's outbox becomes non-empty
-	sweep        struct{ now uint32 } // starts a scan for timeouts; "now" is the value of System.millis
-	flush        struct{}
+	// sweep starts a scan for timeouts. "now" is the value of System.millis when it was sent.
+	sweep struct {
+		now    uint32
+		sentAt time.Time
+	}
+	flush struct{}
 )
 
 // sliceConns is the number of connections that a shard processes before it handles its next
@@ -91,6 +97,7 @@ type shard struct {
 	pings          int           // number of pings sent in the current timeout sweep or group
 	duePings       pingQueue
 	lastSweep      uint32 // value of System.millis at the last timeout sweep
+	pongExtension  int32  // milliseconds that the current sweep adds to the pong timeout
 	// Used by probeRTT: accumulated budget for sending probes, and the table slot probed last.
 	probeCredit, lastProbed int
 	// Number and total size of the publications queued since the last flush.
@@ -111,7 +118,7 @@ type shard struct {
 	ending map[subscriberKey]bool
 	// The last cut-off channel that a client could not subscribe to; see subscribeRefused.
 	refused  map[*Conn]string
-	marked   map[*Conn]bool // connections for which a move is a gap; see move_gap.go
+	marked   map[*Conn]bool // connections whose clients may be about to move; see move_gap.go
 	passes   []onset        // the running pass of degraded notices, followed by the waiting ones
 	stopping bool
 	// The messages that wait because of Deps.HoldsCommands, oldest first.
@@ -130,12 +137,13 @@ type shard struct {
 
 // sweepAction is an action that a timeout sweep has selected for a connection.
 type sweepAction struct {
-	conn  *Conn
-	code  cause.Code
-	url   string
-	move  *clientv1.Move // the move request to resend; nil if the connection has timed out
-	beat  bool           // the heartbeat of a raw connection is due
-	login bool           // the login deadline of the connection's raw path has passed
+	conn   *Conn
+	code   cause.Code
+	url    string
+	move   *clientv1.Move // the move request to resend; nil if the connection has timed out
+	beat   bool           // the heartbeat of a raw connection is due
+	review bool           // a subscription has expired
+	login  bool           // the login deadline of the connection's raw path has passed
 }
 
 func newShard(number int, system *System) *shard {
@@ -192,6 +200,8 @@ func (s *shard) handle(message any) {
 		s.join(m)
 	case *presenceChange:
 		s.pushPresence(m)
+	case findMembers:
+		m.found <- s.membersOf(m.userKey)
 	case kickMember:
 		s.kickMember(m)
 	case readUsers:
@@ -232,9 +242,12 @@ func (s *shard) handle(message any) {
 		s.reportLoss(m)
 	case markAndMove:
 		s.markAndMove(m)
+	case markSuccessor:
+		s.markSuccessor(m)
 	case notifyOne:
 		s.notifyDegraded(m.conn, onset{})
 	case sweep:
+		s.trackLateness(m.sentAt)
 		s.sweep(m.now)
 	case releaseHeld:
 		s.releaseHeld()
@@ -418,7 +431,7 @@ func (s *shard) join(m join) {
 	s.addSubscriber(m.conn, m.topic)
 	if !m.isSilent() {
 		s.reply(m.conn, &clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Subscribed{
-			Subscribed: &clientv1.Subscribed{Channel: m.topic.key.channel, Grant: m.grant}}})
+			Subscribed: &clientv1.Subscribed{Channel: m.topic.key.channel, Grant: m.grant, ExpiresMs: m.expiresMs}}})
 	}
 	s.markChannel(m.conn, m.topic.key.channel)
 	s.finishJoin(m)
@@ -531,7 +544,6 @@ func (s *shard) sweep(now uint32) {
 	defer s.sweeping.Store(false)
 	s.releaseHeld()
 	s.sweepRejoins()
-	s.sweepMarks()
 	s.limitPinned(now)
 	s.sendPings(s.duePings.len()) // a busy shard may have missed its turns
 	s.scanConns(now)
@@ -539,9 +551,14 @@ func (s *shard) sweep(now uint32) {
 		switch {
 		case v.beat:
 			v.conn.runTranslator(ports.Translator.Heartbeat)
+		case v.review:
+			v.conn.send(reviewDue{})
 		case v.login:
 			v.conn.requireUser()
 		case v.move != nil:
+			if !s.marked[v.conn] { // the previous process sent the first request
+				s.mark(v.conn)
+			}
 			v.conn.send(session.Move{Move: v.move, Stay: true})
 		case v.code == cause.TokenExpired:
 			v.conn.send(expired{})
@@ -561,6 +578,9 @@ func (s *shard) scanConns(now uint32) {
 	s.pings = 0
 	for _, c := range s.table {
 		s.checkTimeouts(c, now, millis)
+		if c.takeDueReview(millis) {
+			s.actions = append(s.actions, sweepAction{conn: c, review: true})
+		}
 		if c.wire.Protocol.IsDialect() {
 			s.checkRawTimers(c, now, millis)
 		}
@@ -584,7 +604,7 @@ func (s *shard) checkTimeouts(c *Conn, now uint32, millis int64) {
 		// The pong cannot be read, but TCP notices if the ping is not delivered.
 		c.Touch()
 		s.ping(c, seen)
-	case silent > limits.ping+limits.pong:
+	case silent > limits.ping+limits.pong+s.pongExtension:
 		s.actions = append(s.actions, sweepAction{conn: c, code: cause.PongTimeout})
 	case c.isHeartbeatDue(now):
 		s.duePings.add(duePing{conn: c, isHeartbeat: true})

@@ -95,6 +95,24 @@ func (s *shard) sendPings(n int) {
 	}
 }
 
+// maxPongExtension is how much longer a late node waits for a pong. The limit frees the sockets of dead clients
+// during an overload that does not end.
+const maxPongExtension = 5 * time.Minute
+
+// trackLateness records how long a sweep has waited for the shard, and sets the pong timeout of that sweep. A late node
+// may have sent the ping late, or may not have read the pong yet.
+func (s *shard) trackLateness(sentAt time.Time) {
+	late := s.system.lateness
+	if late == nil {
+		return
+	}
+	late.Record(s.system.clock.Now().Sub(sentAt))
+	s.pongExtension = 0
+	if late.IsLate() {
+		s.pongExtension = int32(maxPongExtension.Milliseconds())
+	}
+}
+
 // isPingDue reports whether c, which was last active at the time "seen", needs a regular ping.
 func (s *shard) isPingDue(c *Conn, now, seen uint32) bool {
 	return int32(now-seen) >= s.system.timeouts.ping-s.pingOffset(c.slot) && c.pinged.Load() != seen

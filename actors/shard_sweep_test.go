@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +32,34 @@ func TestSilentClientIsPingedThenClosed(t *testing.T) {
 	}
 	if got, want := w.recorder.lived[0], 36*time.Second; got != want {
 		t.Errorf("lived %v, want %v", got, want)
+	}
+}
+
+// switchedLateness is late whenever the test says so.
+type switchedLateness struct{ atomic.Bool }
+
+func (*switchedLateness) Record(time.Duration) {}
+func (l *switchedLateness) IsLate() bool       { return l.Load() }
+
+func TestLateNodeWaitsLongerForAPong(t *testing.T) {
+	for lateFor, want := range map[time.Duration]time.Duration{
+		2 * time.Minute: 2 * time.Minute,
+		time.Hour:       35*time.Second + maxPongExtension,
+	} {
+		w, late := newWorld(t, nil), new(switchedLateness)
+		w.system.lateness = late
+		c := w.dial("ann")
+		c.take()
+		var frames []string
+		var waited time.Duration
+		for ; waited < time.Hour && !slices.Contains(frames, "close pong_timeout"); waited += time.Second {
+			late.Store(waited < lateFor)
+			w.tick(time.Second)
+			frames = append(frames, c.take()...)
+		}
+		if waited != want+time.Second || frames[0] != "ping" {
+			t.Errorf("late for %v: got %q after %v, want a ping and a close just after %v", lateFor, frames, waited, want)
+		}
 	}
 }
 

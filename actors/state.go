@@ -84,6 +84,7 @@ func (ts *topics) watchState(t *topic) {
 		ts.finishSubscribe(t, nil, errNoStates)
 		return
 	}
+	t.state.syncedMs.Store(ts.droppedMs.Load())
 	ts.states.Watch(t.key.tenant, t.key.channel, func(err error) {
 		t.state.watched.Store(err == nil)
 		ts.finishSubscribe(t, nil, err)
@@ -101,24 +102,26 @@ func (ts *topics) retain(t *topic) {
 type stateSynced struct{ session.Acquired }
 
 // syncState reports whether e must wait, because the client may have seen a newer state on
-// another node. The subscription then continues when this node has caught up. Otherwise the
-// client would receive an older snapshot.
+// another node, or this node may have missed a purge. The subscription then continues when this node
+// has caught up. Otherwise the client would receive an older snapshot.
 func (c *Conn) syncState(e session.Acquired) (delayed bool) {
-	since := positionOf(e.Since)
 	i := c.findHeld(e.Channel)
-	if e.Err != nil || since.epoch == "" || i < 0 {
+	if e.Err != nil || i < 0 {
 		return false
 	}
-	st := c.held[i].state
-	if st == nil || !st.watched.Load() || st.latest.Load().to.includes(since) {
+	st, topics := c.held[i].state, c.system.topics
+	if st == nil || !st.watched.Load() {
 		return false
 	}
-	states := c.system.topics.states
-	if m := states.ChangesSince(c.tenant, e.Channel, e.Since); positionAfter(m).includes(since) {
+	droppedMs, since := topics.droppedMs.Load(), positionOf(e.Since)
+	if st.syncedMs.Load() == droppedMs && (since.epoch == "" || st.latest.Load().to.includes(since) ||
+		positionAfter(topics.states.ChangesSince(c.tenant, e.Channel, e.Since)).includes(since)) {
 		return false
 	}
-	states.Sync(c.tenant, e.Channel, func(err error) {
-		e.Err = err
+	topics.states.Sync(c.tenant, e.Channel, func(err error) {
+		if e.Err = err; err == nil {
+			st.syncedMs.Store(droppedMs)
+		}
 		c.send(stateSynced{e})
 	})
 	return true
@@ -130,7 +133,16 @@ func (c *Conn) joinState(t *topic, e session.Join) {
 		c.system.topics.states.Enter(c.tenant, t.key.channel, c.sessionID)
 	}
 	t.adjustCount(c, 1)
-	c.sendJoin(join{conn: c, topic: t, id: e.ID, attempt: e.Attempt, since: e.Since, watch: e.Watch, grant: c.issueGrant(e)})
+	c.sendJoin(join{
+		conn:      c,
+		topic:     t,
+		id:        e.ID,
+		attempt:   e.Attempt,
+		since:     e.Since,
+		watch:     e.Watch,
+		grant:     c.issueGrant(e),
+		expiresMs: c.expiryInMs(e),
+	})
 }
 
 // leaveState reports that the session has left t, if t is a state channel that the connection

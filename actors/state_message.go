@@ -28,6 +28,8 @@ const (
 type stateTopic struct {
 	latest  atomic.Pointer[stateChange] // the last reported change; never nil
 	watched atomic.Bool                 // States.Watch has succeeded
+	// syncedMs is the value that topics.droppedMs had when the node last began to load or confirm its copy.
+	syncedMs atomic.Int64
 
 	enteredMu sync.Mutex
 	entered   map[*Conn]struct{} // guarded by enteredMu; connections for which States.Enter was called
@@ -85,7 +87,7 @@ type stateParts struct {
 	frames [ports.WireCount][]*outbox.Frame // guarded by mu; indexed by Wire.Index and then by part
 }
 
-// splitState divides m into parts. The first part has the incarnation and the snapshot flag if
+// splitState divides m into parts. The first part has the fields of the whole message if
 // the run opens a message. The last part has the "more" flag unless the run closes a message.
 func splitState(m *clientv1.State, opens, closes bool) *stateParts {
 	r := new(stateParts)
@@ -101,7 +103,8 @@ func splitState(m *clientv1.State, opens, closes bool) *stateParts {
 	}
 	r.parts[len(r.parts)-1].Applied = m.Applied
 	if opens {
-		r.parts[0].Incarnation, r.parts[0].Snapshot = m.Incarnation, m.Snapshot
+		first := r.parts[0]
+		first.Incarnation, first.Snapshot, first.StartSeq, first.Purged = m.Incarnation, m.Snapshot, m.StartSeq, m.Purged
 	}
 	return r
 }

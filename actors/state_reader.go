@@ -60,7 +60,7 @@ func (s *shard) joinState(m join) {
 	s.addSubscriber(m.conn, m.topic)
 	if !m.isSilent() {
 		s.reply(m.conn, &clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Subscribed{
-			Subscribed: &clientv1.Subscribed{Channel: m.topic.key.channel, Recoverable: true, State: true, Grant: m.grant}}})
+			Subscribed: &clientv1.Subscribed{Channel: m.topic.key.channel, Recoverable: true, State: true, Grant: m.grant, ExpiresMs: m.expiresMs}}})
 	}
 	s.finishJoin(m)
 	cur := s.addCursor(m.conn, m.topic)

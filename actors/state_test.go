@@ -118,10 +118,12 @@ func TestStateEnterAndLeave(t *testing.T) {
 		"shutdown":    {func(c *client) { c.conn.Kick(cause.Shutdown, 0) }, false},
 		"move": {func(c *client) {
 			c.conn.Move(&clientv1.Move{WithinMs: 1000})
+			c.w.settle()
 			c.conn.SocketClosed(cause.ClientClosed)
 		}, false},
 		"invitation": {func(c *client) {
 			c.conn.Invite(&clientv1.Move{})
+			c.w.settle()
 			c.conn.SocketClosed(cause.ClientClosed)
 		}, false},
 	} {

@@ -25,6 +25,7 @@ import (
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/refusals"
+	"hawser/proto/support/stacks"
 )
 
 // Deps holds the dependencies of a System. A field is required unless its comment allows
@@ -61,13 +62,13 @@ type Deps struct {
 	// token. The connected argument is true if the session is currently connected to this
 	// node. RejectsResume must not block. If it is nil, all clients may resume.
 	RejectsResume func(session string, issuedHere, connected bool) bool
-	// MayLack reports whether the node may lack publications without history, and has not told its clients of a gap.
-	// A client that moves meanwhile gets a gap on those channels. MayLack must not block, and may be nil.
-	MayLack func() bool
 	// HoldsCommands reports whether the node may have missed the removal of a user. The clients' commands and their
 	// results then wait until ReleaseCommands or Tick finds it false. It is called for every event of a connection,
 	// so it must be cheap and must not block. It may be nil.
 	HoldsCommands func() bool
+	// EndsHold reports whether HoldsCommands has been true for so long that logins and commands must be refused. The
+	// results of reads keep waiting. It must not block, and may be nil.
+	EndsHold func() bool
 	// Presence tracks the members of channels. If it is nil, presence commands fail with
 	// error 503.
 	Presence ports.Presence
@@ -94,6 +95,8 @@ type Deps struct {
 	// RTT measures the round-trip time of pings. If RTT is nil, round-trip times are not
 	// measured.
 	RTT ports.RTTMeter
+	// Lateness receives the delays of the shards, and postpones the pong timeout while the node is late. It may be nil.
+	Lateness ports.Lateness
 	// After calls f once, after the delay d and on another goroutine. The shards use it to spread their pings
 	// over the time between two ticks. If After is nil, each tick sends its pings at once.
 	After func(d time.Duration, f func())
@@ -140,8 +143,8 @@ type System struct {
 	// Session takeovers that other nodes have not yet confirmed.
 	unconfirmed    unconfirmedTakeovers
 	isHome         func(tenant, session string) bool                     // if nil, every session id is accepted
-	lacks          func() bool                                           // see Deps.MayLack
 	holdsCommands  func() bool                                           // may be nil
+	endsHold       func() bool                                           // may be nil
 	rejectsResume  func(session string, issuedHere, connected bool) bool // if nil, all clients may resume
 	presence       ports.Presence                                        // may be nil
 	journal        ports.Journal                                         // may be nil
@@ -152,6 +155,7 @@ type System struct {
 	router         ports.Router   // may be nil
 	grants         ports.Grants   // may be nil
 	rtt            ports.RTTMeter // may be nil
+	lateness       ports.Lateness // may be nil
 	changes        pendingChanges
 	private        privateClaims
 	logins         logins
@@ -241,12 +245,13 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		directory:      newDirectory(),
 		fence:          deps.Fence,
 		isHome:         deps.IsHome,
-		lacks:          deps.MayLack,
 		holdsCommands:  deps.HoldsCommands,
+		endsHold:       deps.EndsHold,
 		rejectsResume:  deps.RejectsResume,
 		presence:       deps.Presence,
 		journal:        deps.Journal,
 		rtt:            deps.RTT,
+		lateness:       deps.Lateness,
 		router:         deps.Router,
 		limiter:        deps.Limiter,
 		grants:         deps.Grants,
@@ -281,7 +286,10 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	s.root = s.actors.Root.Copy().WithGuardian(guardian{s})
 	for i := range config.Shards {
 		sh := newShard(i, s)
-		options := append(dispatcherOptions(deps.Dispatch), actor.WithOnInit(sh.spawner.init))
+		options := []actor.PropsOption{
+			actor.WithDispatcher(newDispatcher(deps.Dispatch)),
+			actor.WithOnInit(sh.spawner.init),
+		}
 		sh.pid = s.root.Spawn(actor.PropsFromProducer(func() actor.Actor { return sh }, options...))
 		s.shards = append(s.shards, sh)
 	}
@@ -299,14 +307,28 @@ func shrinkRegistry(r *actor.ProcessRegistryValue) {
 	r.LocalPIDs.LocalPIDs = slices.Clone(buckets[:1])
 }
 
-// dispatcherOptions returns the protoactor options that install Deps.Dispatch. It returns
-// nil if Deps.Dispatch is not set.
-func dispatcherOptions(dispatch func(turn func())) []actor.PropsOption {
+// newDispatcher returns the dispatcher of a shard for the given Deps.Dispatch.
+func newDispatcher(dispatch func(turn func())) actor.Dispatcher {
 	if dispatch == nil {
-		return nil
+		return goroutineDispatcher{}
 	}
-	return []actor.PropsOption{actor.WithDispatcher(dispatcher(dispatch))}
+	return dispatcher(dispatch)
 }
+
+// goroutineDispatcher is like protoactor's default dispatcher, but starts each turn with a stack that is large enough
+// to encode and encrypt a message. Growing the stack on demand took 3% of the CPU time of a connect in "hawser bench app".
+type goroutineDispatcher struct{}
+
+// Schedule implements actor.Dispatcher.
+func (goroutineDispatcher) Schedule(turn func()) {
+	go func() { // System.Close waits for the shard
+		stacks.Grow()
+		turn()
+	}()
+}
+
+// Throughput implements actor.Dispatcher. It returns the number of messages to process before yielding.
+func (goroutineDispatcher) Throughput() int { return 300 } // protoactor's default
 
 // dispatcher adapts Deps.Dispatch to actor.Dispatcher.
 type dispatcher func(turn func())
@@ -427,7 +449,7 @@ func (s *System) Tick() {
 	s.releasePresence(false)
 	for _, sh := range s.shards {
 		if !sh.sweeping.Swap(true) { // skip the shard if its previous timeout sweep is still queued
-			sh.send(sweep{now})
+			sh.send(sweep{now, t})
 		}
 	}
 }
@@ -494,6 +516,9 @@ func (s *System) DeliverLate(tenant string, p *clientv1.Publication, delay time.
 		d.item = tail.Append(p, s.millis.Load())
 		if d.item == nil {
 			return
+		}
+		if int64(p.TimeMs) < s.topics.droppedMs.Load() {
+			tail.Evict()
 		}
 		slow = outbox.SlowDisconnect // channels with history never drop publications silently
 	}

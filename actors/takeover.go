@@ -65,7 +65,7 @@ func (d *directory) resolveTakeover(key sessionKey, theirs takeoverRank, self st
 			return nil, theirs.Node, ours
 		}
 		d.markAbsent(key, &theirs, now)
-		d.unlink(c)
+		d.supersede(c)
 		return c, "", takeoverRank{}
 	}
 	absent := d.absent[key] // may be zero after a restart; record the takeover anyway, because a client may use this node's resume token twice

@@ -102,6 +102,7 @@ func TestFencedWhileMoving(t *testing.T) {
 	token := one.connected().ResumeToken
 	one.subscribe("news").take()
 	one.conn.Move(moveTo("wss://b", 5*time.Second))
+	all["a"].settle()
 	one.take()
 	all["b"].resume("ann", token)
 	m.deliver(all, 0)
@@ -126,10 +127,12 @@ func TestInvited(t *testing.T) {
 	token := one.connected().ResumeToken
 	one.subscribe("news").take()
 	two.connected()
-	for _, c := range []*client{one, two} {
-		c.conn.Invite(moveTo("wss://b", 5*time.Second))
-		c.wants(`{"move":{"url":"wss://b","node":"n2","within_ms":5000,"reason":"drain"}}`)
-	}
+	one.conn.Invite(moveTo("wss://b", 5*time.Second))
+	two.conn.Invite(moveTo("wss://b", 5*time.Second))
+	all["a"].settle()
+	const invitation = `{"move":{"url":"wss://b","node":"n2","within_ms":5000,"reason":"drain"}}`
+	one.wants(markOf("news"), invitation)
+	two.wants(invitation)
 	all["a"].tick(6 * time.Second)
 	if two.conn.Moving() || all["a"].recorder.closedBy(cause.Moved) != 0 {
 		t.Error("a client that stays is closed")

@@ -145,7 +145,9 @@ type topics struct {
 	broker ports.Broker
 	states ports.States // may be nil
 	hot    *recent.Cache
-	config *settings
+	// droppedMs is the argument of the last System.DropCachedData in Unix milliseconds, or 0.
+	droppedMs atomic.Int64
+	config    *settings
 
 	observer atomic.Pointer[func(tenant, channel string)] // see System.ObserveSubscribers
 

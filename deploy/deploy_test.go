@@ -44,6 +44,7 @@ func TestFileLoads(t *testing.T) {
 		t.Errorf("as it is: got %v, want only the missing key", err)
 	}
 	want := config.Default()
+	want.Channels[0].IsDefault = false // the file spells out the default rule
 	want.Auth.HMACSecret = config.Secret(strings.Repeat("s", 32))
 	got, err := config.Load(config.Sources{
 		File:    file, // Base is empty, so every value must come from the file.

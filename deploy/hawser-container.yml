@@ -7,6 +7,9 @@
 #   HAWSER_NATS_TOKEN         the token that backends use in nats://TOKEN@HOST:4222; without
 #                             credentials, NATS listens only on the container's loopback
 #
+# This file has no channel rules, so a client's token must grant each channel. To change that,
+# set HAWSER_CHANNELS.
+#
 # Data is stored in the volume /data, which is owned by user 65532. The volume also
 # stores the node's name, so a recreated container keeps its identity.
 

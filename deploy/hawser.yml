@@ -86,17 +86,14 @@ edge:
   # without TLS must use an IP address, a local name or one of the node's ACME names.
   # This prevents DNS rebinding. (shared)
   origins: []
-  # Selects whether commands for an event stream (SSE) must include the stream's secret.
-  # Default optional. The SDKs fall back to event streams when WebSocket is unavailable.
-  # With "optional", the node also accepts commands without the secret. Older SDKs
-  # (release 0.2.0) need this, because they identify a stream only by its URL. Anyone
-  # who can read a proxy's access log can impersonate the users of those SDKs. Switch to
-  # "required" once the metric hawser_edge_stream_commands_total{kind="name"} stops
-  # increasing. Accepts optional or required. (shared)
-  stream_secret: optional
+  # Has no effect, because commands for an event stream (SSE) always need the stream's
+  # secret. The key exists so that generated files that set it to "required" remain
+  # valid. Accepts required. (shared)
+  stream_secret: ""
   # The time limit for a client to send its HTTP request. Default 5s. If a client takes
   # longer, the node responds with status 408. The limit protects against slowloris
-  # attacks. Accepts 100ms to 1m.
+  # attacks. On an overloaded node, a new client may also wait for its turn, for up to
+  # three times as long. Accepts 100ms to 1m.
   header_timeout: 5s
   # The maximum size of an HTTP request line and its headers. Default 24KiB. Larger
   # requests are rejected with status 431. Cookies and tokens that are sent in headers
@@ -152,13 +149,14 @@ edge:
   # address in proxy_protocol_from or forwarded_from. Otherwise, all clients appear to
   # come from the load balancer's address. Accepts 0 to 10000000. (shared)
   max_connections_per_ip: 0
-  # The maximum number of new connections per second on this node. Default 2000. Excess
-  # connections are rejected with status 503 and a Retry-After header. A value of 0
-  # means no limit. The limit prevents a reconnect storm from slowing down established
-  # connections. Accepts 0 to 1000000. (live)
-  accept_rate: 2000
+  # An optional ceiling on new connections per second on this node. Default 0, which
+  # means no ceiling. Excess connections are rejected with status 503 and a Retry-After
+  # header. A node always admits clients only as fast as it can serve them, so set a
+  # ceiling only to protect another system, such as the backend of a connect hook.
+  # Accepts 0 to 1000000. (live)
+  accept_rate: 0
   # The number of new connections allowed in a burst before accept_rate applies. Default
-  # 2000. Accepts 1 to 1000000. (live)
+  # 2000. It has no effect if accept_rate is 0. Accepts 1 to 1000000. (live)
   accept_burst: 2000
   # The addresses or networks, such as 10.0.0.0/8, of load balancers that send a PROXY
   # protocol header. Versions 1 and 2 of the protocol are supported. Connections from
@@ -387,12 +385,13 @@ auth:
   # The clock skew that is tolerated when checking the "exp", "nbf" and "iat" claims.
   # Default 30s. Accepts 0s to 5m. (shared)
   leeway: 30s
-  # The token claims that other clients may see, such as "name" and "picture". Write
-  # each name in the same way as for tenant_claim. A nested claim such as "profile.name"
-  # is passed on under that whole name, without the rest of "profile". These claims
-  # appear in presence lists. If the channel rule sets "sender: true", they are also
-  # attached to the user's publications. Their total size is limited to 1KiB per token.
-  # Claims that do not fit are omitted, and a metric records the omission. (shared)
+  # The claims that other clients may see, such as "name" and "picture". They can come
+  # from a token, a hook or the API. Claim names use the same syntax as tenant_claim. A
+  # nested claim such as "profile.name" is passed on under that whole name, without the
+  # rest of "profile". These claims appear in presence lists. If the channel rule sets
+  # "sender: true", they are also attached to the user's publications. Their total size
+  # is limited to 1KiB per token. Claims that do not fit are omitted, and a metric
+  # records the omission. (shared)
   public_claims: []
   # The token claims that are passed to the backend but never to other clients. Hooks,
   # webhooks and events carry these claims in the app_claims field, and gRPC calls carry
@@ -426,8 +425,10 @@ auth:
 
 # Defines the channel rules, which control where clients may subscribe and publish. The
 # first rule with a matching pattern applies. If no rule matches, the channel does not
-# exist (error 404). In HAWSER_CHANNELS or --channels, write the list on one line:
-# [{pattern: "chat:*", subscribe: allow, publish: allow, publish_to: channel}].
+# exist (error 404). Without this section, subscribing needs a grant, unless the node
+# has no way to authenticate any client. In HAWSER_CHANNELS or --channels, write the
+# list on one line: [{pattern: "chat:*", subscribe: allow, publish: allow, publish_to:
+# channel}].
 channels:
   # pattern: Selects the channels that the rule applies to. Like a NATS subject, a
   # pattern consists of dot-separated segments. The wildcard "*" matches exactly one
@@ -519,12 +520,12 @@ channels:
   # The limit is enforced with a delay of about 100 ms, so a burst of new channels can
   # exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
   # the stream. Accepts 1 to 100000000.
-  # state_age: How long a state channel is retained without updates. Default 720h. After
-  # that, all of its keys are deleted. Channels with subscribers are not deleted, and a
-  # channel is retained for at least half of this time after its last subscriber has
-  # left. With "forever", a channel is retained until it is purged. Use that for boards
-  # and documents. All keys that start with "state_" apply only to rules with "class:
-  # state". Accepts 2m to 87600h, or forever.
+  # state_age: How long a state channel is retained without updates. Default forever,
+  # which retains a channel until it is purged. Set an age for channels that are used
+  # only briefly, such as streamed answers. After that time, all keys of the channel are
+  # deleted. Channels with subscribers are not deleted, and a channel is retained for at
+  # least half of this time after its last subscriber has left. All keys that start with
+  # "state_" apply only to rules with "class: state". Accepts 2m to 87600h, or forever.
   # state_bytes: The storage for all state channels that match this rule. Default
   # 256MiB. A channel takes up to twice the size of its keys plus 16 KiB, and the number
   # of channels is limited to one per KiB. When three quarters of the storage are used,
@@ -541,7 +542,7 @@ channels:
   # survives a NATS restart. Memory storage is faster, but its contents are lost on
   # restart. Accepts file or memory.
   - pattern: '>'
-    subscribe: allow
+    subscribe: token
     publish: refuse
 
 # Defines additional URL paths below /ws/TENANT, each with its own restrictions for

@@ -40,7 +40,8 @@ type Dialect interface {
 	Verify(c Credential, done func(Identity, error))
 	// VerifySubscription is like Verify, but checks the token of a subscribe command. It is
 	// called whenever the command has a token, even if the channel's rule does not require one.
-	VerifySubscription(c Credential, done func(session.Permit, error))
+	// The identity holds the token's times. It is zero for a signature that is valid for only one connection.
+	VerifySubscription(c Credential, done func(session.Permit, Identity, error))
 }
 
 // Framer builds the WebSocket frames of dialects.
@@ -137,10 +138,6 @@ type Translation struct {
 	Farewell *Farewell
 	// Refusals are logged for the operator. They need not include the session's own errors.
 	Refusals []Refusal
-	// Async, if not nil, is called after the other results have been applied. It starts work
-	// that may complete later, such as verifying a token. That work must call resume exactly
-	// once. The function passed to resume runs like a method of the Translator.
-	Async func(resume func(func(*Translation)))
 }
 
 // Refusal describes something that a translator has refused without asking the session.

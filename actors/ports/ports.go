@@ -234,6 +234,14 @@ type RTTMeter interface {
 	Pong(group uint16, payload []byte)
 }
 
+// Lateness decides whether the node is too slow to trust its timeouts. Its methods are cheap, never block and are safe
+// for concurrent use. lateness.Meter implements it.
+type Lateness interface {
+	// Record records how long a message has waited inside the node.
+	Record(delay time.Duration)
+	IsLate() bool
+}
+
 // Encoder builds WebSocket frames, so that the actors do not depend on the framing. Frames
 // are immutable and shared between connections.
 type Encoder interface {
@@ -335,7 +343,18 @@ type TokenRevocations interface {
 	NoteIssueTime(tenant, user string, isPresent bool)
 }
 
-// GrantScope identifies the server-side subscription that a grant covers.
+// Withdrawals is an optional interface of Grants. Its methods must not block.
+type Withdrawals interface {
+	// WithdrawnAt returns when the backend ended the subscription or demanded a new token, if the credential may
+	// be from before that time. Otherwise it returns the zero time.
+	WithdrawnAt(g GrantScope, c session.Credential) time.Time
+	// NewApproval returns the credential for a login that the backend has just approved.
+	NewApproval() session.Credential
+	// NoteToken records that the node has accepted a token.
+	NoteToken(tenant string, c session.Credential)
+}
+
+// GrantScope identifies the subscription that a grant or a withdrawal covers.
 type GrantScope struct {
 	Tenant, User, Session, Channel string
 	// ByLogin is true if the connect hook created the subscription. The hook returns its

@@ -5,6 +5,6 @@ package ports
 type SubscriptionVerifier interface {
 	// VerifySubscription checks that a token allows the user to subscribe to the channel.
 	// The user is empty for an anonymous client. Like Authenticator.Verify, it never blocks
-	// and calls done exactly once.
-	VerifySubscription(tenant, user, channel, token string, done func(error))
+	// and calls done exactly once. Only the times of the identity are used.
+	VerifySubscription(tenant, user, channel, token string, done func(Identity, error))
 }

@@ -95,7 +95,7 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 		}
 		return out
 	}
-	s.setIdentity(e.Identity)
+	s.setIdentity(e)
 	s.transient.opening, s.transient.channels = true, e.Identity.Channels
 	s.flags.set(flagByLogin, e.Identity.ByApp)
 	c := s.transient.connect
@@ -111,6 +111,8 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 		Expires:       e.Identity.Expires,
 		Issued:        e.Identity.Issued,
 		Epoch:         e.Epoch,
+		Credential:    e.Credential,
+		TokenChannels: e.Identity.TokenChannels,
 		SessionID:     e.Identity.SessionID,
 		Greeting:      e.Identity.Greeting,
 	})
@@ -194,7 +196,10 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 		return append(out, errorReply(e.ID, 403, "the token belongs to a different user", false))
 	}
 	before := s.publicClaims()
-	s.setIdentity(e.Identity)
+	s.setIdentity(e)
+	if !e.IsRenewal && !e.Identity.SignIn {
+		out = s.reviewGrounds(e, out)
+	}
 	if !bytes.Equal(before, s.publicClaims()) {
 		for i := range s.subs {
 			out = s.subs[i].enterPresence(s.ClaimsIn(s.subs[i].channel), nil, out)
@@ -216,16 +221,26 @@ func confirmRefresh(e Verified, out []Effect) []Effect {
 }
 
 // setIdentity stores the user and the claims from a verified token.
-func (s *Session) setIdentity(id Identity) {
-	path := s.path()
-	var permits *channelPermit
+func (s *Session) setIdentity(e Verified) {
+	id := e.Identity
+	next := claims{
+		subscribe:   id.Subscribe,
+		publish:     id.Publish,
+		public:      id.Claims,
+		path:        s.path(),
+		credential:  e.Credential,
+		withdrawals: e.Withdrawals,
+	}
 	if s.claims != nil {
-		permits = s.claims.permits
+		next.permits = s.claims.permits
+		if e.IsRenewal {
+			next.credential = cmp.Or(next.credential, s.claims.credential)
+		}
 	}
 	s.user, s.claims = id.User, nil
 	hasClaims := id.Subscribe != nil || id.Publish != nil || id.Claims != nil
-	if hasClaims || path != "" || permits != nil {
-		s.claims = &claims{id.Subscribe, id.Publish, id.Claims, path, permits}
+	if hasClaims || next.path != "" || next.permits != nil {
+		s.claims = new(next)
 	}
 }
 

@@ -121,16 +121,17 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	if !known {
 		return append(out, s.rejectUnknownChannel(q.id, q.channel))
 	}
+	if groundsOf(q) == 0 && !s.maySubscribe(rule, q.channel) { // the connection has a new token
+		return append(out, errorReplyFor(q.id, errGrantEnded))
+	}
 	if p := q.decision.Permit; p != nil {
 		return s.subscribeWithPermit(q, *p, rule, out)
 	}
 	if reply, rejected := s.rejectSubscribe(q.id, q.channel, rule); rejected {
 		return append(out, reply)
 	}
-	if !q.decision.ByToken {
-		q.subscribe.Token = "" // a grant has authorized the command, so the token was not verified
-	}
-	return s.startSubscription(q.id, q.subscribe, q.selection, rule, out)
+	out = s.setEnd(q.channel, q.decision.Expires, out)
+	return s.startSubscription(q.id, q.subscribe, q.selection, rule, groundsOf(q), out)
 }
 
 // findPendingSubscribe returns the index of the pending subscribe command for a channel, or

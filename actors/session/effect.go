@@ -51,6 +51,8 @@ type (
 		Expires       time.Time
 		Issued        time.Time    // copied from Identity.Issued
 		Epoch         uint64       // copied from Verified.Epoch
+		Credential    Credential   // copied from Verified.Credential
+		TokenChannels []string     // copied from Identity.TokenChannels
 		SessionID     string       // copied from Identity.SessionID
 		Greeting      *RawGreeting // copied from Identity.Greeting
 	}
@@ -103,6 +105,8 @@ type (
 		// such a subscription. ByLogin is true if the subscription was created as part of
 		// the login.
 		ByServer, ByLogin bool
+		// Expires is when the subscription's token expires, or zero.
+		Expires time.Time
 		// Data is what the backend has attached to a server-side subscription, if anything.
 		Data []byte
 	}

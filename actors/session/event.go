@@ -22,6 +22,8 @@ type (
 		Invalid  codec.Invalid // the messages that contain a value of the wrong type
 		Bytes    int           // frame size, counted against the byte rate limit
 		Now      time.Time
+		// Refusal, if set, is the error of every command that would read or send data.
+		Refusal error
 	}
 	// PingFrame is a WebSocket ping from the client. The event owns Payload, which is at
 	// most 125 bytes long.
@@ -41,6 +43,13 @@ type (
 		Epoch    uint64 // used to detect permission changes since the hook request; 0 if no hook was called
 		Err      error
 		Now      time.Time
+		// IsRenewal is true if the node has repeated the login, and has found the same permissions.
+		IsRenewal bool
+		// PreviousExpiry is when the credential that a refresh replaces would have expired, or zero for never.
+		PreviousExpiry time.Time
+		// Credential is the source of the identity's grants. In a renewal, the zero value keeps the previous one.
+		Credential  Credential
+		Withdrawals Withdrawals // may be nil
 	}
 	// Opened is the result of Open. Unless Err is set, the connection now owns the session.
 	Opened struct {
@@ -56,8 +65,12 @@ type (
 		Ticket uint32
 		Data   []byte // if not nil, replaces the data that the client published
 		Err    error  // set if the backend denied the command or did not respond
-		// ByToken is true if the decision is the result of verifying a subscription token.
+		// ByToken is true if the decision is the result of verifying a subscription token. Expires is then
+		// the token's expiry, or zero if it has none.
 		ByToken bool
+		Expires time.Time
+		// ByHook is true if the subscribe hook has decided, and ByGrant if the command had a valid grant.
+		ByHook, ByGrant bool
 		// Permit is the content of that token if a dialect has verified it, and nil otherwise.
 		Permit *Permit
 		// SkipsHistory is true if the publication must not be stored.
@@ -158,6 +171,8 @@ type Identity struct {
 	// Issued is the token's iat claim, or the start of 1970 if the token has none. It is zero if the
 	// identity does not come from a JWT.
 	Issued time.Time
+	// TokenExpires is when the node stops accepting the JWT, or zero for never. Unlike Expires, no hook changes it.
+	TokenExpires time.Time
 	// Subscribe and Publish list the channel patterns (see names.Match) that the token
 	// grants access to. They apply to channels whose access level is ByToken.
 	Subscribe, Publish []string
@@ -166,6 +181,8 @@ type Identity struct {
 	// empty.
 	Channels []string
 	ByApp    bool
+	// TokenChannels lists those of the Channels that the token names.
+	TokenChannels []string
 	// Claims holds the claims that other clients may see, or nil. It is a JSON object of at
 	// most 1 KiB with no surrounding whitespace.
 	Claims []byte

@@ -61,6 +61,7 @@ func (s *Session) Export(outstanding []Effect, now time.Time) *carriedv1.Session
 	state.Subscribe = s.subscribeGrants()
 	state.Publish = s.publishGrants()
 	state.PublicClaims = s.publicClaims()
+	state.Credential = s.exportCredential()
 	state.ByLogin, state.Moving, state.Invited, state.Superseded = s.isByLogin(), s.moving, s.WasInvited(), s.superseded
 	state.UsesSdk = s.usesSDK
 	for i := range s.subs {
@@ -120,7 +121,9 @@ func (s *Session) exportSubscription(sub *subscription, outstanding []Effect) *c
 		Present:     sub.present,
 		Watch:       sub.watch,
 		ByServer:    sub.byServer,
-		ByToken:     sub.byToken,
+		ByToken:     sub.grounds&byToken != 0,
+		Grounds:     new(uint32(sub.grounds)),
+		EndsUnixMs:  s.PermitOf(sub.channel).EndsMs,
 		WantsAccess: sub.wantsAccess,
 	}
 	if p := s.PermitOf(sub.channel); p.User != "" || p.Claims != nil || p.Data != nil || p.Publish {

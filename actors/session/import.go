@@ -3,12 +3,14 @@ package session
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math"
 	"time"
 
 	"hawser/proto/cause"
 	"hawser/proto/names"
 	carriedv1 "hawser/proto/support/carried/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 )
 
@@ -18,6 +20,7 @@ type (
 	Imported struct {
 		state      *carriedv1.Session
 		selections []Selection // one for each subscription
+		now        time.Time
 	}
 	// Rejoin restores delivery for a subscription that had been joined before a handover. It
 	// replaces both Acquire and Join. The session already treats the subscription as joined, and
@@ -45,6 +48,9 @@ func (Terminate) Completes() Result { return Result{} }
 // maxImportedChannels is the highest valid value of Config.MaxChannels. An imported session keeps
 // its subscriptions even if the configured limit is now lower.
 const maxImportedChannels = 10_000
+
+// unknownTokenLife is the longest time for which a subscription lasts if the expiry of its token is unknown.
+const unknownTokenLife = 5 * time.Minute
 
 // staleTicket replaces the ticket of a change that the backend requested from the old process.
 // Nothing is waiting for its result.
@@ -78,7 +84,7 @@ func Import(
 		}
 	}
 	selections, err := s.importSubscriptions(state.Subscriptions)
-	return s, Imported{state, selections}, err
+	return s, Imported{state, selections, now}, err
 }
 
 // ImportHandshake reverses Handshake.Export.
@@ -154,15 +160,20 @@ func (s *Session) importSubscriptions(all []*carriedv1.Subscription) ([]Selectio
 			present:     state.Present,
 			watch:       state.Watch,
 			byServer:    state.ByServer,
-			byToken:     state.ByToken,
+			grounds:     grounds(state.GetGrounds()),
 			wantsAccess: state.WantsAccess,
 		}
 		if sub.byServer && sub.id != 0 {
 			sub.id = staleTicket
 		}
-		if p := state.Permit; p != nil {
-			s.setPermit(sub.channel, Permit{User: p.User, Claims: p.Claims, Data: p.Data, Publish: p.Publish})
-		}
+		p := state.Permit
+		s.setPermit(sub.channel, Permit{
+			User:    p.GetUser(),
+			Claims:  p.GetClaims(),
+			Data:    p.GetData(),
+			Publish: p.GetPublish(),
+			EndsMs:  state.EndsUnixMs,
+		})
 		s.subs = append(s.subs, sub)
 		if !joined {
 			s.keepMemberData(sub.channel, state.MemberData)
@@ -175,6 +186,11 @@ func (s *Session) importSubscriptions(all []*carriedv1.Subscription) ([]Selectio
 func (s *Session) continueImported(e Imported, out []Effect) []Effect {
 	for i, state := range e.state.Subscriptions {
 		sub := &s.subs[i]
+		if state.Grounds == nil {
+			out = s.inferGrounds(sub, state.ByToken, e.now, out)
+		} else if state.EndsUnixMs != 0 {
+			out = append(out, ScheduleReview{time.UnixMilli(state.EndsUnixMs)})
+		}
 		if !sub.joined {
 			out = append(out, Acquire{
 				Channel:   sub.channel,
@@ -193,6 +209,7 @@ func (s *Session) continueImported(e Imported, out []Effect) []Effect {
 				Since:     state.Since,
 				Selection: e.selections[i],
 				Watch:     sub.watch,
+				Expires:   s.tokenExpiry(sub),
 			},
 			Live:         state.Stage == carriedv1.Subscription_STAGE_LIVE,
 			Grant:        state.Grant,
@@ -209,7 +226,27 @@ func (s *Session) continueImported(e Imported, out []Effect) []Effect {
 	for _, m := range e.state.Failures {
 		out = append(out, Reply{m})
 	}
-	return s.runIssued(Issued{e.state.Commands}, out)
+	return s.runIssued(Issued{Messages: e.state.Commands}, out)
+}
+
+// inferGrounds completes a subscription from release 0.7.0, which recorded neither its grounds nor the expiry of
+// its token. A wrong guess only makes the client subscribe again.
+func (s *Session) inferGrounds(sub *subscription, hasToken bool, now time.Time, out []Effect) []Effect {
+	switch rule, _ := s.config.rule(sub.channel); {
+	case sub.byServer:
+		sub.grounds = byBackend
+	case hasToken && s.config.isDialect: // the translator knows the expiry
+		sub.grounds = byToken
+	case hasToken: // the clients must not all fetch their tokens at once
+		sub.grounds = byToken
+		delay := time.Duration(crc32.ChecksumIEEE([]byte(s.user+sub.channel))) * time.Millisecond % unknownTokenLife
+		return s.setEnd(sub.channel, now.Add(delay), out)
+	case rule.Subscribe == channelrule.ByApp && s.config.isDialect:
+		sub.grounds = byBackend
+	case rule.Subscribe == channelrule.ByApp:
+		sub.grounds = byHook
+	}
+	return out
 }
 
 // ShareChannelName makes a subscription use the given copy of its channel's name, instead of
@@ -226,6 +263,7 @@ func (s *Session) terminate(e Terminate, out []Effect) []Effect {
 	if i < 0 {
 		return out
 	}
+	s.flags.set(flagAccessEnded, s.inFlight > 0)
 	sub := s.subs[i]
 	s.removeSubscription(i)
 	if !sub.joined {

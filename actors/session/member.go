@@ -67,7 +67,7 @@ func (s *Session) takeMemberData(channel string) []byte {
 // subscription to the channel.
 func (s *Session) IsGrantedByToken(channel string) bool {
 	i := s.findSubscription(channel)
-	return i >= 0 && s.subs[i].byToken
+	return i >= 0 && s.subs[i].grounds&byToken != 0
 }
 
 // ConfirmMember sends the response to a member command. The response contains the session's

@@ -29,9 +29,9 @@ func TestPaths(t *testing.T) {
 		}
 	}
 	s := New(settings, Handshake{Path: "/ws/demo/x"})
-	s.setIdentity(Identity{User: "ann"})
+	s.setIdentity(Verified{Identity: Identity{User: "ann"}})
 	s.transient = nil // as in an open session
-	if s.setIdentity(Identity{User: "ann"}); s.path() != "/ws/demo/x" {
+	if s.setIdentity(Verified{Identity: Identity{User: "ann"}}); s.path() != "/ws/demo/x" {
 		t.Errorf("got path %q after a refresh, want that of the handshake", s.path())
 	}
 }
@@ -42,7 +42,7 @@ func TestUnknownChannelOnPath(t *testing.T) {
 	settings := NewSettings(DefaultConfig(), func(string) (*Rule, bool) { return &Rule{}, false }, func() string { return "" })
 	for path, want := range map[string]bool{"": false, "/ws/demo/kiosk": true} {
 		s := New(settings, Handshake{Path: path})
-		s.setIdentity(Identity{User: "ann"})
+		s.setIdentity(Verified{Identity: Identity{User: "ann"}})
 		if got := s.rejectUnknownChannel(1, "chat").Message.GetError().GetMessage(); strings.Contains(got, "URL path") != want {
 			t.Errorf("path %q: got %q; want a mention of the URL path: %v", path, got, want)
 		}

@@ -2,13 +2,14 @@ package session
 
 import (
 	"cmp"
+	"time"
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
 )
 
-// Permit is the content of a verified subscription token.
+// Permit holds the terms of a subscription, most of which come from a verified subscription token.
 type Permit struct {
 	// User, if not empty, is the user as whom the session appears in the channel. It replaces
 	// the connection's user in the channel's presence list and as the sender of publications.
@@ -22,6 +23,9 @@ type Permit struct {
 	Publish bool
 	// NeedsHook is true if the token does not replace the subscribe hook of the channel's rule.
 	NeedsHook bool
+	// EndsMs is when the token or the subscribe hook's approval ends, in Unix milliseconds, or 0 for never.
+	// The session sets it.
+	EndsMs int64
 }
 
 // check validates p and compacts its data.
@@ -89,7 +93,7 @@ func (s *Session) setPermit(channel string, p Permit) {
 			}
 		}
 	}
-	if p.User == "" && p.Claims == nil && p.Data == nil && !p.Publish {
+	if p.User == "" && p.Claims == nil && p.Data == nil && !p.Publish && p.EndsMs == 0 {
 		return
 	}
 	if s.claims == nil {
@@ -106,24 +110,28 @@ func (s *Session) subscribeWithPermit(q pendingDecision, p Permit, rule *Rule, o
 	if p.Data != nil {
 		q.subscribe.Data = p.Data
 	}
+	p.EndsMs = unixMillis(q.decision.Expires)
 	i := s.findSubscription(q.channel)
 	if i < 0 || !s.subs[i].byServer {
 		if reply, rejected := s.rejectSubscribe(q.id, q.channel, rule); rejected {
 			return append(out, reply)
 		}
-		s.setPermit(q.channel, p)
-		return s.startSubscription(q.id, q.subscribe, q.selection, rule, out)
+		return s.startSubscription(q.id, q.subscribe, q.selection, rule, groundsOf(q), s.keepPermit(q.channel, p, out))
 	}
-	joined, before := s.subs[i].joined, s.UserIn(q.channel)
-	if joined && cmp.Or(p.User, s.user) != before {
+	s.subs[i].grounds |= groundsOf(q)
+	if cmp.Or(p.User, s.user) != s.UserIn(q.channel) {
 		out = s.subs[i].leavePresence(out)
 	}
-	if !joined { // adoptSubscription starts a new subscription and removes the permit of the old one
-		out = s.adoptSubscription(i, q.id, q.subscribe, q.selection, rule, out)
-		s.setPermit(q.channel, p)
-		return out
-	}
-	s.setPermit(q.channel, p)
+	out = s.keepPermit(q.channel, p, out)
 	out = s.subs[i].enterPresence(s.ClaimsIn(q.channel), nil, out)
 	return s.adoptSubscription(i, q.id, q.subscribe, q.selection, rule, out)
+}
+
+// keepPermit is like setPermit, but also schedules the permit's end.
+func (s *Session) keepPermit(channel string, p Permit, out []Effect) []Effect {
+	s.setPermit(channel, p)
+	if p.EndsMs == 0 {
+		return out
+	}
+	return append(out, ScheduleReview{time.UnixMilli(p.EndsMs)})
 }

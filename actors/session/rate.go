@@ -28,6 +28,8 @@ const setupCommands = 4
 // sustained flood of commands.
 func (s *Session) spendSetup(now time.Time, m *clientv1.ClientMessage) bool {
 	switch m.Body.(type) {
+	case *clientv1.ClientMessage_Refresh:
+		return m.GetRefresh().GetChannel() != "" && s.setup.takeToken(now, setupCommands*s.config.MaxChannels)
 	case *clientv1.ClientMessage_Subscribe, *clientv1.ClientMessage_Unsubscribe, *clientv1.ClientMessage_Presence, *clientv1.ClientMessage_History:
 		return s.setup.takeToken(now, setupCommands*s.config.MaxChannels)
 	}

@@ -27,7 +27,7 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	case rule.IsState():
 		return append(out, rejectOnState(id, `"publish"`, `use "update"`))
 	case rule.Publish != channelrule.ByApp && !s.mayPublish(rule, channel) && !(rule.Publish == channelrule.ByToken && s.PermitOf(channel).Publish):
-		return append(out, denialReply(rule.Publish, id, "publishing to", channel, "hw.pub"))
+		return append(out, s.denyPublish(rule, id, "publishing to", channel))
 	case len(p.GetTags()) > 0 && !rule.Tags:
 		return append(out, errorReply(id, 403, "the channel's rule does not allow clients to set tags", false))
 	case rule.Data != channelrule.TextData && codec.IsTooDeep(p.GetData()):
@@ -182,7 +182,7 @@ func (s *Session) handleHistoryRead(e HistoryRead, out []Effect) []Effect {
 	}
 	h := e.History
 	rule, _ := s.config.rule(h.GetChannel())
-	if s.flags&flagUnsubscribed != 0 && !s.mayRead(rule, h.GetChannel()) { // the page may be newer than the removal
+	if s.flags&flagAccessEnded != 0 && !s.mayRead(rule, h.GetChannel()) { // the page may be newer than the removal
 		return append(out, s.rejectRead(e.ID, "reading the history of", rule, h.GetChannel()))
 	}
 	if !rule.Sender {

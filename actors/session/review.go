@@ -1,9 +1,6 @@
 package session
 
-import (
-	"hawser/proto/support/channelrule"
-	"hawser/proto/support/status"
-)
+import "hawser/proto/support/status"
 
 // RulesChanged makes a session apply the current rules to its subscriptions.
 type RulesChanged struct {
@@ -27,11 +24,13 @@ func (s *Session) reviewSubscriptions(e RulesChanged, out []Effect) []Effect {
 			continue
 		}
 		rule, known := s.config.rule(sub.channel)
-		acceptsToken := rule.Subscribe == channelrule.ByToken || rule.Subscribe == channelrule.ByApp
 		isAllowed := !changesAccess
 		if changesAccess && known {
-			hasAcceptedToken := sub.byToken && acceptsToken
-			isAllowed = sub.byServer || hasAcceptedToken || s.maySubscribe(rule, sub.channel)
+			sub.grounds &^= byHook
+			if !acceptsToken(rule) {
+				sub.grounds &^= byToken
+			}
+			isAllowed = sub.byServer || sub.grounds&byToken != 0 || s.maySubscribe(rule, sub.channel)
 		}
 		if isAllowed {
 			out = s.announceAccess(sub, out)

@@ -17,7 +17,10 @@ const DegradedHistory = "history"
 // maySubscribe reports whether the rule and the client's identity permit subscribing to the
 // channel without asking the backend.
 func (s *Session) maySubscribe(r *Rule, channel string) bool {
-	return s.hasAccess(r.Subscribe, r.Pattern, s.subscribeGrants(), channel)
+	if !s.hasAccess(r.Subscribe, r.Pattern, s.subscribeGrants(), channel) {
+		return false
+	}
+	return r.Subscribe != channelrule.ByToken || s.checkWithdrawal(channel) == nil
 }
 
 // mayPublish is like maySubscribe, but for publishing.
@@ -25,7 +28,33 @@ func (s *Session) mayPublish(r *Rule, channel string) bool {
 	if r.Publish == channelrule.BySubscriber {
 		return s.findSubscription(channel) >= 0
 	}
-	return s.hasAccess(r.Publish, r.Pattern, s.publishGrants(), channel)
+	if !s.hasAccess(r.Publish, r.Pattern, s.publishGrants(), channel) {
+		return false
+	}
+	return r.Publish != channelrule.ByToken || s.isHeldByCredential(r, channel) || s.checkWithdrawal(channel) == nil
+}
+
+// isHeldByCredential reports whether only the connection's credential grants the session's subscription. A
+// withdrawal would have ended that subscription, so the client's writes need not consult the node's shared list.
+func (s *Session) isHeldByCredential(r *Rule, channel string) bool {
+	i := s.findSubscription(channel)
+	return r.Subscribe == channelrule.ByToken && i >= 0 && s.subs[i].grounds == 0
+}
+
+// explainWithdrawal returns an error if one of the grants would give access, had the backend not withdrawn it.
+func (s *Session) explainWithdrawal(a channelrule.Access, grants []string, channel string) error {
+	if a != channelrule.ByToken || !s.hasAccess(a, "", grants, channel) {
+		return nil
+	}
+	return s.checkWithdrawal(channel)
+}
+
+// denyPublish returns the error reply for a client that mayPublish has refused.
+func (s *Session) denyPublish(r *Rule, id uint32, command, channel string) Reply {
+	if err := s.explainWithdrawal(r.Publish, s.publishGrants(), channel); err != nil {
+		return errorReplyFor(id, err)
+	}
+	return denialReply(r.Publish, id, command, channel, "hw.pub")
 }
 
 func (s *Session) hasAccess(a channelrule.Access, rulePattern string, grants []string, channel string) bool {
@@ -64,6 +93,16 @@ func denialReply(a channelrule.Access, id uint32, command, channel, claim string
 		reason = "subscribe to the channel first, so that the backend can authorize access"
 	}
 	return errorReply(id, 403, fmt.Sprintf("%s channel %q is not allowed: %s", command, channel, reason), false)
+}
+
+// rejectByDefault returns the error reply for a subscription that the default rule does not allow.
+func (s *Session) rejectByDefault(id uint32, channel string) Reply {
+	remedy := "the token does not grant access; check its permissions claim (hw.sub by default)"
+	if s.config.isDialect {
+		remedy = TokenRequired
+	}
+	return errorReply(id, 403, fmt.Sprintf(`subscribing to channel %q is not allowed: %s, `+
+		`or add a rule with "subscribe: allow" to the server's channels setting`, channel, remedy), false)
 }
 
 // rejectUnknownChannel returns the error reply for a channel that does not match any rule.

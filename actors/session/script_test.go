@@ -29,7 +29,7 @@ var rewrite = flag.Bool("rewrite", false, "write what happens into testdata inst
 //	                            verified opened decided acquired join-failed published
 //	                            answered disconnect move fenced history-read degraded
 //	                            ping-frame pong-frame socket-closed admit dismiss renew
-//	                            wait
+//	                            grounds-verified hook-answered review-due wait
 //	< authenticate#1 token=t    an expected effect of the preceding event
 //
 // To update the expected effects, run:
@@ -60,19 +60,32 @@ func TestSessionScripts(t *testing.T) {
 
 // story holds the session that a script tests.
 type story struct {
-	t        *testing.T
-	config   Config
-	rules    []Rule
-	degraded string
-	session  *Session
-	now      time.Time
-	want     Selection // copied from the last Acquire into the next Acquired
+	t         *testing.T
+	config    Config
+	rules     []Rule
+	degraded  string
+	session   *Session
+	now       time.Time
+	want      Selection     // copied from the last Acquire into the next Acquired
+	verifying VerifyGrounds // the last such effect
+	asking    AskHookAgain  // the last such effect
+	withdrawn withdrawnAt
+}
+
+// withdrawnAt implements Withdrawals with the time of each channel's withdrawal.
+type withdrawnAt map[string]time.Time
+
+func (w withdrawnAt) Check(channel string, c Credential) error {
+	if at, found := w[channel]; found && c.IssuedMs <= at.UnixMilli() {
+		return statusError(403)
+	}
+	return nil
 }
 
 // play runs a script and returns it with the actual effects in place of the expected
 // effects.
 func play(t *testing.T, script string) string {
-	s := &story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0)}
+	s := &story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0), withdrawn: withdrawnAt{}}
 	s.config.Node, s.config.RateMessages, s.config.RateBytes = "n1", 0, 0
 	var out bytes.Buffer
 	for line := range strings.Lines(script) {
@@ -167,13 +180,19 @@ func (s *story) step(line string) []Effect {
 		}
 		return nil
 	}
-	if e := s.event(w); e != nil {
-		return s.session.Step(e, nil)
+	e := s.event(w)
+	if e == nil {
+		e = s.frame(line)
 	}
-	effects := s.session.Step(s.frame(line), nil)
+	effects := s.session.Step(e, nil)
 	for _, effect := range effects {
-		if a, ok := effect.(Acquire); ok {
-			s.want = a.Selection
+		switch effect := effect.(type) {
+		case Acquire:
+			s.want = effect.Selection
+		case VerifyGrounds:
+			s.verifying = effect
+		case AskHookAgain:
+			s.asking = effect
 		}
 	}
 	return effects
@@ -300,8 +319,24 @@ func (s *story) event(w words) Event {
 		if life, ok := w.values["expires"]; ok {
 			id.Expires = s.now.Add(s.duration(life))
 		}
-		id.Channels = w.list("channels")
-		return Verified{ID: w.id, Refresh: w.verb == "verified-refresh", Identity: id, Err: w.err(), Now: s.now}
+		_, id.ByApp = w.values["hook"]
+		id.Channels, id.Issued = w.list("channels"), s.now.Add(-s.duration(w.or("age", "0s")))
+		return Verified{
+			ID:             w.id,
+			Refresh:        w.verb == "verified-refresh",
+			Identity:       id,
+			Err:            w.err(),
+			Now:            s.now,
+			PreviousExpiry: s.timeIn(w, "previous"),
+			Credential:     NewCredential(ConnectionToken, id, s.now),
+			Withdrawals:    s.withdrawn,
+		}
+	case "grounds-verified":
+		return GroundsVerified{Request: s.verifying, Decided: s.decision(w), Now: s.now}
+	case "hook-answered":
+		return HookAnswered{Request: s.asking, Err: w.err()}
+	case "review-due":
+		return ReviewDue{Now: s.now}
 	case "opened":
 		return Opened{
 			ID:          w.id,
@@ -312,7 +347,8 @@ func (s *story) event(w words) Event {
 			Err:         w.err(),
 		}
 	case "decided":
-		e := Decided{Ticket: uint32(s.number(w.values["ticket"])), Err: w.err()}
+		e := s.decision(w)
+		e.Ticket = uint32(s.number(w.values["ticket"]))
 		if data, ok := w.values["data"]; ok {
 			e.Data = []byte(data)
 		}
@@ -342,6 +378,7 @@ func (s *story) event(w words) Event {
 	case "admit":
 		return ServerSubscribe{Ticket: w.id, Channel: w.bare}
 	case "dismiss":
+		s.withdrawn[w.bare] = s.now
 		return ServerUnsubscribe{Ticket: w.id, Channel: w.bare}
 	case "renew":
 		e := ServerRefresh{Ticket: w.id, Now: s.now}
@@ -358,6 +395,20 @@ func (s *story) event(w words) Event {
 		return SocketClosed{Code: s.code(w.bare)}
 	}
 	return nil
+}
+
+// decision parses the arguments by=token|hook|grant, expires=60s and error=503.
+func (s *story) decision(w words) Decided {
+	by := w.values["by"]
+	return Decided{ByToken: by == "token", ByHook: by == "hook", ByGrant: by == "grant", Expires: s.timeIn(w, "expires"), Err: w.err()}
+}
+
+// timeIn returns the time after the duration in an argument, or the zero time.
+func (s *story) timeIn(w words, key string) time.Time {
+	if text, ok := w.values[key]; ok {
+		return s.now.Add(s.duration(text))
+	}
+	return time.Time{}
 }
 
 func (s *story) code(name string) cause.Code {
@@ -387,6 +438,7 @@ func (s *story) command(w words) *clientv1.ClientMessage {
 				Recover: w.values["recover"],
 				Filter:  w.filter(),
 				Grant:   w.values["grant"],
+				Token:   w.values["token"],
 				Access:  w.values["access"] == "true",
 			},
 		}
@@ -408,7 +460,7 @@ func (s *story) command(w words) *clientv1.ClientMessage {
 			Stream: &clientv1.Stream{Messages: uint32(s.number(w.or("messages", "0"))), End: w.bare == "end"},
 		}
 	case "refresh":
-		m.Body = &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: w.values["token"]}}
+		m.Body = &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: w.values["token"], Channel: w.bare}}
 	case "ping":
 		m.Body = &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}
 	case "unknown":
@@ -473,12 +525,21 @@ func describe(effect Effect, now time.Time) string {
 			e.Ticket, what, e.Channel, e.User, e.Claims, e.Data, grant)
 	case Acquire:
 		return fmt.Sprintf("acquire %s attempt=%d%s%s", e.Channel, e.Attempt, since(e.Since), wants(e.Selection))
+	case VerifyGrounds:
+		return fmt.Sprintf("verify-grounds#%d %s token=%s grant=%s silent=%v", e.ID, e.Channel, e.Token, e.Grant, e.IsSilent)
+	case AskHookAgain:
+		return fmt.Sprintf("ask-again %s claims=%s final=%v", e.Channel, e.Claims, e.IsFinal)
+	case ScheduleReview:
+		return "schedule-review in=" + expires(e.At)
 	case Release:
 		return "release " + e.Channel
 	case Join:
 		admitted := ""
 		if e.ByServer {
 			admitted = " admitted"
+		}
+		if !e.Expires.IsZero() {
+			admitted += " expires=" + expires(e.Expires)
 		}
 		return fmt.Sprintf("join#%d %s attempt=%d%s%s%s",
 			e.ID, e.Channel, e.Attempt, since(e.Since), wants(e.Selection), admitted)

@@ -26,10 +26,11 @@ type (
 	}
 	// ServerRefresh overrides the expiry time or the claims of the client's token.
 	ServerRefresh struct {
-		Ticket  uint32
-		Expires time.Time // zero keeps the current expiry time
-		Claims  []byte    // new public claims; nil keeps the current claims
-		Now     time.Time
+		Ticket   uint32
+		Expires  time.Time // zero keeps the current expiry time
+		Claims   []byte    // new public claims; nil keeps the current claims
+		IsPublic bool      // the backend has declared Claims public, so they are not filtered
+		Now      time.Time
 	}
 	// ChangeDone reports the result of a change that the backend requested.
 	ChangeDone struct {
@@ -74,12 +75,17 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 	settle := func(err error) []Effect { return append(out, ChangeDone{e.Ticket, err}) }
 	rule, known := s.config.rule(e.Channel)
 	i := s.findSubscription(e.Channel)
+	g := byBackend
+	if e.Ticket == 0 {
+		g = byLogin
+	}
 	switch {
 	case s.phase != phaseOpen || s.superseded:
 		return settle(ErrSessionGone)
 	case !known:
 		return settle(status.Permanent(status.NotFound, "unknown channel: no channel rule matches it"))
 	case i >= 0 && s.subs[i].joined:
+		s.subs[i].grounds |= g
 		return settle(nil)
 	case i >= 0:
 		return settle(errSubscribing)
@@ -96,6 +102,7 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 		attempt:  s.attempts,
 		id:       e.Ticket,
 		byServer: true,
+		grounds:  g,
 		present:  rule.Presence,
 	})
 	return append(out, Acquire{Channel: e.Channel, Attempt: s.attempts, Data: e.Data})
@@ -114,10 +121,11 @@ func (s *Session) adoptSubscription(
 ) []Effect {
 	sub := &s.subs[i]
 	if !sub.joined {
-		m.Token = "" // the backend has authorized the subscription, so the token is not verified
+		g, permit := sub.grounds, s.PermitOf(sub.channel)
 		out = append(out, sub.fail(errSubscribing), Release{sub.channel})
 		s.removeSubscription(i)
-		return s.startSubscription(id, m, selection, rule, out)
+		s.setPermit(m.GetChannel(), permit)
+		return s.startSubscription(id, m, selection, rule, g, out)
 	}
 	sub.byServer, sub.watch = false, rule.Presence && m.GetPresence()
 	sub.wantsAccess = m.GetAccess()
@@ -132,6 +140,7 @@ func (s *Session) adoptSubscription(
 		Since:     m.GetSince(),
 		Selection: selection,
 		Watch:     sub.watch,
+		Expires:   s.tokenExpiry(sub),
 	})
 }
 
@@ -145,11 +154,11 @@ func (sub *subscription) fail(err error) Effect {
 }
 
 func (s *Session) serverUnsubscribe(e ServerUnsubscribe, out []Effect) []Effect {
+	s.flags.set(flagAccessEnded, s.inFlight > 0)
 	i := s.findSubscription(e.Channel)
 	if i < 0 {
 		return s.cancelPendingSubscribe(e, out)
 	}
-	s.flags.set(flagUnsubscribed, s.inFlight > 0)
 	sub := s.subs[i]
 	s.removeSubscription(i)
 	if sub.joined {

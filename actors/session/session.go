@@ -24,10 +24,10 @@ const (
 type flags uint8
 
 const (
-	flagInvited      flags = 1 << iota // the client was invited to move to another node but may stay
-	flagRestricted                     // see SetRestricted
-	flagByLogin                        // the connect hook approved this connection
-	flagUnsubscribed                   // the backend has ended a subscription while a request was in flight
+	flagInvited     flags = 1 << iota // the client was invited to move to another node but may stay
+	flagRestricted                    // see SetRestricted
+	flagByLogin                       // the connect hook approved this connection
+	flagAccessEnded                   // a permission may have ended while a request was in flight
 )
 
 func (f *flags) set(flag flags, on bool) {
@@ -73,6 +73,8 @@ type claims struct {
 	public             []byte         // JSON object with the claims that other clients may see
 	path               string         // copied from Handshake.Path
 	permits            *channelPermit // the permits of the subscriptions that have one
+	credential         Credential     // the source of the patterns
+	withdrawals        Withdrawals    // may be nil
 }
 
 // Handshake holds the information from the client's HTTP request.
@@ -145,6 +147,12 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 		return s.handleHistoryRead(e, out)
 	case Decided:
 		return s.handleDecided(e, out)
+	case GroundsVerified:
+		return s.handleGroundsVerified(e, out)
+	case HookAnswered:
+		return s.handleHookAnswered(e, out)
+	case ReviewDue:
+		return s.handleReviewDue(e, out)
 	case Published:
 		return s.handlePublished(e, out)
 	case Updated:
@@ -185,7 +193,7 @@ func (s *Session) receive(e Received, out []Effect) []Effect {
 		case e.Invalid[m] != nil:
 			out = s.rejectInvalid(m.Id, e.Invalid[m], out)
 		default:
-			out = s.runCommand(m, out)
+			out = s.runOrRefuse(m, e.Refusal, out)
 		}
 		if s.phase == phaseClosing {
 			return out
@@ -202,6 +210,14 @@ func (s *Session) rejectInvalid(id uint32, reason error, out []Effect) []Effect 
 		return s.close(cause.BadRequest, 0, out)
 	}
 	return out
+}
+
+// runOrRefuse runs a command, unless there is a refusal and the command needs the user's access.
+func (s *Session) runOrRefuse(m *clientv1.ClientMessage, refusal error, out []Effect) []Effect {
+	if refusal != nil && m.GetPing() == nil && m.GetUnsubscribe() == nil && m.GetStream() == nil {
+		return append(out, errorReplyFor(m.Id, refusal))
+	}
+	return s.runCommand(m, out)
 }
 
 func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
@@ -241,6 +257,9 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 	case *clientv1.ClientMessage_History:
 		return s.handleHistory(m.Id, body.History, out)
 	case *clientv1.ClientMessage_Refresh:
+		if body.Refresh.GetChannel() != "" {
+			return s.renewSubscription(m.Id, body.Refresh, out)
+		}
 		return s.refresh(m.Id, body.Refresh.GetToken(), out)
 	case *clientv1.ClientMessage_Presence:
 		return s.handlePresence(m.Id, body.Presence, out)

@@ -8,7 +8,7 @@ func (s *Session) SignsIn(e Verified) bool {
 // signIn gives the session its user. In the channels in which the session was an anonymous
 // member, it leaves and joins again, because a member's user cannot change.
 func (s *Session) signIn(e Verified, out []Effect) []Effect {
-	s.setIdentity(e.Identity)
+	s.setIdentity(e)
 	for i := range s.subs {
 		sub := &s.subs[i]
 		p := s.PermitOf(sub.channel)

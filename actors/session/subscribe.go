@@ -22,9 +22,10 @@ type subscription struct {
 	// byServer is true if the backend created the subscription. In that case, the id field
 	// contains the ticket of the ServerSubscribe event.
 	byServer    bool
-	byToken     bool // a subscription token authorized the subscription
-	wantsAccess bool // the client has asked whether it may update the state channel
-	readOnly    bool // the client has been told that it may not update the state channel
+	grounds     grounds
+	verifying   uint8 // the number of outstanding VerifyGrounds effects
+	wantsAccess bool  // the client has asked whether it may update the state channel
+	readOnly    bool  // the client has been told that it may not update the state channel
 }
 
 const (
@@ -32,7 +33,7 @@ const (
 	maxEpoch = 64
 	// latest is the value of Subscribe.recover that requests only the newest publication.
 	latest = "latest"
-	// TokenRequired ends the error message for a dialect's subscribe command that lacks a required
+	// TokenRequired is part of the error message for a dialect's subscribe command that lacks a required
 	// subscription token.
 	TokenRequired = "send a subscription token for the channel"
 	// UnsubscribedEarly is the error message for a subscribe command that the client
@@ -76,16 +77,24 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 			return s.adoptSubscription(i, id, m, selection, rule, out)
 		}
 	}
-	byLogin := s.transient != nil && slices.Contains(s.transient.channels, channel)
-	granted := byLogin || s.maySubscribe(rule, channel)
-	acceptsToken := rule.Subscribe == channelrule.ByToken || rule.Subscribe == channelrule.ByApp
+	var g grounds
+	if s.transient != nil && slices.Contains(s.transient.channels, channel) {
+		g = byLogin
+	}
+	granted := g == byLogin || s.maySubscribe(rule, channel)
 	switch {
 	case granted && mustVerify:
 		granted = false
-	case granted || !acceptsToken: // a subscription token is unnecessary or has no effect
+	case !acceptsToken(rule): // a subscription token has no effect
 		m.Token = ""
 	}
 	if !granted && rule.Subscribe != channelrule.ByApp && m.GetGrant() == "" && m.GetToken() == "" {
+		if err := s.explainWithdrawal(rule.Subscribe, s.subscribeGrants(), channel); err != nil {
+			return append(out, errorReplyFor(id, err))
+		}
+		if rule.IsDefault {
+			return append(out, s.rejectByDefault(id, channel))
+		}
 		if s.config.isDialect && rule.Subscribe == channelrule.ByToken {
 			return append(out, errorReply(id, 403,
 				fmt.Sprintf("subscribing to channel %q is not allowed: %s", channel, TokenRequired), false))
@@ -95,7 +104,7 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if reply, rejected := s.rejectSubscribe(id, channel, rule); rejected {
 		return append(out, reply)
 	}
-	needsFilter := granted && !byLogin && s.isFiltered(true, channel)
+	needsFilter := granted && g != byLogin && s.isFiltered(true, channel)
 	if !granted || needsFilter {
 		return s.requestDecision(pendingDecision{
 			id:        id,
@@ -106,7 +115,15 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 			permitted: granted,
 		}, out)
 	}
-	return s.startSubscription(id, m, selection, rule, out)
+	started := len(out)
+	out = s.startSubscription(id, m, selection, rule, g, out)
+	if !acceptsToken(rule) || m.GetToken() == "" && m.GetGrant() == "" {
+		return out
+	}
+	// The token or the grant keeps the subscription if the connection loses its own grant. Its result usually
+	// precedes that of the Acquire effect, so that the response has the token's expiry.
+	spare := VerifyGrounds{IsSilent: true, Token: m.GetToken(), Grant: m.GetGrant()}
+	return slices.Insert(out, started, Effect(s.verifyGrounds(&s.subs[len(s.subs)-1], spare)))
 }
 
 // rejectSubscribe checks whether a subscription must be rejected for a reason other than
@@ -139,6 +156,7 @@ func (s *Session) startSubscription(
 	m *clientv1.Subscribe,
 	selection Selection,
 	rule *Rule,
+	g grounds,
 	out []Effect,
 ) []Effect {
 	channel := m.GetChannel()
@@ -149,7 +167,7 @@ func (s *Session) startSubscription(
 		id:          id,
 		present:     rule.Presence,
 		watch:       rule.Presence && m.GetPresence(),
-		byToken:     m.GetToken() != "",
+		grounds:     g,
 		wantsAccess: m.GetAccess(),
 	})
 	if rule.Presence {
@@ -199,6 +217,7 @@ func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 			Since:     e.Since,
 			Selection: e.Selection,
 			Watch:     sub.watch,
+			Expires:   s.tokenExpiry(sub),
 		})
 	}
 	return sub.enterPresence(s.ClaimsIn(sub.channel), s.takeMemberData(sub.channel), out)
@@ -244,6 +263,9 @@ func (s *Session) rejectRead(id uint32, action string, rule *Rule, channel strin
 	if s.maySubscribe(rule, channel) {
 		return errorReply(id, 403, fmt.Sprintf(
 			"%s channel %q requires a subscription, because a filter examines its subscribers", action, channel), false)
+	}
+	if err := s.explainWithdrawal(rule.Subscribe, s.subscribeGrants(), channel); err != nil {
+		return errorReplyFor(id, err)
 	}
 	return denialReply(rule.Subscribe, id, action, channel, "hw.sub")
 }

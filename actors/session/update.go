@@ -51,7 +51,7 @@ func (s *Session) update(id uint32, u *clientv1.Update, out []Effect) []Effect {
 	e := Update{ID: id, Update: u, User: s.user}
 	e.CancelOnly = rule.Publish != channelrule.ByApp && !s.mayPublish(rule, channel)
 	if e.CancelOnly && !s.isCancellation(u) {
-		return append(out, denialReply(rule.Publish, id, "updating", channel, "hw.pub"))
+		return append(out, s.denyPublish(rule, id, "updating", channel))
 	}
 	if err := statemap.Validate(u); err != nil {
 		return append(out, errorReplyFor(id, err))

@@ -119,12 +119,14 @@ func TestFourthNodeEnablesCoreNodes(t *testing.T) {
 
 func TestJoinRefusesOutdatedRelease(t *testing.T) {
 	g := newMeshRig(t, "n1")
-	for version, commandSet := range map[string]uint32{"devel": 3, "v0.4.0": 4, "v0.5.0": 5, "v0.5.0+0123456789ab": 5} {
+	for version, commandSet := range map[string]uint32{
+		"devel": 3, "v0.4.0": 4, "v0.5.0": 5, "v0.6.0": 5, "v0.6.0+0123456789ab": 5,
+	} {
 		join := joinAs("n2", "")
 		join.Node.Program, join.Node.CommandSet = version, commandSet
 		for _, path := range []string{"/v1/raft/join?dry_run=1", "/v1/raft/join"} {
 			e := wantReason(t, g.ask("n1", "POST", path, join), api.ReasonUnsupported)
-			if !strings.Contains(e.Message, "upgrade every node to 0.6.0 first") {
+			if !strings.Contains(e.Message, "upgrade every node to 0.7.0 first") {
 				t.Errorf("%s with %s: got %q, want the steps to take", path, version, e.Message)
 			}
 		}

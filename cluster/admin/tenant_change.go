@@ -235,7 +235,7 @@ func (s *Server) putCommand(
 	if err != nil {
 		return nil, invalidSettings(err)
 	}
-	if err := settings.CheckPlaceholders(stored); err != nil {
+	if err := settings.CheckPlaceholders(); err != nil {
 		return nil, invalidSettings(err)
 	}
 	settings.Identity = stored.Identity

@@ -50,7 +50,7 @@ func (c *Monitor) confirmSuspect(p Placement, e health.Confirm) {
 // it is considered alive if at least one voter can reach it. The "down" result is the
 // number of voters that cannot reach the node.
 func (c *Monitor) collectVotes(p Placement, e health.Confirm) (outcome health.Outcome, down, voters int) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConfirmTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, c.extend(c.cfg.ConfirmTimeout))
 	defer cancel()
 	ids := p.Voters()
 	votes := make(chan *clusterv1.Confirmed, len(ids))
@@ -134,7 +134,7 @@ func (c *Monitor) handleConfirm(_ string, data []byte, reply func([]byte)) {
 	}
 	c.startTask(func() {
 		defer func() { <-c.votes }()
-		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.ConfirmTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, c.extend(c.cfg.ConfirmTimeout))
 		defer cancel()
 		if vote := c.vote(ctx, request); vote != nil {
 			sendVote(vote, reply)

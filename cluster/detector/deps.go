@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 )
 
 // Gossip sends and receives messages between nodes. It is implemented by fabric.Fabric,
@@ -48,6 +49,8 @@ type Deps struct {
 	Prober Prober
 	// BrokeAt returns when one of this node's NATS connections last broke. It may be nil.
 	BrokeAt func() time.Time
+	// Lateness extends the timeouts of heartbeats and probes. It may be nil.
+	Lateness *lateness.Meter
 	// View returns this node's current ring. It never returns nil.
 	View func() *ring.View
 	// Placement returns this node's Raft member, or nil if the node is not a voter. The

@@ -21,7 +21,7 @@ const (
 	Down      = Kind("down")           // a node was evicted
 	Health    = Kind("health")         // a node's health changed
 	Frozen    = Kind("frozen")         // the ring was frozen because too many nodes appear to have failed
-	Thawed    = Kind("thawed")         // the ring was unfrozen because the nodes recovered
+	Thawed    = Kind("thawed")         // the ring was unfrozen because enough nodes recovered
 	Evicted   = Kind("evicted")        // this node was evicted while it was running
 	Replaced  = Kind("replaced")       // this node was replaced by a newer process with the same node ID
 	Rejoined  = Kind("rejoined")       // this node is back in the ring

@@ -139,10 +139,11 @@ func (c *Monitor) acknowledge(state *clusterv1.State, reply func([]byte)) {
 func (c *Monitor) broadcastLoads(p Placement, fleet []health.Status) {
 	state := c.deps.View().State
 	loads := &clusterv1.Loads{
-		ClusterId: state.GetClusterId(),
-		From:      c.cfg.NodeID,
-		Term:      p.Term(),
-		Nodes:     health.PolicyOf(state.GetHealth()).Loads(fleet),
+		ClusterId:  state.GetClusterId(),
+		From:       c.cfg.NodeID,
+		Term:       p.Term(),
+		Nodes:      health.PolicyOf(state.GetHealth()).Loads(fleet),
+		Overloaded: c.isOverloadShared(),
 	}
 	addCapacities(loads, fleet)
 	if data, err := proto.Marshal(loads); err == nil {

@@ -71,7 +71,7 @@ func (c *Monitor) probe(ctx context.Context, t target, timeout time.Duration) (r
 		result.Reachable = true
 		return result, 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.extend(timeout))
 	defer cancel()
 	answer, rtt, err := c.deps.Prober.Probe(ctx, t.node, t.addr)
 	if err != nil {

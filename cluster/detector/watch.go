@@ -9,6 +9,7 @@ import (
 	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 )
 
@@ -119,6 +120,7 @@ func (c *Monitor) tickDetector(now, leading time.Time) []health.Effect {
 	state := c.deps.View().State
 	s := health.TickInput{
 		VoterStatus: health.VoterStatus{Connected: c.isConnected(now), Leading: !leading.IsZero(), LeadingSince: leading},
+		IsLate:      c.deps.Lateness.IsLate(),
 		Record:      state.GetNodes(),
 		Policy:      health.PolicyOf(state.GetHealth()),
 	}
@@ -131,6 +133,18 @@ func (c *Monitor) tickDetector(now, leading time.Time) []health.Effect {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.detector.Tick(now, s)
+}
+
+// isOverloadShared reports whether this node is a voter that finds much of the cluster late.
+func (c *Monitor) isOverloadShared() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.detector != nil && c.detector.IsOverloadShared()
+}
+
+// extend lengthens a timeout while an overload can explain a missing response.
+func (c *Monitor) extend(timeout time.Duration) time.Duration {
+	return lateness.Extend(timeout, c.deps.Lateness.IsLate() || c.isOverloadShared())
 }
 
 // executeEffect starts an action that the health detector has requested.

@@ -50,7 +50,7 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 	policy := f.replicaPolicy(l)
 	s.Servers.Replicas = func(shared string) int { return policy.Least(replicas[shared]) }
 	s.Servers.Reconcile = func() { f.reconcileStreams(j) }
-	if !f.isExternal() {
+	if !f.IsExternal() {
 		s.Servers.StoredThrough = f.role.StoredThrough
 		s.Servers.IsUp, s.Servers.Tags = f.role.IsUp, func() []string { return f.role.Group(nil).TagsToAvoidFailed() }
 	}

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // canaryLoop publishes a test message (a canary) every CanaryInterval. Every lane
@@ -31,15 +32,45 @@ func (f *Fabric) canaryLoop(ctx context.Context) {
 	}
 }
 
-// sendCanary publishes "<nonce> <number> <nanoseconds since start>". Errors are ignored,
-// because Ready detects missing canaries.
-func (f *Fabric) sendCanary(number uint64) {
+// CatchUp waits until every lane has received a new canary and the core nodes have answered a barrier, or until ctx
+// is done. The messages that were queued on the way have then been processed. CatchUp returns at once if NATS is down or
+// has been silent for CanaryTimeout, because no canary is expected then. Only one goroutine may call it at a time.
+func (f *Fabric) CatchUp(ctx context.Context) {
+	now := time.Now()
+	for _, n := range f.endpoint.Lanes {
+		if n.Link.Ready(now) != nil || f.canaryError(n, now) != nil {
+			return
+		}
+	}
+	sent := int64(now.Sub(f.endpoint.Start))
+	if !f.sendCanary(extraCanary) {
+		return
+	}
+	for _, n := range f.endpoint.Lanes {
+		for n.LastCanarySent.Load() < sent {
+			select {
+			case <-f.canaryKick:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+	f.endpoint.Barrier.Probe(ctx, f.endpoint.Control)
+}
+
+// extraCanary is the number of the canaries that CatchUp sends. They are not reported to Config.OnCanary, whose
+// samples must be evenly spaced.
+const extraCanary = 0
+
+// sendCanary publishes "<nonce> <number> <nanoseconds since start>", and reports whether the
+// message was queued. Ready detects missing canaries.
+func (f *Fabric) sendCanary(number uint64) bool {
 	b := append(make([]byte, 0, 64), f.endpoint.Process...)
 	b = append(b, ' ')
 	b = strconv.AppendUint(b, number, 10)
 	b = append(b, ' ')
 	b = strconv.AppendInt(b, int64(time.Since(f.endpoint.Start)), 10)
-	_ = f.endpoint.Publisher.Push(bus.Outgoing{Subject: f.endpoint.Subjects.Canary, Data: b})
+	return f.endpoint.Publisher.Push(bus.Outgoing{Subject: f.endpoint.Subjects.Canary, Data: b}) == nil
 }
 
 // receiveCanary records that this node's test message (canary) has arrived on lane n.
@@ -62,8 +93,16 @@ func (f *Fabric) receiveCanary(n *bus.Lane, m *nats.Msg) {
 	}
 	now := time.Since(f.endpoint.Start)
 	n.LastCanary.Store(int64(now))
+	n.LastCanarySent.Store(sent)
+	wakeup.Send(f.canaryKick)
+	if string(fields[1]) == strconv.Itoa(extraCanary) {
+		return
+	}
 	rtt := now - time.Duration(sent)
 	f.rtt.Store(int64(rtt))
+	if f.role.UsesOwnServer() {
+		f.cfg.Lateness.Record(rtt)
+	}
 	if f.cfg.OnCanary != nil {
 		f.cfg.OnCanary(rtt)
 	}

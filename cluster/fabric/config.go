@@ -25,6 +25,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 	pausev1 "hawser/proto/support/pause/v1"
 	"hawser/proto/textfile"
 )
@@ -199,6 +200,8 @@ type Config struct {
 	// Members, if set, returns the other nodes in the placement ring, as described by
 	// peers.Surroundings. If it is nil, the node does not wait for other nodes when it starts.
 	Members func() map[string]bool
+	// Voters, if set, returns the IDs of the Raft voters, or nil if the node does not know them. It must not block.
+	Voters func() []string
 	// Claims, if set, returns the token claims to send to backends for the given session
 	// ID. The result is a JSON object, or nil if there are no claims to send. Claims must
 	// not block.
@@ -206,6 +209,9 @@ type Config struct {
 	// OnCanary, if set, is called with the round-trip time whenever a lane receives a test
 	// message (canary). It runs on the dispatch goroutines and must not block.
 	OnCanary func(rtt time.Duration)
+	// Lateness, if set, extends the timeouts after which the node gives up on another node. It also receives the
+	// round-trip times of the canaries that do not leave the process.
+	Lateness *lateness.Meter
 
 	// Hooks is for tests.
 	Hooks Hooks
@@ -284,6 +290,7 @@ func (f *Fabric) busAccess() bus.Access {
 		Dialer:          c.Dialer,
 		Failover:        f.failover,
 		Server:          f.role.Links(),
+		IsLate:          f.role.IsLate,
 	}
 }
 
@@ -310,7 +317,7 @@ func (f *Fabric) historyConfig() history.Config {
 		IsLeader:         f.maintainsStreams,
 		Now:              c.nowFunc(),
 		Tenants:          c.Tenants,
-		IsEmbedded:       !f.isExternal(),
+		IsEmbedded:       !f.IsExternal(),
 		Removable:        c.Hooks.Removable,
 	}
 	mayHaveJetStream := c.Embedded.JetStream || c.URL != ""

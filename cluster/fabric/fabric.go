@@ -28,6 +28,7 @@ import (
 	"hawser/cluster/fabric/unnumbered"
 	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
 )
@@ -73,6 +74,9 @@ type Fabric struct {
 	count      *bus.InterestCount
 	replySub   *nats.Subscription // inbox subscription on the control connection
 	expiryKick chan struct{}      // wakes expiryLoop; capacity 1, never closed
+	canaryKick chan struct{}      // wakes CatchUp; capacity 1, never closed
+
+	confirmPurge atomic.Pointer[func(context.Context, *clusterv1.StoredPurge) error] // see SetPurgeConfirmation
 
 	// The parts, which are also immutable after Open.
 	endpoint *bus.Endpoint
@@ -140,7 +144,7 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 		n.Barrier = f.endpoint.Barrier
 	}
 	f.importPause()
-	if !f.isExternal() {
+	if !f.IsExternal() {
 		if err := f.role.Open(ctx); err != nil {
 			return err
 		}
@@ -174,7 +178,7 @@ func (f *Fabric) subscribeFixed() (err error) {
 	if f.writer != nil {
 		err = errors.Join(err, f.writer.Open())
 	}
-	if !f.isExternal() {
+	if !f.IsExternal() {
 		err = errors.Join(err, f.disks.Open())
 	}
 	for _, n := range e.Lanes {
@@ -204,7 +208,7 @@ func (f *Fabric) run() {
 		f.ordered.Start()
 	}
 	if f.failover != nil {
-		f.loops.Go(func() { f.failover.Loop(f.ctx) })
+		f.loops.Go(func() { f.failover.Loop(f.ctx, f.cfg.Lateness) })
 	}
 	f.loops.Go(func() { f.expiryLoop(f.ctx) })
 	f.loops.Go(func() { f.canaryLoop(f.ctx) })
@@ -416,7 +420,8 @@ func (f *Fabric) Live() *live.Delivery { return f.live }
 // Rules returns the part that changes the channel classes.
 func (f *Fabric) Rules() *rules.Book { return f.rules }
 
-func (f *Fabric) isExternal() bool { return f.cfg.URL != "" }
+// IsExternal reports whether the node uses NATS servers that hawser does not run.
+func (f *Fabric) IsExternal() bool { return f.cfg.URL != "" }
 
 // expiryLoop expires pending requests, acknowledgements and direct messages. Between runs,
 // it sleeps until the earliest deadline.

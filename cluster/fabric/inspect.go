@@ -5,6 +5,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/core"
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
@@ -63,3 +65,7 @@ func (f *Fabric) Parts() Parts {
 		MaintainsStreams: f.maintainsStreams,
 	}
 }
+
+// ServerOf gives tests access to a Fabric's embedded server, and returns nil if there is none. It is not a method,
+// for the same reason as core.ServerOf.
+func ServerOf(f *Fabric) *embedded.Server { return core.ServerOf(f.role) }

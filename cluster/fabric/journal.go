@@ -19,6 +19,6 @@ func (f *Fabric) OpenJournal(cfg journal.Config) (*journal.Journal, error) {
 		IsLeader:        f.cfg.leaderFunc(),
 		Replicas:        f.replicaPolicy,
 		IsUp:            f.role.IsUp,
-		IsEmbedded:      !f.isExternal(),
+		IsEmbedded:      !f.IsExternal(),
 	})
 }

@@ -31,6 +31,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 		receiver:   receiver,
 		count:      &bus.InterestCount{Max: int64(cfg.MaxInterests)},
 		expiryKick: make(chan struct{}, 1),
+		canaryKick: make(chan struct{}, 1),
 		closed:     make(chan struct{}),
 	}
 	// The fabric outlives the context passed to Open, which applies only to startup.
@@ -59,10 +60,11 @@ func (f *Fabric) newEndpoint() *bus.Endpoint {
 		Prefix:   cfg.Prefix,
 		Start:    time.Now(),
 		Subjects: bus.NewSubjects(cfg.Prefix, cfg.NodeID),
+		Lateness: cfg.Lateness,
 	}
 	e.Log, f.closeLog = conditions.Of(cfg.Conditions, cfg.Logger)
 	f.outage = bus.NewOutage(e.Log)
-	if f.isExternal() {
+	if f.IsExternal() {
 		f.failover = bus.NewFailover(cfg.URL, cfg.CanaryTimeout, e.Log)
 	}
 	e.Control = &bus.Link{Name: "control", Log: e.Log, Outage: f.outage, InOrder: true}
@@ -117,7 +119,7 @@ func (f *Fabric) openStreams() {
 		OnElection:      f.handleElection,
 		OwnReplicas:     cfg.Hooks.OwnReplicas,
 	}
-	if !f.isExternal() && !cfg.isManual {
+	if !f.IsExternal() && !cfg.isManual {
 		node.OwnReplicas = f.ownReplicas
 	}
 	f.history = history.New(f.historyConfig(), node)
@@ -178,8 +180,8 @@ func (f *Fabric) newLive() *live.Delivery {
 		Server:       f.role,
 		Export:       cfg.Export,
 		Sender:       cfg.Replay.GetSender(),
-		IsExternal:   f.isExternal(),
-		IsNumbered:   f.isExternal() || cfg.isClustered(),
+		IsExternal:   f.IsExternal(),
+		IsNumbered:   f.IsExternal() || cfg.isClustered(),
 		HasJetStream: cfg.Embedded.JetStream,
 		Start:        f.peers.table.Start(),
 		Interval:     cfg.CanaryInterval,
@@ -210,7 +212,7 @@ func (f *Fabric) newEntry() *entry.Router {
 		MaxPending: f.cfg.PendingMessages,
 	}
 	cfg.HasSubstitute = f.cfg.Replay.GetHasSubstitute()
-	if !f.isExternal() {
+	if !f.IsExternal() {
 		cfg.Server = f.role.OwnServer()
 	}
 	return entry.New(cfg)

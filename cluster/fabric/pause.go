@@ -71,7 +71,7 @@ func (f *Fabric) BeginPause(ctx context.Context, list func() []live.Direct) erro
 		return nil
 	}
 	sessions := list()
-	if f.isExternal() && !f.live.HasUnnumbered() {
+	if f.IsExternal() && !f.live.HasUnnumbered() {
 		f.live.BeginPause()
 		f.peers.Wake()
 		f.replay.StartSupplement(ctx, f.role.Cluster(), plan, sessions)

@@ -84,7 +84,7 @@ func newPeerWatch(f *Fabric) *peerWatch {
 		Interval:   f.cfg.CanaryInterval,
 		Timeout:    f.cfg.CanaryTimeout,
 		Clustered:  isClustered,
-		Standalone: !f.isExternal() && !isClustered,
+		Standalone: !f.IsExternal() && !isClustered,
 	}, time.Now())
 	w.state.Store(new(w.table.State()))
 	return w
@@ -153,6 +153,7 @@ func (w *peerWatch) Observe() {
 		TurnsAway: f.role.TurnsAway(),
 		IsBehind:  f.live.IsBehind(),
 		IsQuiet:   f.live.IsQuiet(),
+		IsLate:    f.cfg.Lateness.IsLate(),
 		Disk:      peers.Disk(w.disk.Load()),
 	}
 	s.Origin, s.Inherited = f.live.Origin()
@@ -163,7 +164,11 @@ func (w *peerWatch) Observe() {
 		s.Breaks += n.Link.Breaks.Load()
 	}
 	w.update(func(t *peers.Table) { t.Observe(s, time.Now()) })
-	f.absence.Observe(s)
+	var voters []string
+	if f.cfg.Voters != nil {
+		voters = f.cfg.Voters()
+	}
+	f.absence.Observe(s, voters)
 }
 
 // update changes the table and applies the result, before any peer can learn of it.
@@ -208,7 +213,7 @@ func (w *peerWatch) hasHandled(announcements map[string][]byte) bool {
 
 // admitsBackends reports whether the node is ready for the messages of a backend that logs in to its server.
 func (f *Fabric) admitsBackends() bool {
-	isReady := f.entry.IsOpen() && !f.rules.IsCatchingUp() && !f.role.IsChanging()
+	isReady := f.entry.IsOpen() && !f.rules.IsCatchingUp() && !f.role.IsChanging() && f.absence.Serves()
 	return isReady && !f.holdsBackends.Load() && !f.isClosing.Load()
 }
 
@@ -407,25 +412,6 @@ func (f *Fabric) Detour(node string) string {
 	return f.peers.table.Detour(node, time.Now())
 }
 
-// IsOverloadShared reports whether an overload appears to affect much of the cluster.
-// See [peers.Table.IsOverloadShared] for the criteria.
-func (f *Fabric) IsOverloadShared() bool {
-	f.peers.mu.Lock()
-	defer f.peers.mu.Unlock()
-	return f.peers.table.IsOverloadShared()
-}
-
-// AwaitPeers waits until each linked core node has either responded or been found silent.
-func (f *Fabric) AwaitPeers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*f.cfg.CanaryTimeout)
-	defer cancel()
-	_ = f.endpoint.Barrier.Pass(ctx, f.endpoint.Control) // after a timeout, Ready reports the failure
-
-	// The update that has ended the wait may not have stored its State yet.
-	f.peers.mu.Lock()
-	defer f.peers.mu.Unlock()
-}
-
 // StandsAside reports whether the node has a broken link and does not accept publications.
 func (f *Fabric) StandsAside() bool {
 	s := f.peers.State()
@@ -442,6 +428,7 @@ func (f *Fabric) Conditions() map[string]peers.Condition {
 // IsRecovering reports whether this node can be expected to recover if it is not ready. This is the case
 // while it learns the subscriptions of the other nodes after its start. It is also the case while a client node
 // receives data from its core node, because the client node is then resubscribing, overloaded or about to switch.
+// Finally, a node recovers while it fetches the removals that it has missed during an absence.
 func (f *Fabric) IsRecovering() bool {
-	return f.peers.State().Exchanging || f.role.IsHearingCore()
+	return f.peers.State().Exchanging || f.role.IsHearingCore() || f.absence.IsCatchingUp()
 }

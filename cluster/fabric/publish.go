@@ -230,7 +230,7 @@ func (f *Fabric) Forwards(channel string) bool {
 	if f.rules.ClassOf(channel).PubOnly {
 		return false
 	}
-	return !f.isExternal() || f.rules.Classes().Forwards(channel)
+	return !f.IsExternal() || f.rules.Classes().Forwards(channel)
 }
 
 // SendUser sends data to every connection of a user, like a message on hw.user. It copies

@@ -15,7 +15,7 @@ import (
 // storage.CheckClasses.
 func (f *Fabric) CheckClasses(ctx context.Context, next history.Classes) error {
 	site := storage.Site{Endpoint: f.endpoint, History: f.history, JetStreamDomain: f.cfg.JetStreamDomain}
-	if !f.isExternal() {
+	if !f.IsExternal() {
 		site.Embedded = f.role.Reservations
 	}
 	return storage.CheckClasses(ctx, site, f.rules.Target().Classes, next)

@@ -73,7 +73,7 @@ func (f *Fabric) TenantProblems() (all []string) {
 	if tenant, ok := f.entry.LastRefusal(problemAge); ok {
 		what := fmt.Sprintf("publications that a backend of tenant %s sent to NATS were dropped in the last minute",
 			tenant)
-		if f.isExternal() {
+		if f.IsExternal() {
 			what += "; hawser cannot slow down a backend on an external NATS cluster, " +
 				"so a flood can delay other tenants"
 		}

@@ -3,7 +3,6 @@ package health
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
@@ -23,6 +22,7 @@ const (
 // TickInput contains the inputs to Detector.Tick.
 type TickInput struct {
 	VoterStatus
+	IsLate bool              // this voter is too slow to trust its timeouts; see package lateness
 	Record []*clusterv1.Node // records of all cluster members
 	Policy Policy
 	Frozen string // reason for the freeze; empty if the ring is not frozen
@@ -32,18 +32,20 @@ type TickInput struct {
 // a Detector so that a new leader can act immediately. However, Tick returns effects only
 // on the leader. The times passed to a Detector's methods must never decrease.
 type Detector struct {
-	members    map[string]*member
-	releases   *Releases
-	gate       Gate
-	budget     Budget
-	policy     Policy
-	verdict    Verdict
-	notices    []Effect // notices collected since the last Tick
-	healthAt   time.Time
-	freezeAt   time.Time
-	lastFrozen time.Time // time of the last Tick that found the ring frozen
-	isFrozen   bool      // whether the ring was frozen at the last Tick
-	leading    bool      // whether this voter was the leader at the last Tick
+	members  map[string]*member
+	releases *Releases
+	gate     Gate
+	budget   Budget
+	policy   Policy
+	verdict  Verdict
+	notices  []Effect // notices collected since the last Tick
+	healthAt time.Time
+	freezeAt time.Time
+	thaw     thaw
+	isFrozen bool // whether the ring was frozen at the last Tick
+	isLate   bool // whether this voter was late at the last Tick
+	isShared bool // see IsOverloadShared
+	leading  bool // whether this voter was the leader at the last Tick
 }
 
 // NewDetector returns a Detector that is not monitoring any nodes yet. It does not request
@@ -147,9 +149,6 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 		m.probing = false
 	}
 	m.isUnreachable = !p.Reachable
-	if m.countsAsSuspect() && m.record.GetNatsClient() {
-		d.gate.RecordSuspect(m.suspectAt, p.Node)
-	}
 	if p.Refused && m.suspicion.Missed(now, d.policy.Heartbeat) > 0 {
 		d.markSuspect(now, m,
 			"the node's cluster port (cluster.listen) refuses connections, so its process has probably stopped")
@@ -161,13 +160,14 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 // is also false if so many nodes are suspected of failure that the ring should be frozen
 // instead.
 //
-// When MayEvict counts the suspected nodes, it includes three kinds of nodes that do not
+// When MayEvict counts the suspected nodes, it includes four kinds of nodes that do not
 // trigger a freeze:
 //
 //   - Nodes whose heartbeats have only just stopped. Nodes that fail together become
 //     suspect up to one heartbeat interval apart. The first of them must not be treated as
 //     an isolated failure.
 //   - Suspected client nodes that have not failed a probe yet.
+//   - Nodes that have recovered while their eviction may be on its way into the ring.
 //   - Nodes that may have been evicted just before this voter started monitoring.
 func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
@@ -182,12 +182,15 @@ func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool
 		if m.countsAsSuspect() {
 			continue
 		}
-		if late || m.suspect != "" || d.mayHaveBeenEvicted(now, m.record) {
+		if late || m.suspect != "" || now.Before(m.evictingUntil) || d.mayHaveBeenEvicted(now, m.record) {
 			maybe = append(maybe, id)
 		}
 	}
-	_, many := d.tooManySuspects(maybe)
-	return d.isAcknowledged(m) || !many
+	if _, many := d.tooManySuspects(maybe, d.isAcknowledged); many && !d.isAcknowledged(m) {
+		return false
+	}
+	m.evictingUntil = now.Add(SettleTime)
+	return true
 }
 
 // mayHaveBeenEvicted reports whether a node may have been evicted without this voter
@@ -231,12 +234,11 @@ func (d *Detector) Tick(now time.Time, s TickInput) []Effect {
 			m.discardUnappliedPenalty(now)
 		}
 	}
-	d.leading = s.Leading
+	d.leading, d.isLate = s.Leading, s.IsLate
+	d.isShared = d.findSharedOverload(now)
 	d.evaluateMembers(now)
 	d.isFrozen = s.Frozen != ""
-	if d.isFrozen {
-		d.lastFrozen = now
-	}
+	d.trackFreeze(now)
 	notices := d.notices
 	d.notices = nil
 	if !s.Leading {
@@ -253,7 +255,7 @@ func (d *Detector) syncMembers(now time.Time, records []*clusterv1.Node) {
 		if r.GetState() == clusterv1.NodeState_NODE_STATE_DOWN {
 			// Use the eviction time from the ring. This voter may never have suspected the
 			// node, or may have suspected it many seconds before the eviction.
-			d.gate.RecordSuspect(time.UnixMilli(r.GetStateSinceMs()), r.GetId())
+			d.gate.RecordEviction(time.UnixMilli(r.GetStateSinceMs()), r.GetId())
 		}
 		if !isWatched(r) {
 			continue
@@ -288,9 +290,11 @@ func (d *Detector) evaluateMembers(now time.Time) {
 		if d.trackPause(now, m) {
 			continue
 		}
-		m.updateScore(now, d.policy)
+		isExcused := d.isShared || d.isDelayedByCore(now, m)
+		m.updateScore(now, d.policy, isExcused)
+		m.jitter.isExcused = m.jitter.isExcused || isExcused
 		m.jitter.Step(now)
-		if why, yes := m.suspicion.Suspect(now, d.policy); yes {
+		if why, yes := m.suspicion.Suspect(now, d.policy); yes && !d.mayBeDelayed(now, m) {
 			d.markSuspect(now, m, why)
 		}
 	}
@@ -300,21 +304,18 @@ func (d *Detector) evaluateMembers(now time.Time) {
 }
 
 func (d *Detector) markSuspect(now time.Time, m *member, why string) {
-	if !m.markSuspect(now, why) {
-		return
+	if m.markSuspect(now, why) {
+		d.addNotice(Suspected, m, why)
 	}
-	if m.countsAsSuspect() {
-		d.gate.RecordSuspect(now, m.record.GetId())
-	}
-	d.addNotice(Suspected, m, why)
 }
 
 // leaderEffects returns the actions that Tick requests when this voter is the leader.
 func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 	if s.Frozen != "" {
-		return d.unfreezeIfStable(now, s)
+		// The probes decide whether a suspected client node counts.
+		return append(d.requestProbes(now), d.requestThaw(now, s)...)
 	}
-	if why, yes := d.tooManySuspects(nil); yes && d.verdict.Evict {
+	if why, yes := d.tooManySuspects(nil, d.isAcknowledged); yes && d.verdict.Evict {
 		return d.requestFreeze(now, SetFrozen{
 			true,
 			AutoReason + why + "; check whether they are running, then unfreeze the ring or mark them as down",
@@ -329,12 +330,12 @@ func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 }
 
 // tooManySuspects reports whether the number of suspected nodes exceeds the eviction limit.
-// The nodes listed in "maybe" are counted as suspected. Nodes whose failure an operator has
-// acknowledged are not counted (see isAcknowledged).
-func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
+// The nodes listed in "maybe" are counted as suspected. The nodes that isExempt selects are not
+// counted. This one rule begins a freeze, ends it and permits each eviction.
+func (d *Detector) tooManySuspects(maybe []string, isExempt func(*member) bool) (why string, yes bool) {
 	suspects := maybe
 	for id, m := range d.members {
-		if m.countsAsSuspect() && !d.isAcknowledged(m) {
+		if m.countsAsSuspect() && !isExempt(m) {
 			suspects = append(suspects, id)
 		}
 	}
@@ -344,28 +345,6 @@ func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	return d.gate.TooMany(d.policy.FreezeShare, suspects, len(d.members), func(node string) bool {
 		return d.members[node] != nil
 	})
-}
-
-// isAcknowledged reports whether an operator has acknowledged the failure of m. It returns
-// true if the ring was still frozen after m had been suspect for FreezeWindow. The leader
-// never unfreezes the ring while any node is suspect. If the ring has been unfrozen anyway,
-// an operator must have done so to allow the evictions.
-func (d *Detector) isAcknowledged(m *member) bool {
-	return d.lastFrozen.Sub(m.suspectAt) > FreezeWindow
-}
-
-// unfreezeIfStable lifts an automatic freeze once no node is suspect and no node has become
-// suspect within the last FreezeWindow.
-func (d *Detector) unfreezeIfStable(now time.Time, s TickInput) []Effect {
-	if !strings.HasPrefix(s.Frozen, AutoReason) || !d.verdict.Evict || !d.verdict.Calm {
-		return nil
-	}
-	for _, m := range d.members {
-		if m.suspect != "" {
-			return nil
-		}
-	}
-	return d.requestFreeze(now, SetFrozen{On: false, Reason: AutoReason + "all suspect nodes have recovered"})
 }
 
 func (d *Detector) requestFreeze(now time.Time, f SetFrozen) []Effect {
@@ -427,6 +406,9 @@ func (d *Detector) planHealthChanges(now time.Time) []Effect {
 			continue
 		}
 		want, reason := d.targetHealth(m)
+		if d.isShared && !m.beat.GetStandsAside() {
+			want = max(want, m.record.GetHealthPermille())
+		}
 		candidates = append(candidates, Candidate{
 			Node: m.record.GetId(), Incarnation: m.record.GetIncarnation(),
 			Weight: m.record.GetWeight(), Current: m.record.GetHealthPermille(),

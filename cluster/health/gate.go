@@ -17,8 +17,7 @@ const (
 	// before an election. The wait must be short so that a failed leader, like any other
 	// node, is evicted within 5 seconds.
 	electionTime = 500 * time.Millisecond
-	// FreezeWindow is the period within which failures of several nodes count as one
-	// incident.
+	// FreezeWindow is how long an eviction counts toward a freeze.
 	FreezeWindow = 30 * time.Second
 	// freezeLeast is the largest number of suspected nodes that never triggers a freeze.
 	// This minimum is needed because in a small cluster, one or two nodes already make up
@@ -43,7 +42,6 @@ type VoterStatus struct {
 type Verdict struct {
 	Disturbed bool   // this voter was paused or disconnected, so it must not blame other nodes for missing heartbeats
 	Evict     bool   // suspected nodes may be voted on and evicted
-	Calm      bool   // no node has become suspect within the last FreezeWindow
 	Why       string // the reason why Evict is false
 }
 
@@ -51,13 +49,13 @@ type Verdict struct {
 // own problems for failures of other nodes. It also prevents a single incident from
 // evicting a large part of the cluster.
 type Gate struct {
-	lastDisturbed time.Time      // when this voter was last paused or disconnected from NATS
-	last          time.Time      // time of the last Step
-	events        []suspectEvent // at most one entry per node, within the last FreezeWindow
+	lastDisturbed time.Time  // when this voter was last paused or disconnected from NATS
+	last          time.Time  // time of the last Step
+	evictions     []eviction // at most one entry per node, within the last FreezeWindow
 }
 
-// suspectEvent records when a node was suspected of having failed or was evicted.
-type suspectEvent struct {
+// eviction records when a node was evicted.
+type eviction struct {
 	node string
 	at   time.Time
 }
@@ -65,11 +63,10 @@ type suspectEvent struct {
 // NewGate returns a Gate for a voter that starts monitoring at the given time.
 func NewGate(now time.Time) Gate { return Gate{lastDisturbed: now, last: now} }
 
-// RecordSuspect records when a node became suspect or was evicted. It replaces any earlier
-// record for that node.
-func (g *Gate) RecordSuspect(at time.Time, node string) {
-	g.events = slices.DeleteFunc(g.events, func(r suspectEvent) bool { return r.node == node })
-	g.events = append(g.events, suspectEvent{node, at})
+// RecordEviction records when a node was evicted. It replaces any earlier record for that node.
+func (g *Gate) RecordEviction(at time.Time, node string) {
+	g.evictions = slices.DeleteFunc(g.evictions, func(r eviction) bool { return r.node == node })
+	g.evictions = append(g.evictions, eviction{node, at})
 }
 
 // Step returns the verdict for the current time. Every voter must call it several times per
@@ -80,8 +77,8 @@ func (g *Gate) Step(now time.Time, v VoterStatus) Verdict {
 	if disturbed {
 		g.lastDisturbed = now
 	}
-	g.events = slices.DeleteFunc(g.events, func(r suspectEvent) bool { return now.Sub(r.at) > FreezeWindow })
-	verdict := Verdict{Disturbed: disturbed, Calm: len(g.events) == 0}
+	g.evictions = slices.DeleteFunc(g.evictions, func(r eviction) bool { return now.Sub(r.at) > FreezeWindow })
+	verdict := Verdict{Disturbed: disturbed}
 	verdict.Why = g.blockedReason(now, v)
 	verdict.Evict = verdict.Why == ""
 	return verdict
@@ -103,15 +100,14 @@ func (g *Gate) blockedReason(now time.Time, v VoterStatus) string {
 }
 
 // TooMany reports whether so many nodes have failed that evicting them is unsafe. It counts
-// the nodes that are currently suspect, plus the nodes that became suspect or were evicted
-// within FreezeWindow. The result is true if the count is greater than two and exceeds the
-// given share of all nodes.
+// the nodes that are currently suspect, plus the nodes that were evicted within FreezeWindow.
+// The result is true if the count is greater than two and exceeds the given share of all nodes.
 //
 // The "watched" parameter is the number of monitored nodes, including suspected nodes. The
 // isWatched function reports whether a node is included in that number.
 func (g *Gate) TooMany(share float64, suspects []string, watched int, isWatched func(node string) bool) (why string, yes bool) {
 	all, n := watched, len(suspects)
-	for _, r := range g.events {
+	for _, r := range g.evictions {
 		if !isWatched(r.node) {
 			all++ // the node has been evicted, so it is not counted among the monitored nodes
 		}

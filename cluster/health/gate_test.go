@@ -84,16 +84,16 @@ func TestGateTooMany(t *testing.T) {
 		for i := range test.suspects + test.evicted {
 			node := fmt.Sprint("n", i)
 			gone[node] = i >= test.suspects
-			g.RecordSuspect(after(time.Duration(i)*time.Millisecond), node)
-			g.RecordSuspect(after(time.Duration(i)*time.Millisecond), node) // each node counts only once
+			g.RecordEviction(after(time.Duration(i)*time.Millisecond), node)
+			g.RecordEviction(after(time.Duration(i)*time.Millisecond), node) // each node counts only once
 		}
 		why, got := g.TooMany(DefaultFreezeShare, nil, test.nodes, func(node string) bool { return !gone[node] })
 		if got != test.want {
 			t.Errorf("%+v: got %v %q", test, got, why)
 		}
-		v := g.Step(after(FreezeWindow+time.Second), VoterStatus{Connected: true})
-		if !v.Calm {
-			t.Errorf("%+v: not calm after the window", test)
+		g.Step(after(FreezeWindow+time.Second), VoterStatus{Connected: true})
+		if why, got := g.TooMany(DefaultFreezeShare, nil, test.nodes, func(string) bool { return true }); got {
+			t.Errorf("%+v: got %q after the window", test, why)
 		}
 	}
 }

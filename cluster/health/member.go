@@ -40,6 +40,7 @@ type member struct {
 	nextConfirm   time.Time // earliest time of the next vote on the node
 	refutations   int       // number of times the node was wrongly suspected since its last heartbeat
 	backoffUntil  time.Time // end of the backoff period; the node cannot become suspect until then
+	evictingUntil time.Time // until then, an eviction that MayEvict has permitted may still be committed
 	probing       bool      // a ProbeRequest is in progress
 
 	outdatedSince, outdatedAt time.Time // arrival of the first and the last of a series of outdated heartbeats

@@ -49,9 +49,13 @@ func (m *member) endStartup(now time.Time) {
 }
 
 // updateScore updates the node's health score and level, and records the cause if the score
-// is low.
-func (m *member) updateScore(now time.Time, p Policy) {
+// is low. The score of a node that is excused does not fall.
+func (m *member) updateScore(now time.Time, p Policy, isExcused bool) {
 	o := m.observationAt(now, p)
+	if isExcused && o.Raw() < m.score.Value() {
+		m.score = NewScore(now, m.score.Value())
+		return
+	}
 	m.score = m.score.Step(now, o.Raw())
 	m.steps = m.steps.Step(now, m.score.Value(), p)
 	// Update the cause only for significant problems, so that a minor problem does not hide

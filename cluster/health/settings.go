@@ -7,6 +7,8 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
+const channelsKey = "channels"
+
 // A SettingsDifference describes how the configuration of one node differs from that of others.
 type SettingsDifference struct {
 	Keys []string // sorted configuration keys
@@ -17,7 +19,7 @@ type SettingsDifference struct {
 // nodes that is at least as large as their own. It ignores nodes that have stopped, and nodes of
 // releases that do not report their settings.
 func CompareSettings(nodes []*clusterv1.Node, fleet []Status) map[string]SettingsDifference {
-	reports, keys := map[string]*clusterv1.Settings{}, map[string]bool{}
+	reports, keys := map[string]*clusterv1.Settings{}, map[string]bool{channelsKey: true}
 	for _, s := range fleet {
 		isRunning := func(n *clusterv1.Node) bool {
 			return n.GetId() == s.Node && n.GetState() != clusterv1.NodeState_NODE_STATE_DOWN && n.GetState() != clusterv1.NodeState_NODE_STATE_LEFT
@@ -65,6 +67,12 @@ func differsIn(a, b *clusterv1.Settings, key string) bool {
 	}
 	ours, inA := a.GetDigests()[key]
 	theirs, inB := b.GetDigests()[key]
+	if key == channelsKey && !inA && !inB && a.HasClosedDefault != nil && b.HasClosedDefault != nil {
+		return a.GetHasClosedDefault() != b.GetHasClosedDefault()
+	}
+	if key == channelsKey && a.StateAges != nil && b.StateAges != nil && a.GetStateAges() != b.GetStateAges() {
+		return true
+	}
 	if inA != inB || ours == theirs {
 		return inA != inB
 	}

@@ -16,10 +16,10 @@ const (
 	phiDeviation = 0.3 // minimum standard deviation, as a fraction of the mean; a node with regular heartbeats becomes suspect after 2.7 intervals
 )
 
-// lateness is how late a heartbeat may be before it is considered missed, as a fraction of
+// graceShare is how late a heartbeat may be before it is considered missed, as a fraction of
 // the interval. The sender's random jitter accounts for 10% of an interval. The remainder
 // allows for delays in NATS and on both nodes.
-const lateness = 0.3
+const graceShare = 0.3
 
 // Suspicion tracks the arrival times of one node's heartbeats.
 type Suspicion struct {
@@ -50,7 +50,7 @@ func (s *Suspicion) Silence(now time.Time) time.Duration { return max(now.Sub(s.
 
 // Missed returns the number of consecutive heartbeats that the node has missed.
 func (s *Suspicion) Missed(now time.Time, interval time.Duration) int {
-	return int(max(float64(s.Silence(now))/float64(interval)-lateness, 0))
+	return int(max(float64(s.Silence(now))/float64(interval)-graceShare, 0))
 }
 
 // Phi returns the suspicion level of the phi accrual detector, or 0 if too few heartbeats

@@ -146,6 +146,9 @@ func (e *Evacuation[C]) Step(now, faultAt time.Time, s Survey, conns func() []C)
 		if e.outlook != NoBetterNode || now.Sub(e.began) > 2*SurveyEvery {
 			e.since = now
 		}
+		if e.outlook == Unreachable && s.Outlook == BetterNode {
+			e.since = limitPostponement(e.since, faultAt)
+		}
 		e.outlook = s.Outlook
 	}
 	e.waves.observe(now, s)

@@ -14,7 +14,12 @@ import (
 // entry node has spare capacity.
 //
 // The zero value is ready to use. A Guide is not safe for concurrent use.
-type Guide[C Conn] struct{ backoffs map[string]*moveBackoff }
+type Guide[C Conn] struct {
+	// IsOverloaded postpones the optional moves, because a move costs more than a relay does in a short time.
+	IsOverloaded bool
+
+	backoffs map[string]*moveBackoff
+}
 
 // RelayedClient is a connection that another node relays to this node.
 type RelayedClient[C Conn] struct {
@@ -103,7 +108,7 @@ func (g *Guide[C]) Step(
 				a.next = soon
 			}
 		}
-		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() {
+		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() || g.IsOverloaded && !must {
 			// The client is considered again in a later step.
 			continue
 		}

@@ -49,6 +49,20 @@ func TestGuide(t *testing.T) {
 	}
 }
 
+func TestOverloadPostponesOnlyOptionalMoves(t *testing.T) {
+	three := []int{100, 100, 100}
+	for view, want := range map[*ring.View]bool{viewOf(three): false, viewOf(three, drains(2)): true} {
+		g, isAsked := Guide[seat]{IsOverloaded: true}, false
+		for second := range int64(60) {
+			due := g.Step(time.Unix(second, 0), view, "n1", even, []RelayedClient[seat]{{seat{"s", new(string)}, "n2"}})
+			isAsked = isAsked || len(due) > 0
+		}
+		if isAsked != want {
+			t.Errorf("the entry node is %v: the client is asked to move: got %t, want %t", view.Node("n2").GetState(), isAsked, want)
+		}
+	}
+}
+
 // TestGuideIsPaced verifies that a large number of relayed clients is asked to reconnect in
 // batches, and that the state of departed clients is discarded.
 func TestGuideIsPaced(t *testing.T) {

@@ -20,6 +20,8 @@ type Entry struct {
 	// HasSession is true if the session is already connected to this node. This happens when a
 	// relayed client follows the request to connect directly.
 	HasSession bool
+	// IsLate is true if this node is too slow to keep its deadlines.
+	IsLate bool
 	// Loads returns a node's session count from the leader's last report. It also works for
 	// the entry node itself. Known is true if the counts of all other nodes are up to date.
 	// Growth is an upper bound on the number of clients that this node has accepted since

@@ -197,6 +197,19 @@ func (w *town) arrive(entry, before string, rng *rand.Rand) {
 	w.sessions = append(w.sessions, node)
 }
 
+func TestOverloadStartsNoRelay(t *testing.T) {
+	for _, c := range []struct{ isShared, isLate, wantsRelay bool }{{false, false, true}, {true, false, false}, {false, true, false}} {
+		var l Loads
+		l.Update(&clusterv1.Loads{Overloaded: c.isShared, Nodes: []*clusterv1.NodeLoad{
+			{Node: "n1", Sessions: 3000}, {Node: "n2", Sessions: 1000}, {Node: "n3", Sessions: 1000},
+		}})
+		node := l.Place(viewOf([]int{100, 100, 100}), Entry{Self: "n1", Own: 3000, IsLate: c.isLate, Random: 0.5}, Session{"t", "s", ""})
+		if (node != "n1") != c.wantsRelay {
+			t.Errorf("%+v: a node with far more than its share has chosen %s", c, node)
+		}
+	}
+}
+
 // TestStormThroughOneNode verifies that clients that all connect through one node are
 // distributed as soon as the load report shows the imbalance.
 func TestStormThroughOneNode(t *testing.T) {

@@ -13,6 +13,10 @@ const (
 	// The first wave begins waveAfter after the start of the fault, and closes its clients within waveSpread.
 	// That outlasts brief faults, and leaves two of the guaranteed 15 seconds for reconnecting.
 	waveAfter, waveSpread = 11 * time.Second, 2 * time.Second
+	// releaseWithin is the guaranteed time from the start of a fault until these clients are disconnected.
+	releaseWithin = 15 * time.Second
+	// waveLatest is the latest start of a first wave that meets releaseWithin, with a margin for late steps.
+	waveLatest = releaseWithin - waveSpread - 500*time.Millisecond
 	// waveNotice is the least time from the first invitations to a wave. It allows for a second invitation.
 	waveNotice = 2500 * time.Millisecond
 	// refuseFor is how long the node refuses new connections from the start of a wave. A closed client that
@@ -58,6 +62,17 @@ func (w *waves) quota(now time.Time, remaining int) int {
 // between the waves if a healthy node exists.
 func (e *Evacuation[C]) RefusesClient(now time.Time, canMove bool) bool {
 	return e.Active() && (e.waves.isRunning(now) || !canMove && e.isProven(now))
+}
+
+// limitPostponement returns the start of the grace period in which a node may recover after a partition. That is
+// normally healedAt, but the start is moved back if the first wave would otherwise miss releaseWithin. If that
+// deadline has already passed, the node gets the full grace period.
+func limitPostponement(healedAt, faultAt time.Time) time.Time {
+	latest := faultAt.Add(waveLatest - waveNotice - evacuateAfter)
+	if healedAt.After(latest) && healedAt.Sub(faultAt) < releaseWithin {
+		return latest
+	}
+	return healedAt
 }
 
 // isWaveDue reports whether a wave may begin.

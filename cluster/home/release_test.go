@@ -64,6 +64,20 @@ func TestClientsAreReleasedInTime(t *testing.T) {
 	}
 }
 
+// TestHealedCutDoesNotPostponeTheRelease checks the deadline for a node that is slow to recover after a partition.
+func TestHealedCutDoesNotPostponeTheRelease(t *testing.T) {
+	for healedAfter := 7 * time.Second; healedAfter < 14*time.Second; healedAfter += 2 * EvacuationStep {
+		n := newFailingNode(0)
+		n.survey, n.delay = surveyOf(PeerSilent, PeerSilent), 3*time.Second
+		n.addPlainClients(100)
+		n.run(healedAfter - n.delay)
+		n.survey = surveyOf(PeerReady, PeerReady)
+		if n.run(15*time.Second - healedAfter); len(n.open()) > 0 {
+			t.Errorf("healed after %v: %d clients are still connected after 15 s", healedAfter, len(n.open()))
+		}
+	}
+}
+
 func TestClientsStayIfNoNodeCanServe(t *testing.T) {
 	for name, survey := range map[string]Survey{
 		"NATS is down for everyone":   surveyOf(PeerUnready, PeerUnready),

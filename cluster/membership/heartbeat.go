@@ -20,6 +20,7 @@ type HeartbeatStats struct {
 	Ready                   bool
 	Saturated               bool // the node is at its connection limit or exceeds its accept rate limit
 	StandsAside             bool // the node has stopped serving because of a broken link
+	IsLate                  bool // see package lateness
 	Troubles                []*clusterv1.Trouble
 	TicketGeneration        uint64 // generation number of the TLS session ticket keys in use
 	RoundTrips              []*clusterv1.RoundTrips
@@ -105,6 +106,7 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 		Ready:            f.Ready,
 		Saturated:        f.Saturated,
 		StandsAside:      f.StandsAside,
+		Late:             f.IsLate,
 		MovesPending:     uint32(f.MovesPending),
 		MovesDone:        uint64(f.MovesDone),
 		MoveStatus:       f.MoveStatus,

@@ -25,8 +25,8 @@ type Identity struct {
 	// Token is a digest of the cluster.join_token that the node used for its last
 	// registration. If the node is removed, it cannot rejoin with that token.
 	Token string `json:"token,omitempty"`
-	// CheckedVersion is ring.OldestMinorVersion of the release that has last run the node. Releases 0.5.0 and
-	// 0.6.0 write 4 and 5 when they start, and earlier ones remove the field. See checkRunningReleases.
+	// CheckedVersion is ring.OldestMinorVersion of the release that last ran the node. Releases 0.5.0 to
+	// 0.7.0 write 4 to 6 when they start, and earlier ones remove the field. See checkRunningReleases.
 	CheckedVersion uint32 `json:"checked_set,omitempty"`
 }
 
@@ -46,13 +46,6 @@ func StoredID(dir string) string {
 		return ""
 	}
 	return id.Node
-}
-
-// LastRanBefore reports whether dir belongs to a node that was last run by a release before 0.MINOR.0.
-// The minor version must be at least 7.
-func LastRanBefore(dir string, minor uint32) bool {
-	id, err := loadIdentity(dir)
-	return err == nil && id.CheckedVersion+1 < minor // each release records the one before it
 }
 
 // StoredClusterID returns the ID of the cluster whose ring is stored in dir. It returns "" if dir

@@ -25,6 +25,9 @@ const RetryEvery = time.Second
 // unauthorizedBackoff replaces RetryEvery after an authentication failure.
 var unauthorizedBackoff = backoff.Policy{First: RetryEvery, Max: 30 * time.Second}
 
+// locateBackoff spaces the rounds of locateVoters. A voter that starts later finds this node by itself.
+var locateBackoff = backoff.Policy{First: RetryEvery, Max: 30 * time.Second}
+
 // Enter adds the node to its cluster and keeps the node in the ring until ctx is done.
 // Depending on the node's state, Enter bootstraps a cluster, joins a cluster or registers a
 // new incarnation. Failed attempts are retried until one succeeds.
@@ -42,6 +45,11 @@ func (m *Member) Enter(ctx context.Context) {
 func (m *Member) enterRing(ctx context.Context) bool {
 	m.entering.Lock()
 	defer m.entering.Unlock()
+	var locating sync.WaitGroup
+	defer locating.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	locating.Go(func() { m.locateVoters(ctx) })
 	outside := m.log.New(conditions.Kind{
 		Began: "not in the cluster yet; retrying",
 		Over:  "node is now in the cluster",
@@ -70,6 +78,21 @@ func (m *Member) enterRing(ctx context.Context) bool {
 	m.joinErr.Store(nil)
 	outside.Report(nil)
 	return true
+}
+
+// locateVoters tells Raft the current addresses of the nodes in cluster.join, until ctx is done. If all voters
+// have restarted at new addresses, there is no quorum that could update the addresses in the ring.
+func (m *Member) locateVoters(ctx context.Context) {
+	if m.Group == nil || m.View().State.GetClusterId() == "" {
+		return
+	}
+	for attempt := 0; ticks.Sleep(ctx, locateBackoff.Delay(attempt)); attempt++ {
+		for _, seed := range m.cfg.Join {
+			if h, err := m.requestHello(ctx, seed); err == nil && h.Cluster == m.ClusterID() {
+				m.Group.AddHint(h.Node, h.PeerAddr)
+			}
+		}
+	}
 }
 
 // nextWait returns the delay before the next attempt. The delay grows after authentication

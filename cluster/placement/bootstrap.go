@@ -33,7 +33,7 @@ func (g *Group) Bootstrap(ctx context.Context, peers []Voter) error {
 		return err
 	}
 	for _, v := range voters {
-		g.addHint(v.ID, v.Addr)
+		g.AddHint(v.ID, v.Addr)
 	}
 	g.bootstrapDigest.Store(voterListDigest(voters))
 	has, err := raft.HasExistingState(g.store, g.store, g.snaps)

@@ -257,8 +257,8 @@ func (g *Group) resolveAddrs(id string) (addrs []string, err error) {
 	return addrs, nil
 }
 
-// addHint records a peer address that may not be in the cluster state yet.
-func (g *Group) addHint(id, addr string) {
+// AddHint records a peer address that may not be in the cluster state yet.
+func (g *Group) AddHint(id, addr string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if _, known := g.hints[id]; known || len(g.hints) < maxHints { // if the map is full, the address is dropped and must come from the node's record instead

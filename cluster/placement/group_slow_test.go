@@ -111,7 +111,7 @@ func TestCloseDuringHeartbeat(t *testing.T) {
 	t.Parallel() // the test waits for stopTimeout
 	c := newTestCluster(t, nil)
 	sender, g := c.start("n1"), c.start("n2")
-	sender.addHint("n2", c.net.addr("n2"))
+	sender.AddHint("n2", c.net.addr("n2"))
 	handling, release, wrote := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	g.heartbeats.SetHeartbeatHandler(func(raft.RPC) {
 		close(handling)

@@ -84,6 +84,16 @@ func (g *Group) servers() (servers []Server) {
 	return servers
 }
 
+// VoterIDs returns the IDs of the voters in the latest Raft configuration. Unlike Servers, it never waits for the disk.
+func (g *Group) VoterIDs() (ids []string) {
+	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
+		if s.Suffrage == raft.Voter {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return ids
+}
+
 // AddVoter adds a node as a voter or promotes an existing member. addr is the node's peer
 // address. It may be empty if the node's record contains the address.
 //
@@ -131,7 +141,7 @@ func (g *Group) addServer(ctx context.Context, id, addr string, submit func(time
 		if err := checkAddr(id, addr); err != nil {
 			return err
 		}
-		g.addHint(id, addr)
+		g.AddHint(id, addr)
 	}
 	if _, err := g.resolveAddrs(id); err != nil {
 		return err

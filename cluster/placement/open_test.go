@@ -102,7 +102,7 @@ func TestWrongNode(t *testing.T) {
 	c := newTestCluster(t, nil)
 	a := c.start("n1")
 	c.start("n2")
-	a.addHint("n3", c.net.addr("n2"))
+	a.AddHint("n3", c.net.addr("n2"))
 	_, err := a.streams.requestStatus(testContext(t), "n3", time.Second)
 	if err == nil || !strings.Contains(err.Error(), "two nodes have the same address") {
 		t.Fatalf("got %v", err)

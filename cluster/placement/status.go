@@ -44,7 +44,7 @@ func (s *streams) serveStatus(conn net.Conn) {
 }
 
 // readStatusLine reuses the connection of the previous request, because a TLS handshake costs much more than a request.
-// The other node closes that connection if it is idle, and always does so in release 0.6.0.
+// The other node closes that connection if it is idle.
 func (s *streams) readStatusLine(ctx context.Context, id string, timeout time.Duration) (line []byte, err error) {
 	if kept, found := s.statusConns.LoadAndDelete(id); found {
 		line, err = s.exchangeStatus(ctx, id, kept.(net.Conn), []byte{kindStatus}, timeout)

@@ -10,7 +10,7 @@ import (
 func TestStatusRequestsShareAConnection(t *testing.T) {
 	c := newTestCluster(t, nil)
 	a, b := c.start("n1"), c.start("n2")
-	a.addHint("n2", c.net.addr("n2"))
+	a.AddHint("n2", c.net.addr("n2"))
 	request := func() any {
 		t.Helper()
 		if got, err := a.streams.requestStatus(testContext(t), "n2", testkit.Patience); err != nil || got.Node != "n2" {
@@ -30,7 +30,7 @@ func TestStatusRequestsShareAConnection(t *testing.T) {
 	}
 	b.streams.mu.Unlock()
 	for _, conn := range accepted {
-		conn.Close() // as release 0.6.0 does after each response
+		conn.Close() // as the node does if the connection is idle
 	}
 	if request() == first {
 		t.Error("the closed connection is still in use")

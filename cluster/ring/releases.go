@@ -2,7 +2,7 @@ package ring
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -12,24 +12,25 @@ import (
 // was stopped before the whole cluster was upgraded.
 
 const (
-	// OldestMinorVersion identifies the oldest release that can run in one cluster with this one, which is 0.6.0.
-	OldestMinorVersion = 6
+	// OldestMinorVersion identifies the oldest release that can run in one cluster with this one, which is 0.7.0.
+	OldestMinorVersion = 7
 	// OldestCommandSet is the command set of that release.
 	OldestCommandSet = 5
-	// outdatedVersion begins the version of release 0.5.0, which has the same command set. Older releases
-	// are recognized by their command sets, because some of them report no usable version.
-	outdatedVersion = "v0.5."
 )
+
+// outdatedVersion matches the versions of the older releases that have the same command set. The others
+// are recognized by their command sets, because some of them report no usable version.
+var outdatedVersion = regexp.MustCompile(`^v0\.[56]\.`)
 
 // IsOutdated reports whether n was registered by a release that cannot run in one cluster with this one.
 func IsOutdated(n *clusterv1.Node) bool {
-	return n != nil && (n.GetCommandSet() < OldestCommandSet || strings.HasPrefix(n.GetProgram(), outdatedVersion))
+	return n != nil && (n.GetCommandSet() < OldestCommandSet || outdatedVersion.MatchString(n.GetProgram()))
 }
 
 // OutdatedError returns the error for a node that runs such a release. It names the steps to take.
 func OutdatedError(node string) error {
-	return fmt.Errorf("node %s runs hawser 0.5.0 or earlier, but this release can share a cluster only with 0.6.0; "+
-		"upgrade every node to 0.6.0 first, or stop all nodes and then start them with this release", node)
+	return fmt.Errorf("node %s runs hawser 0.6.0 or earlier, but this release can share a cluster only with 0.7.0; "+
+		"upgrade every node to 0.7.0 first, or stop all nodes and then start them with this release", node)
 }
 
 // CheckReleases returns an OutdatedError if s lists an outdated node as running.

@@ -140,8 +140,8 @@ func TestCheckFirstStop(t *testing.T) {
 		want string
 	}{
 		{pods{"old"}, ""},
-		{pods{"released", "released", "released"}, "upgrade every node to 0.6.0 first"},
-		{pods{"old", "silent", "released"}, "pod-2 runs hawser 0.5.0 or earlier"},
+		{pods{"released", "released", "released"}, "upgrade every node to 0.7.0 first"},
+		{pods{"old", "silent", "released"}, "pod-2 runs hawser 0.6.0 or earlier"},
 		{pods{"silent", "old", "old"}, "cannot spare pod-2"},
 		{pods{"old", "old unready", "old unready"}, "pod-1 is not ready"},
 		{pods{"silent", "old behind", "old behind"}, "cannot spare pod-2"},

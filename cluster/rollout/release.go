@@ -15,8 +15,8 @@ import (
 // report no usable version there, so the release is inferred from the names of the metrics.
 const (
 	metricsPath = "/metrics"
-	// Every release exports commonMetric. Release 0.6.0 has added newerMetric to the same collector.
-	commonMetric, newerMetric = "hawser_fabric_foreign_total", "hawser_fabric_examined_total"
+	// Every release exports commonMetric. Release 0.7.0 added newerMetric to the same collector.
+	commonMetric, newerMetric = "hawser_fabric_foreign_total", "hawser_fabric_replica_repairs_total"
 	// maxMetricsBytes is far more than the metrics that precede these two in a response.
 	maxMetricsBytes = 16 << 20
 )

@@ -32,17 +32,17 @@ func (s Settings) placeholders() []keyedSecret {
 	})
 }
 
-// CheckPlaceholders returns an error if a secret is a placeholder that the stored settings do not have. A
-// stored one may stay or move to another key, so that it blocks neither other changes nor its own rotation.
-func (s Settings) CheckPlaceholders(stored Settings) error {
-	known := stored.placeholders()
-	for _, p := range s.placeholders() {
-		if !slices.ContainsFunc(known, func(k keyedSecret) bool { return k.value == p.value }) {
-			return fmt.Errorf("%s %s", p.key, secret.PlaceholderProblem(p.value.Reveal()))
-		}
+// CheckPlaceholders returns an error if a secret is a placeholder.
+func (s Settings) CheckPlaceholders() error {
+	if found := s.placeholders(); len(found) > 0 {
+		return fmt.Errorf("%s %s", found[0].key, secret.PlaceholderProblem(found[0].value.Reveal()))
 	}
 	return nil
 }
+
+// IsSuspended reports whether an operator has suspended the tenant, or one of its secrets is a
+// placeholder, which releases up to 0.6.0 could store.
+func (t *Tenant) IsSuspended() bool { return t.Suspended || t.placeholderKey != "" }
 
 // DescribePlaceholders names the first tenant that uses a placeholder as a secret, and counts the others. It
 // returns "" if there is none.
@@ -52,14 +52,14 @@ func (s *Set) DescribePlaceholders() string {
 		switch {
 		case t.placeholderKey == "":
 		case first == "":
-			first = fmt.Sprintf("a placeholder that anyone could guess is used as the secret in %s of tenant %s",
-				t.placeholderKey, t.Name)
+			first = fmt.Sprintf("tenant %s is not served, because its %s is a placeholder that anyone could guess",
+				t.Name, t.placeholderKey)
 		default:
 			others++
 		}
 	}
 	if others > 0 {
-		return fmt.Sprintf("%s, and in %d more tenants", first, others)
+		return fmt.Sprintf("%s, and the same applies to %d more tenants", first, others)
 	}
 	return first
 }

@@ -3,6 +3,8 @@ package tenants
 import (
 	"reflect"
 	"testing"
+
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // TestEverySecretIsChecked fails if Settings gets a secret that placeholders does not list.
@@ -13,11 +15,11 @@ func TestEverySecretIsChecked(t *testing.T) {
 		switch {
 		case v.Type() == reflect.TypeFor[Secret]():
 			v.SetString("${SECRET}")
-			if s.CheckPlaceholders(Settings{}) == nil {
+			if s.CheckPlaceholders() == nil {
 				t.Errorf("%s accepts a placeholder", path)
 			}
-			if err := s.CheckPlaceholders(s); err != nil {
-				t.Errorf("%s: a stored placeholder cannot stay: %v", path, err)
+			if !FromRecord(&clusterv1.TenantRecord{Name: "acme", Document: s.Encode()}).IsSuspended() {
+				t.Errorf("%s: a tenant with a stored placeholder is served", path)
 			}
 			v.SetString("")
 		case v.Kind() == reflect.Struct:

@@ -288,7 +288,7 @@ groups:
       # A single scanner can exceed the limit per address, so those refusals must far outnumber the new connections.
       - alert: HawserRefuses
         expr: >-
-          sum by (job, instance, reason) (rate(hawser_edge_refused_total{reason=~"full|accept_rate"}[5m])) > 1
+          sum by (job, instance, reason) (rate(hawser_edge_refused_total{reason=~"full|accept_rate|overloaded"}[5m])) > 1
           or sum by (job, instance, reason) (rate(hawser_edge_refused_total{reason="per_ip"}[5m]))
           > on (job, instance) group_left clamp_min(9 * sum by (job, instance) (rate(hawser_actors_opened_total[5m])), 1)
         for: 5m
@@ -354,11 +354,9 @@ groups:
           summary: "{{ $labels.instance }} restarted more than twice in 15 minutes"
           runbook: RUNBOOK.md#a-node-does-not-answer
       # The node decides when a renewal is overdue, because only it knows the certificate's lifetime.
-      # The fixed threshold applies to nodes of 0.6.0, which do not report that.
       - alert: HawserCertificateEnds
         expr: >-
           hawser_node_certificate_expiry_timestamp_seconds - time() and hawser_node_certificate_expires_soon == 1
-          or (hawser_node_certificate_expiry_timestamp_seconds - time() < 14 * 86400 unless hawser_node_certificate_expires_soon)
         for: 1h
         labels: {severity: ticket}
         annotations:

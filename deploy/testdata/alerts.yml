@@ -27,14 +27,11 @@ tests:
       - {series: 'hawser_node_certificate_expires_soon{instance="short-lived", setting="edge.tls_cert_file"}', values: 0x20}
       - {series: 'hawser_node_certificate_expiry_timestamp_seconds{instance="overdue", setting="edge.tls_cert_file"}', values: 2500000x20}
       - {series: 'hawser_node_certificate_expires_soon{instance="overdue", setting="edge.tls_cert_file"}', values: 1x20}
-      - {series: 'hawser_node_certificate_expiry_timestamp_seconds{instance="old release", setting="edge.tls_cert_file"}', values: 1800000x20}
-      - {series: 'hawser_node_certificate_expiry_timestamp_seconds{instance="old release, overdue", setting="edge.tls_cert_file"}', values: 259200x20}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 70m
         exp_samples:
           - {labels: '{alertname="HawserCertificateEnds", instance="overdue"}', value: 1}
-          - {labels: '{alertname="HawserCertificateEnds", instance="old release, overdue"}', value: 1}
   - name: expired certificates
     interval: 1m
     input_series:

@@ -77,8 +77,8 @@ func (c Config) checkCentrifugoKey() error {
 
 // CentrifugoSubscription is the content of a Centrifugo client's subscription token.
 type CentrifugoSubscription struct {
-	Info    []byte    // the member's data in the channel as JSON, or nil
-	Expires time.Time // when the subscription ends, including the leeway; zero if it never ends
+	Info           []byte // the member's data in the channel as JSON, or nil
+	ports.Identity        // holds the token's times; Expires is when the subscription ends
 }
 
 // centrifugoClaims holds the claims of a token in Centrifugo's format.
@@ -115,19 +115,25 @@ func (v *Verifier) VerifyCentrifugo(tenant, text string, done func(ports.Identit
 		v.finishVerification(done, ports.Identity{}, err)
 		return
 	}
-	id := ports.Identity{
-		User:      c.user,
-		Issued:    c.issueTime(),
-		Expires:   r.sessionExpiry(claims{expires: c.validTo}),
-		Subscribe: c.subscribe,
-		Publish:   c.publish,
-		Channels:  c.channels,
-	}
+	id := r.identityOf(c)
 	v.attachClaims(r, t, &id, nil)
 	if info := v.compactInfo(c.info, true); info != nil {
 		id.Claims = info
 	}
 	v.finishVerification(done, id, nil)
+}
+
+func (r *rules) identityOf(c centrifugoClaims) ports.Identity {
+	return ports.Identity{
+		User:          c.user,
+		Issued:        c.issueTime(),
+		Expires:       r.sessionExpiry(claims{expires: c.validTo}),
+		TokenExpires:  r.sessionExpiry(claims{expires: cmp.Or(c.expires, c.validTo)}),
+		Subscribe:     c.subscribe,
+		Publish:       c.publish,
+		Channels:      c.channels,
+		TokenChannels: c.channels,
+	}
 }
 
 // VerifyCentrifugoSubscription is like VerifySubscription, but also accepts subscription tokens
@@ -143,13 +149,13 @@ func (v *Verifier) VerifyCentrifugoSubscription(
 		var c centrifugoClaims
 		if c, err = r.checkCentrifugoToken(t, scope{tenant, user, channel}, v.clock.Now()); err == nil {
 			v.observe(ReasonOK)
-			done(CentrifugoSubscription{v.compactInfo(c.info, false), r.sessionExpiry(claims{expires: c.validTo})}, nil)
+			done(CentrifugoSubscription{v.compactInfo(c.info, false), r.identityOf(c)}, nil)
 			return
 		}
 	} else if err == nil {
 		if err = r.checkOtherKeys(t, false); err == nil {
-			v.verify(scope{tenant, user, channel}, text, func(_ ports.Identity, err error) {
-				done(CentrifugoSubscription{}, subscriptionError(r.mentionCentrifugoKeys(t, err)))
+			v.verify(scope{tenant, user, channel}, text, func(id ports.Identity, err error) {
+				done(CentrifugoSubscription{Identity: id}, subscriptionError(r.mentionCentrifugoKeys(t, err)))
 			})
 			return
 		}
@@ -159,15 +165,11 @@ func (v *Verifier) VerifyCentrifugoSubscription(
 }
 
 // PeekCentrifugoSubscription returns the user of a subscription token and the time when the
-// subscription ends, as in CentrifugoSubscription. It does not verify the token. The time is zero
-// if the token is not in Centrifugo's format.
+// subscription ends, as in CentrifugoSubscription. It does not verify the token.
 func (v *Verifier) PeekCentrifugoSubscription(text string) (user string, expires time.Time) {
 	r := v.rules.Load()
 	t, _ := parseToken(text, r.MaxTokenBytes)
 	o, _ := parseObject(t.payload)
-	if o["channel"] == nil {
-		return "", time.Time{}
-	}
 	user, _ = o.readUser(r.claimNames().user)
 	validTo, _ := o.readValidTo()
 	return user, r.sessionExpiry(claims{expires: validTo})

@@ -99,6 +99,10 @@ func TestCentrifugoClaims(t *testing.T) {
 		if err == nil && c.want.Issued.IsZero() {
 			c.want.Issued = time.Unix(0, 0) // the token has no usable iat claim
 		}
+		c.want.TokenExpires, c.want.TokenChannels = c.want.Expires, c.want.Channels
+		if err == nil && c.claims["exp"] != nil && c.claims["expire_at"] != nil { // exp limits only the token
+			c.want.TokenExpires = deadline(60)
+		}
 		if ReasonOf(err) != c.reason || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%v: got %+v, %v, want %+v, %s", c.claims, got, err, c.want, c.reason)
 		}

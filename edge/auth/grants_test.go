@@ -36,13 +36,13 @@ func TestValuesOfOtherLanguages(t *testing.T) {
 
 func TestSplitClaims(t *testing.T) {
 	cfg := secretConfig()
-	if newVerifier(t, cfg, Options{}).FiltersClaims() {
-		t.Error("claims are filtered without a list")
+	if public, private := newVerifier(t, cfg, Options{}).SplitClaims([]byte(`{"email":"a"}`), nil); public != nil || private != nil {
+		t.Errorf("without any list: got %s and %s", public, private)
 	}
 	cfg.PublicClaims, cfg.AppClaims = []string{"name"}, []string{"role", "plan", "team"}
 	v := newVerifier(t, cfg, Options{})
 	public, private := v.SplitClaims([]byte(`{"name":"Ann","role":"admin","team":null,"email":"a"}`), []byte(`{"role":"guest","plan":"pro","team":7}`))
-	if !v.FiltersClaims() || string(public) != `{"name":"Ann"}` || string(private) != `{"role":"admin","plan":"pro"}` {
+	if string(public) != `{"name":"Ann"}` || string(private) != `{"role":"admin","plan":"pro"}` {
 		t.Errorf("got %s and %s", public, private)
 	}
 }

@@ -38,8 +38,9 @@ func TestMintVerifies(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", alg, err)
 		}
-		got.Expires, got.Issued = got.Expires.UTC(), got.Issued.UTC()
+		got.Expires, got.TokenExpires, got.Issued = got.Expires.UTC(), got.TokenExpires.UTC(), got.Issued.UTC()
 		want := ports.Identity{User: "ann", Issued: epoch, Expires: epoch.Add(DefaultTTL + DefaultLeeway), Subscribe: opts.Subscribe, Publish: opts.Publish}
+		want.TokenExpires = want.Expires
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", alg, got, want)
 		}

@@ -67,12 +67,6 @@ func selectClaims(names []string, payload []byte) (claims []byte, omitted int) {
 
 var _ actors.ClaimFilter = (*Verifier)(nil)
 
-// FiltersClaims implements actors.ClaimFilter.
-func (v *Verifier) FiltersClaims() bool {
-	r := v.rules.Load()
-	return len(r.PublicClaims)+len(r.AppClaims) > 0
-}
-
 // SplitClaims implements actors.ClaimFilter. If a field of the "claims" argument is null,
 // the private claim with the same name is removed. A field replaces the claims that are nested in it.
 func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) {
@@ -88,6 +82,12 @@ func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) 
 	})
 	if omitted+more > 0 {
 		v.omitted(omitted + more)
+	}
+	if len(given) > 0 && len(r.PublicClaims)+len(r.AppClaims) == 0 {
+		v.droppedClaims.Do(func() {
+			v.log.Warn("the claims from the backend are dropped; list those that other clients may see in " +
+				"auth.public_claims, and those that your backend needs in auth.app_claims")
+		})
 	}
 	return public, updated
 }

@@ -18,8 +18,8 @@ type scope struct{ tenant, user, channel string }
 // VerifySubscription implements ports.SubscriptionVerifier. It calls done in the same way as
 // Verify. The error has code 401 if the token has expired, 503 if its key cannot be fetched,
 // and 403 in all other cases.
-func (v *Verifier) VerifySubscription(tenant, user, channel, text string, done func(error)) {
-	v.verify(scope{tenant, user, channel}, text, func(_ ports.Identity, err error) { done(subscriptionError(err)) })
+func (v *Verifier) VerifySubscription(tenant, user, channel, text string, done func(ports.Identity, error)) {
+	v.verify(scope{tenant, user, channel}, text, func(id ports.Identity, err error) { done(id, subscriptionError(err)) })
 }
 
 // subscriptionError converts a verification error to the error of a subscribe command.

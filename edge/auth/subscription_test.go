@@ -59,7 +59,7 @@ func TestSubscriptionToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		var subscribeErr, connectErr error = errors.New("no result"), nil
-		v.VerifySubscription("demo", c.user, "doc.1", text, func(err error) { subscribeErr = err })
+		v.VerifySubscription("demo", c.user, "doc.1", text, func(_ ports.Identity, err error) { subscribeErr = err })
 		v.Verify("demo", text, func(_ ports.Identity, err error) { connectErr = err })
 		code := uint32(0)
 		if status, ok := errors.AsType[ports.StatusError](subscribeErr); ok {
@@ -98,7 +98,7 @@ func TestSubscriptionTokenFromKeySet(t *testing.T) {
 	expect := func(name string, pair KeyPair, user, channel string, want uint32) {
 		t.Helper()
 		result := make(chan error, 1)
-		v.VerifySubscription("demo", user, channel, token(pair), func(err error) { result <- err })
+		v.VerifySubscription("demo", user, channel, token(pair), func(_ ports.Identity, err error) { result <- err })
 		testkit.Eventually(t, "a result", func() bool { return len(result) > 0 })
 		err, code := <-result, uint32(0)
 		if status, ok := errors.AsType[ports.StatusError](err); ok {

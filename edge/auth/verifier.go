@@ -56,6 +56,8 @@ type Verifier struct {
 
 	rules atomic.Pointer[rules] // replaced by Reload while mu is held
 
+	droppedClaims sync.Once // logs the first claims from a backend that no setting selects
+
 	mu     sync.Mutex
 	ctx    context.Context // guarded by mu; the argument of Open, or nil
 	closed bool            // guarded by mu
@@ -381,7 +383,14 @@ func (v *Verifier) checkToken(r *rules, t token, keys []key, want scope, now tim
 	if c.ignored != nil {
 		v.log.Warn("token contains a grant with an invalid channel name; ignoring the grant", "tenant", want.tenant, "err", c.ignored)
 	}
-	return ports.Identity{User: c.user, Expires: r.sessionExpiry(c), Issued: c.issueTime(), Subscribe: c.subscribe, Publish: c.publish}, nil
+	return ports.Identity{
+		User:         c.user,
+		Expires:      r.sessionExpiry(c),
+		Issued:       c.issueTime(),
+		TokenExpires: r.sessionExpiry(c),
+		Subscribe:    c.subscribe,
+		Publish:      c.publish,
+	}, nil
 }
 
 // sessionExpiry returns the session's deadline for presenting a new token. It includes the

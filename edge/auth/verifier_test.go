@@ -71,8 +71,9 @@ func TestVerifyAccepts(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !got.Expires.IsZero() {
-				got.Expires = got.Expires.UTC()
+				got.Expires, got.TokenExpires = got.Expires.UTC(), got.TokenExpires.UTC()
 			}
+			tc.want.TokenExpires = tc.want.Expires
 			if got.Issued = got.Issued.UTC(); tc.want.Issued.IsZero() {
 				tc.want.Issued = epoch
 			}

@@ -145,6 +145,7 @@ func (c *Client) requestToggle(on *socket, sub *Subscription) request {
 		m.Body = &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: sub.channel}}
 	}
 	c.markPending(on, sub, asked)
+	sub.permit.before = c.renewals.mark()
 	return c.trackRequest(on, ownChannel, m, func(_ *clientv1.ServerMessage, err error) {
 		c.advanceBackfill(sub, b, err, func(refused *Error) bool {
 			if refused == nil {

@@ -34,12 +34,16 @@ func (c *Client) callOn(ctx context.Context, m *clientv1.ClientMessage) (*client
 		}
 		before := c.renewals.mark()
 		answer, err := s.call(ctx, m)
-		switch channel := channelOf(m); {
+		channel, denied := channelOf(m), c.denialOf(err, before)
+		switch {
 		case isSafeToResend(err):
 			c.abandonSocket(s)
-		case !retried && channel != "" && c.mayNeedToken(err) && c.renewAfterDenial(ctx, s, channel, before):
+		case !retried && channel != "" && denied != nil && c.renewAfterDenial(ctx, s, channel, denied):
 			retried = true
 		default:
+			if retried && err == nil {
+				c.renewals.forgetDenial(channel)
+			}
 			return answer, s, err
 		}
 	}

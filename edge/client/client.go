@@ -56,7 +56,7 @@ type Stats struct {
 	Received   uint64 // number of publications and direct messages received
 	Duplicates uint64 // number of publications dropped as duplicates
 	Gaps       uint64 // number of times publications may have been missed
-	Moves      uint64 // number of times the client has moved to another node
+	Moves      uint64 // number of times the client has moved to another node or replaced a connection whose pong was late
 	Stalls     uint64 // number of times reading paused for a slow handler (backpressure)
 }
 
@@ -94,6 +94,8 @@ type Client struct {
 	first  *running // the current connection attempt; nil before the first attempt
 	second *running // the most recent attempt to move to another node
 
+	stalled stalled // zero unless the client keeps a connection whose pong is late
+
 	moveRound *round // URLs to try for the most recent move to another node; contents guarded by mu
 
 	// Accessed only by the dispatch goroutine.
@@ -115,7 +117,8 @@ type Client struct {
 	openEndedConnects int              // guarded by mu; number of pending Connect calls without a deadline
 	warned            bool             // guarded by mu; true once the client has logged a warning about a stalled Connect call
 
-	assumed limits // guarded by mu; server limits to assume if the server does not report any
+	assumed    limits  // guarded by mu; server limits to assume if the server does not report any
+	lastLimits *limits // guarded by mu; limits of the last connection; nil once a socket has pipelined with them
 
 	rand        *rand.Rand                    // guarded by mu
 	closeCalled bool                          // guarded by mu
@@ -124,7 +127,7 @@ type Client struct {
 	err         *DisconnectError              // guarded by mu; reason the last connection ended
 	changed     chan struct{}                 // guarded by mu; closed and replaced on every state change
 	socket      *socket                       // guarded by mu; the current socket, or nil
-	joining     *socket                       // guarded by mu; the socket to the node that the client is moving to, once the session has resumed there
+	joining     *socket                       // guarded by mu; the socket to the node that the client is moving to, once the session has resumed there, or a new socket with pipelined commands
 	held        bool                          // guarded by mu; commands are waiting for a new connection
 	session     Session                       // guarded by mu
 	subs        map[string]*Subscription      // guarded by mu

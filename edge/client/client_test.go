@@ -312,11 +312,33 @@ func TestCutOfAWorkingConnectionResetsTheBackoff(t *testing.T) {
 				connect(t, c) // waits for the connection
 				longest = max(longest, time.Since(begin))
 			}
-			if got := longest <= machine.AtOnce; got != tc.resets {
+			if got := longest == 0; got != tc.resets {
 				t.Errorf("%s: the longest reconnect took %v; got reset %v, want %v", tc.name, longest, got, tc.resets)
 			}
 		})
 	}
+}
+
+// TestNoHotLoop verifies that only the first reconnect is immediate if the server closes every
+// connection as soon as it has accepted it.
+func TestNoHotLoop(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		f := newFake(t)
+		c := start(t, f, func(cfg *Config) {
+			cfg.OnState = func(_ context.Context, change StateChange) {
+				if change.To == Connected {
+					f.kill()
+				}
+			}
+		})
+		_ = c.Connect(t.Context())
+		pass(time.Minute)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.dials < 3 || f.dials > 15 || !f.when[1].Equal(f.when[0]) {
+			t.Errorf("got dials at %v, want a second one at once, and then a backoff", f.when)
+		}
+	})
 }
 
 func TestAttemptsBackOffWithFullJitter(t *testing.T) {
@@ -404,10 +426,13 @@ func TestReplacedByStrayMove(t *testing.T) {
 
 func TestCloseFrameAloneIsEnough(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		for code, want := range map[cause.Code]State{cause.Overload: Suspended, cause.Kicked: Failed, cause.SessionLimit: Failed, 4999: Suspended} {
+		for code, want := range map[cause.Code]State{cause.Overload: Connecting, cause.Kicked: Failed, cause.SessionLimit: Failed, 4999: Connecting} {
 			f := newFake(t)
 			c := start(t, f, nil)
 			connect(t, c)
+			f.mu.Lock()
+			f.mute = true // keeps the immediate reconnect from succeeding
+			f.mu.Unlock()
 			f.each(func(conn *fakeConn) { _ = conn.ws.WriteClose(uint16(code), []byte("why")) })
 			synctest.Wait()
 			state, err := c.State()
@@ -442,7 +467,7 @@ func TestSilenceIsLoss(t *testing.T) {
 			t.Errorf("after 14s of silence: got %v, want connected", state)
 		}
 		pass(time.Second)
-		if _, err := c.State(); err == nil || err.Cause.Code != cause.PeerLost || !strings.Contains(err.Error(), "no data received for 15s") {
+		if _, err := c.State(); err == nil || err.Cause.Code != cause.PeerLost || !strings.Contains(err.Error(), "no response to a ping") {
 			t.Errorf("after 15s of silence: got %v", err)
 		}
 	})

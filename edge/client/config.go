@@ -115,8 +115,9 @@ type Config struct {
 	// interruption.
 	OnResubscribed func(ctx context.Context, r Resubscribed)
 	// OnMove is called after the session has moved to another node, or from HTTP streaming
-	// to a WebSocket. The client stays connected, so this callback is mainly useful for logs
-	// and metrics.
+	// to a WebSocket. The client stays connected, and reports a [Gap] on each channel without
+	// history. OnMove is also called after the client has replaced a connection whose pong was
+	// late. That case is an interruption, so OnResubscribed follows.
 	OnMove func(ctx context.Context, now Session)
 	// OnGroup is called when the client has connected to another priority group, which
 	// starts a new session. See Client.Group for the numbering. The client starts

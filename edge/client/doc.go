@@ -33,6 +33,10 @@
 // new token first, or fails. If the cluster has no load balancer, list several nodes in
 // [Config.MoreURLs]. "Reconnecting" in proto/PROTOCOL.md specifies the delays and the order of URLs.
 //
+// If the response to a ping is late, the client opens a second connection and keeps the one that
+// works first. The state remains Connected meanwhile, for up to 40 seconds by default, unless no node
+// can be reached.
+//
 // A call made while the client is disconnected waits for a connection until its context ends. The
 // client never resends a publication or RPC that the server may have executed.
 //
@@ -93,7 +97,7 @@
 // reconnects and moves. If that is not possible, the client reports a [Gap] to
 // [SubscriptionConfig.Recover] or [Config.OnGap]. The callback runs before any later publication is
 // delivered, so it can reload the application's state. On a channel without history, publications
-// sent while the client is disconnected are lost, which is also reported as a Gap.
+// sent while the client is disconnected or moving can be lost, which is also reported as a Gap.
 //
 // Up to [Config.QueueLen] messages can wait for handlers. When the queue is full, the client stops
 // reading and increments [Stats.Stalls]. If the stall continues, the server closes the connection
@@ -156,7 +160,7 @@
 // falls back to HTTP streaming. All features remain available, and the subprotocol stays the same,
 // except that a node of release 0.5.0 streams only JSON. The client
 // checks periodically whether WebSockets work again, and then moves the session to a WebSocket. It
-// keeps the stream until the WebSocket has connected.
+// keeps the stream until the WebSocket has connected. An overloaded server does not cause the fallback.
 //
 // # Security
 //

@@ -144,7 +144,7 @@ func (e *DisconnectError) Is(target error) bool {
 // toMachineEnd converts e to the form that the state machine uses.
 func (e *DisconnectError) toMachineEnd() machine.End {
 	return machine.End{Code: e.Cause.Code, Advice: e.Advice, RetryAfter: e.RetryAfter, URL: e.URL, Unanswered: e.unanswered,
-		MoreURLs: e.moreURLs, Spent: e.spent}
+		Unreachable: errors.As(e.Err, new(unreachableError)), MoreURLs: e.moreURLs, Spent: e.spent}
 }
 
 // withRetryAdvice returns a copy of e whose Advice is cause.Retry.

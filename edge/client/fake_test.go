@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -57,9 +58,11 @@ type fake struct {
 	afterError    *clientv1.ServerMessage  // sent after an error response to connect
 	sentence      string                   // appended to the reason in the close frame
 	healthy       bool                     // pass health checks
+	admission     int                      // status of the health check that precedes HTTP streaming; 0 means 200
 	mute          bool                     // do not respond to commands
 	gone          bool                     // do not respond to pings
 	rate          limits                   // command rate limit, enforced like hawser's; zero means unlimited
+	expiresMs     uint64                   // reported in each response to subscribe
 	overRate      int                      // guarded by mu; number of rate-limited commands
 }
 
@@ -132,6 +135,11 @@ func (f *fake) serve(conn net.Conn) {
 	}
 	if request.URL.Path == "/v1/place" {
 		f.place(conn, request)
+		return
+	}
+	if request.URL.Query().Has("admission") {
+		_, _ = fmt.Fprintf(conn, "HTTP/1.1 %d Health\r\nContent-Length: 0\r\n\r\n", cmp.Or(f.admission, http.StatusOK))
+		_ = conn.Close()
 		return
 	}
 	if request.URL.Path == "/ws/health" && f.healthy {
@@ -238,7 +246,8 @@ func (f *fake) answer(conn *fakeConn, m *clientv1.ClientMessage) *clientv1.Serve
 		f.mu.Lock()
 		conn.subs[body.Subscribe.Channel] = true
 		f.mu.Unlock()
-		return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{Channel: body.Subscribe.Channel}}}
+		subscribed := &clientv1.Subscribed{Channel: body.Subscribe.Channel, ExpiresMs: f.expiresMs}
+		return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{Subscribed: subscribed}}
 	case *clientv1.ClientMessage_History:
 		return f.onHistory(body.History)
 	case *clientv1.ClientMessage_Presence:

@@ -3,12 +3,13 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
+	"net/http"
+	"slices"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
 
+	"hawser/edge/client/httpstream"
 	"hawser/proto/cause"
 )
 
@@ -18,8 +19,9 @@ import (
 // A socket has proved its transport if the node was still heard after proofAge.
 const proofAge = 20 * time.Second
 
-// errMute ends a socket that has carried no message since the node accepted the client.
-var errMute = fmt.Errorf("no response to a ping command: %w", os.ErrDeadlineExceeded)
+// overloadTimeout limits the health check that precedes a switch to HTTP streaming. It is shorter
+// than the time for which an overloaded node lets a new socket wait.
+const overloadTimeout = 4 * time.Second
 
 // isUnheard reports whether the node has closed the connection because it did not hear the client.
 func (e *DisconnectError) isUnheard() bool {
@@ -70,7 +72,7 @@ func (c *Client) recordEnd(s *socket) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if doubt := s.measureDoubt(); doubt == 0 || s == c.socket || s == c.joining {
+	if doubt := s.measureDoubt(); !s.isStalled && (doubt == 0 || s == c.socket || s == c.joining) {
 		c.way.Ended(doubt)
 	}
 }
@@ -92,6 +94,14 @@ func (s *socket) measureDoubt() float64 {
 	return 0.25
 }
 
+// silenceDoubt is like measureDoubt for a socket that is stalled.
+func (s *socket) silenceDoubt() float64 {
+	if s.wire.heardFor() >= proofAge {
+		return 0
+	}
+	return 1
+}
+
 // startProof watches a WebSocket that the node has just accepted, until its next message arrives.
 // The heartbeat is not enough, because a proxy can pass control frames and drop data frames.
 func (c *Client) startProof(s *socket) {
@@ -102,6 +112,9 @@ func (c *Client) startProof(s *socket) {
 	atOnce := c.way.Doubts()
 	c.mu.Unlock()
 	frames, lastID := s.frames.Load(), s.lastID.Load()
+	if s.announced != nil {
+		lastID = 1 // the commands after connect were pipelined, and readLoop has not read their responses yet
+	}
 	s.loops.Go(func() {
 		if atOnce || s.awaitOverdue(frames, lastID) {
 			s.probe(c.kill, frames)
@@ -127,16 +140,66 @@ func (s *socket) awaitOverdue(frames int64, lastID uint32) bool {
 	}
 }
 
-// probe sends a ping command, and closes the socket if it still has only the given number of frames
+// probe sends a ping command. The socket is stalled if it still has only the given number of frames
 // after the pong timeout.
 func (s *socket) probe(ctx context.Context, frames int64) {
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(s.pong.Load()), errMute)
-	defer cancel()
-	_, err := s.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}})
-	if errors.Is(err, errMute) && s.frames.Load() == frames {
+	answered := make(chan struct{})
+	ping := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}}
+	if _, err := s.send(ctx, ping, func(*clientv1.ServerMessage, error) { close(answered) }); err != nil {
+		return
+	}
+	staysSilent := func(wait int64) bool {
+		select {
+		case <-answered: // also when the socket ends
+		case <-time.After(time.Duration(wait)):
+			return s.frames.Load() == frames
+		}
+		return false
+	}
+	switch {
+	case !staysSilent(s.pong.Load()):
+	case !s.wire.onStall() || staysSilent(s.wire.patience.Load()):
 		s.mute.Store(true)
 		s.closeNow()
+	case s.frames.Load() != frames:
+		s.wire.onHeard()
 	}
+}
+
+// ruleOutOverload reports whether the client may switch to HTTP streaming. An overloaded node makes
+// WebSockets fail in the same ways as a proxy does, so the first URL of r that responds to a plain
+// health check must have capacity for new clients.
+func (c *Client) ruleOutOverload(ctx context.Context, r *round) bool {
+	c.mu.Lock()
+	urls := slices.Clone(r.queue)
+	c.mu.Unlock()
+	status := 0
+	for _, t := range urls {
+		if status == 0 && ctx.Err() == nil {
+			status = c.requestAdmission(ctx, t)
+		}
+	}
+	if status != 0 && status < http.StatusInternalServerError {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ctx.Err() == nil {
+		c.way.Overloaded()
+	}
+	return false
+}
+
+// requestAdmission returns the status with which t responds to httpstream.Admission, or 0.
+func (c *Client) requestAdmission(ctx context.Context, t target) int {
+	ctx, cancel := context.WithTimeout(ctx, overloadTimeout)
+	defer cancel()
+	conn, err := c.dial(ctx, t)
+	if err != nil {
+		return 0
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	return httpstream.Admission(conn, t.url, c.cfg.Header, overloadTimeout)
 }
 
 // nextLook returns how long to use HTTP streaming before the next check of WebSockets.

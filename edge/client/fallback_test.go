@@ -42,6 +42,7 @@ func (s *spoiled) Write(p []byte) (int, error) {
 	switch {
 	case bytes.HasPrefix(p, []byte("POST ")):
 		s.proxy.streams.Add(1)
+	case bytes.HasPrefix(p, []byte("GET /ws/health")):
 	case bytes.HasPrefix(p, []byte("GET ")):
 		if s.proxy.streams.Load() == 0 {
 			s.proxy.sockets.Add(1)
@@ -102,7 +103,8 @@ func TestFallbackAfterHandshake(t *testing.T) {
 }
 
 // serveOneStream responds to a request like a proxy that cuts every WebSocket handshake, in front of a
-// node that accepts one stream and then goes down. It returns "W" or "S" for a request that opens a connection.
+// node that accepts one stream and then goes down. It returns "W" or "S" for a request that opens a connection,
+// and "H" for a health check.
 func serveOneStream(conn net.Conn, stream *atomic.Pointer[net.Conn]) string {
 	request, err := http.ReadRequest(bufio.NewReader(conn))
 	if err != nil {
@@ -119,6 +121,9 @@ func serveOneStream(conn net.Conn, stream *atomic.Pointer[net.Conn]) string {
 	switch {
 	case opens:
 		return "S"
+	case request.URL.Query().Has("admission"):
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+		return "H"
 	case request.Method == http.MethodGet:
 		return "W"
 	}
@@ -148,8 +153,51 @@ func TestStreamThatHasWorkedIsPreferred(t *testing.T) {
 		synctest.Wait()
 		tried.mu.Lock()
 		defer tried.mu.Unlock()
-		if got, want := strings.Join(tried.lines, ""), "WWS"+"SSSSSSSW"+"SSSSSSSW"; !strings.HasPrefix(got, want) {
+		if got, want := strings.Join(tried.lines, ""), "WWHS"+"SSSSSSSW"+"SSSSSSSW"; !strings.HasPrefix(got, want) {
 			t.Errorf("got the attempts %s, want them to begin with %s", got, want)
+		}
+	})
+}
+
+// TestNoFallbackInAnOverload verifies that the failures which suggest a proxy have no such effect
+// while the node reports that it turns clients away.
+func TestNoFallbackInAnOverload(t *testing.T) {
+	for name, proxy := range map[string]*spoiler{
+		"connect gets no response":  {},
+		"sockets are cut":           {cuts: true},
+		"pongs are late":            {passes: 1},
+		"commands get no responses": {passes: 1, control: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				f := newFake(t)
+				f.admission = http.StatusServiceUnavailable
+				startBehind(t, f, proxy)
+				pass(5 * time.Minute)
+				if sockets, streams := proxy.sockets.Load(), proxy.streams.Load(); sockets < 5 || streams != 0 {
+					t.Errorf("got %d WebSockets and %d streams, want only WebSockets", sockets, streams)
+				}
+			})
+		})
+	}
+}
+
+// TestNoFallbackIfAllRequestsTimeOut imitates a node that accepts sockets, but has no time to read them.
+func TestNoFallbackIfAllRequestsTimeOut(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		proxy := new(spoiler)
+		c := start(t, newFake(t), func(cfg *Config) {
+			cfg.Dial = func(context.Context, string, string) (net.Conn, error) {
+				ours, theirs := net.Pipe()
+				go func() { _, _ = io.Copy(io.Discard, theirs) }() // exits when the client closes the pipe
+				return &spoiled{Conn: ours, proxy: proxy}, nil
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		_ = c.Connect(ctx)
+		if sockets, streams := proxy.sockets.Load(), proxy.streams.Load(); sockets < 5 || streams != 0 {
+			t.Errorf("got %d WebSockets and %d streams, want only WebSockets", sockets, streams)
 		}
 	})
 }

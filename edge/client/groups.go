@@ -129,7 +129,7 @@ func (g *groups) planRetry(now time.Time, floor, backoff time.Duration) time.Dur
 	g.left, g.leaveAt, g.switched = append(g.left, g.current), time.Time{}, true
 	for g.current = range g.routes {
 		if !slices.Contains(g.left, g.current) {
-			return min(backoff, machine.AtOnce)
+			return 0
 		}
 	}
 	// Every group has failed, so the client is probably offline. Back off, then retry from the first group.

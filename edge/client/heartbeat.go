@@ -19,6 +19,7 @@ func (s *socket) startHeartbeat(ping, pong time.Duration) {
 	if ping <= 0 || pong <= 0 {
 		return
 	}
+	s.wire.patience.Store(int64(stallPongs * pong))
 	s.pong.Store(int64(shortenInterval(pong, soonPong)))
 	s.ping.Store(int64(shortenInterval(ping, soonPing)))
 	s.pingTimer.Reset(shortenInterval(ping, soonPing))
@@ -36,7 +37,9 @@ func (s *socket) pingIfIdle() {
 		s.pingTimer.Reset(rest)
 		return
 	}
-	s.wire.shortenRead(time.Duration(s.pong.Load()))
-	_ = s.ws.WritePing(nil) // readLoop detects a broken connection
+	if !s.wire.isOverdue.Load() { // otherwise, the previous ping is still unanswered
+		s.wire.shortenRead(time.Duration(s.pong.Load()))
+		_ = s.ws.WritePing(nil) // readLoop detects a broken connection
+	}
 	s.pingTimer.Reset(ping)
 }

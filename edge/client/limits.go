@@ -65,16 +65,18 @@ func checkTags(all map[string]string) error {
 	return nil
 }
 
-// limitsOf returns the server's limits for a connection. The second result is true if the
-// server reported those limits.
+// limitsOf returns the server's limits for a connection, and remembers them for the next
+// connection's pipelined commands. The second result is true if the server reported those limits.
 func (c *Client) limitsOf(answer *clientv1.Connected) (l limits, told bool) {
-	if m := answer.GetLimits(); m != nil {
-		const most = 1_000_000 // larger limits would overflow the rate limit calculations
-		return limits{messageBytes: int(min(m.MessageBytes, math.MaxInt32)), perSecond: int(min(m.CommandsPerSecond, most)),
-			burst: int(min(m.CommandBurst, most)), numbered: m.NumberedUpdates}, true
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if m := answer.GetLimits(); m != nil {
+		const most = 1_000_000 // larger limits would overflow the rate limit calculations
+		c.lastLimits = &limits{messageBytes: int(min(m.MessageBytes, math.MaxInt32)), perSecond: int(min(m.CommandsPerSecond, most)),
+			burst: int(min(m.CommandBurst, most)), numbered: m.NumberedUpdates}
+		return *c.lastLimits, true
+	}
+	c.lastLimits = nil
 	return c.assumed, false
 }
 
@@ -140,7 +142,9 @@ func (s *socket) setLimits(l limits, told bool) {
 	s.messageBytes, s.pace, s.limitsReported = l.messageBytes, newPace(l), told
 	s.numbered.Store(l.numbered)
 	now := time.Now()
-	s.pace.takeToken(now) // account for the connect command
+	for range s.lastID.Load() { // account for the connect command and the pipelined commands
+		s.pace.takeToken(now)
+	}
 	s.pace.own = now
 }
 

@@ -53,7 +53,7 @@ func TestTooLongForTheClient(t *testing.T) {
 			}
 			steps = append(steps, step)
 		}
-		stage := newStage(t, p, nil)
+		stage := newStage(t, p, nil, false)
 		stage.client.cfg.MaxMessageBytes = most
 		stage.play(steps)
 	})

@@ -104,7 +104,7 @@ func (c *Client) runMove(
 	defer c.detach(s)
 	defer c.recordEnd(s)
 	defer s.wait()
-	c.post(machine.Established{Attempt: d.Attempt})
+	c.post(machine.Established{Attempt: d.Attempt, Resumed: answer.Resumed})
 	if answer.Node == r.from && answer.Node != d.To.Node {
 		c.continueMove(s)
 	}
@@ -113,7 +113,7 @@ func (c *Client) runMove(
 	}
 	c.postEvent(posted{event: machine.MoveReady{Attempt: d.Attempt}, take: func() { c.takeOver(s, answer) }})
 	c.notifyMove(s)
-	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(answer.ExpiresMs), retired))
+	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(s, answer.ExpiresMs), retired))
 }
 
 // holdCommands delays new commands while the client moves to another node. The server

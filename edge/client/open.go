@@ -13,6 +13,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 
 	"hawser/edge/client/httpstream"
+	"hawser/edge/client/machine"
 	"hawser/proto/cause"
 )
 
@@ -69,8 +70,11 @@ func (c *Client) endAttempt(ctx context.Context, r *round, err *DisconnectError,
 // WebSockets.
 func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, before func(*socket)) (*socket, *clientv1.Connected, *DisconnectError) {
 	c.mu.Lock()
-	streams := c.way.Streams() && !r.upgrade
+	streams, isSwitch := c.way.Streams() && !r.upgrade, !c.way.HasStreamed()
 	c.mu.Unlock()
+	if streams && isSwitch {
+		streams = c.ruleOutOverload(ctx, r)
+	}
 	o, answer := c.openBy(ctx, r, attempt, before, streams)
 	if streams && o.err != nil && o.err.Advice == cause.Stop && errors.As(o.err, new(*HandshakeError)) {
 		o.err = o.err.withRetryAdvice() // the rejection may concern only streams, and the next attempt uses a WebSocket
@@ -82,7 +86,7 @@ func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, befor
 	streams = c.way.Blocked(o.err.blockedPermanently)
 	fallback := c.groups.routeOf(r).fallbackRound(r, o.target)
 	c.mu.Unlock()
-	if streams {
+	if streams && (o.err.blockedPermanently || !isSwitch || c.ruleOutOverload(ctx, fallback)) {
 		stream, answer := c.openBy(ctx, fallback, attempt, before, true)
 		if stream.err == nil {
 			c.cfg.Logger.Info("client fell back to HTTP streaming because WebSockets are blocked", "err", o.err)
@@ -114,7 +118,9 @@ func (c *Client) openBy(ctx context.Context, r *round, attempt int, before func(
 			}
 		}
 	}
-	c.recordAttempt(r, streams, o.err)
+	if ctx.Err() == nil {
+		c.recordAttempt(r, streams, o.err)
+	}
 	return o, answer
 }
 
@@ -135,11 +141,20 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	if before != nil {
 		before(s)
 	}
+	if ctx.Err() != nil { // a connect command would take the session from the connection that stays in use
+		s.closeNow()
+		return nil, lostPeer(context.Cause(ctx))
+	}
+	pipelines := c.beginPipeline(r, s)
 	s.start()
 	c.setStep("while waiting for %s to respond to the connect command", o.target.addr())
 	command := c.connectCommand(r)
 	s.token = command.GetConnect().GetToken()
-	m, err := s.call(ctx, command)
+	m, err := s.callThen(ctx, command, func() {
+		if pipelines {
+			c.pipelineSubscriptions(ctx, s)
+		}
+	})
 	answer := m.GetConnected()
 	if err == nil && answer == nil {
 		err = errors.New("unexpected response type for the connect command")
@@ -162,6 +177,9 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	}
 	s.closeNow()
 	s.wait()
+	if pipelines {
+		c.detach(s)
+	}
 	d := c.connectFailure(ctx, s, err)
 	d.unanswered = answer == nil && s.disconnect == nil && !isRefusal
 	return nil, d
@@ -173,7 +191,7 @@ func (c *Client) dialBy(ctx context.Context, t target, streams bool) (net.Conn, 
 	if !streams {
 		return c.dial(ctx, t)
 	}
-	transport := &http.Transport{DialContext: c.cfg.Dial, TLSClientConfig: c.tlsConfig(), DisableCompression: true}
+	transport := &http.Transport{DialContext: c.dialTCP, TLSClientConfig: c.tlsConfig(), DisableCompression: true}
 	return httpstream.Dial(httpstream.Config{Transport: transport, TLS: t.url.Scheme == "wss", MaxMessageBytes: c.cfg.MaxMessageBytes}), nil
 }
 
@@ -193,10 +211,25 @@ func (c *Client) checkHealth(ctx context.Context, t target, plain bool) bool {
 	return httpstream.Passes(conn, t.url, c.cfg.Header, c.cfg.ConnectTimeout)
 }
 
+// unreachableError marks the failure to open a TCP connection, which even an overloaded node accepts.
+type unreachableError struct{ error }
+
+// Unwrap returns the original error.
+func (e unreachableError) Unwrap() error { return e.error }
+
+// dialTCP calls Config.Dial, and marks its error.
+func (c *Client) dialTCP(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := c.cfg.Dial(ctx, network, address)
+	if err != nil {
+		return nil, unreachableError{err}
+	}
+	return conn, nil
+}
+
 // dial opens a TCP connection to t, with TLS if the scheme is wss.
 func (c *Client) dial(ctx context.Context, t target) (net.Conn, error) {
 	c.setStep("while dialing %s", t.addr())
-	conn, err := c.cfg.Dial(ctx, "tcp", t.addr())
+	conn, err := c.dialTCP(ctx, "tcp", t.addr())
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", t.addr(), err)
 	}
@@ -239,11 +272,13 @@ func (c *Client) newSocket(conn net.Conn, attempt int) *socket {
 		pingTimer:      time.NewTimer(never),
 		ended:          make(chan struct{}),
 		nudge:          make(chan struct{}, 1),
-		lifetimes:      make(chan time.Duration, 1),
+		refreshes:      make(chan time.Duration, 1),
 		drained:        make(chan struct{}),
 		quit:           make(chan struct{}),
 		waiting:        make(map[uint32]sent),
 	}
+	s.wire.onStall = func() bool { return c.reportStall(s) }
+	s.wire.onHeard = func() { c.post(machine.Heard{Attempt: attempt}) }
 	s.onPush = func(m *clientv1.ServerMessage) { c.handlePush(s, m) }
 	return s
 }

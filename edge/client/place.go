@@ -36,13 +36,16 @@ func (c *Client) defaultTarget() target {
 // comes first.
 func (c *Client) planAttempt(ctx context.Context, d machine.Dial) (r *round, placed bool) {
 	c.mu.Lock()
-	if !c.groups.beginAttempt(time.Now(), c.rand) {
+	if ctx.Err() == nil && !c.groups.beginAttempt(time.Now(), c.rand) {
 		d.URL = ""
 	}
 	c.mu.Unlock()
 	named, placed := c.findNamed(ctx, d)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if ctx.Err() != nil { // a canceled attempt must leave no trace, because a stalled connection may be in use again
+		return new(round), false
+	}
 	return c.groups.route().reconnectRound(named), placed
 }
 
@@ -137,8 +140,13 @@ func splitTenantPath(p string) (prefix, tenant string) {
 func (c *Client) recordSilence(s *socket, err *DisconnectError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s == c.socket && isTimeout(err.Err) {
-		c.groups.routes[c.groups.active].recordSilence(s.place, c.session.Node)
-		c.placeFailed = true
+	if s == c.socket && !s.isStalled && isTimeout(err.Err) {
+		c.avoidNode(s)
 	}
+}
+
+// avoidNode makes the next attempt avoid the node of s, the current socket. The caller must hold c.mu.
+func (c *Client) avoidNode(s *socket) {
+	c.groups.routes[c.groups.active].recordSilence(s.place, c.session.Node)
+	c.placeFailed = true
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -41,17 +42,18 @@ func positionOf(p *clientv1.Position) *Position {
 }
 
 // Gap reports that the client may have missed publications on a channel. Either the server
-// could not recover them, or the subscription was interrupted on a channel without history.
+// could not recover them, or the subscription to a channel without history was interrupted
+// or has moved to another connection.
 type Gap struct {
 	Channel string
-	// Since is the subscription's position before the gap. If the channel has no history, it
-	// is nil or a placeholder that a degraded node has sent.
+	// Since is the subscription's position before the gap. It is nil if the channel has no
+	// history.
 	Since *Position
 	// From is the position after the gap. Delivery continues with the next publication.
 	// From is nil if the channel has no history.
 	From *Position
-	// Live is true if the gap occurred while the client was connected, because the node
-	// lost publications.
+	// Live is true if the gap occurred on one connection, because the node lost
+	// publications.
 	Live bool
 }
 
@@ -107,13 +109,16 @@ func (c *Client) recover(sub *Subscription, gap Gap) {
 	sub.handled = gap.From.clone()
 }
 
+// markEpoch is the epoch of the position that makes older clients report a move as a gap.
+const markEpoch = "incomplete"
+
 // handleSkip handles an unsolicited "subscribed" message, which either reports lost
 // publications or just advances the subscription's position.
 func (c *Client) handleSkip(s *socket, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	sub := c.subs[m.Channel]
-	if sub == nil || sub.source != s {
+	if sub == nil || sub.source != s || m.Position.GetIncarnation() == markEpoch {
 		return nil
 	}
 	if sub.state != nil {
@@ -135,6 +140,9 @@ func (c *Client) prepareDelivery(s *socket, p *clientv1.Publication) func() {
 	if sub == nil || sub.source != s || sub.state != nil {
 		return nil
 	}
+	if sub.read == nil && c.isMoving(sub) {
+		return nil // the new connection may deliver it too, and a gap is reported in any case
+	}
 	if p.Seq != 0 && sub.read != nil {
 		if p.Seq <= sub.read.Seq {
 			c.stats.Duplicates++
@@ -144,6 +152,13 @@ func (c *Client) prepareDelivery(s *socket, p *clientv1.Publication) func() {
 	}
 	at := sub.read.clone()
 	return func() { sub.deliver(c.life, publicationOf(p), at) }
+}
+
+// isMoving reports whether a subscribe command for sub is pending on a newer socket than
+// its source. The caller must hold c.mu.
+func (c *Client) isMoving(sub *Subscription) bool {
+	newest := cmp.Or(c.joining, c.socket)
+	return newest != nil && newest != sub.source && newest.phases[sub] == asked
 }
 
 // deliver calls the subscription's handler. It runs on the dispatch goroutine.

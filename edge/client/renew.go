@@ -5,14 +5,13 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
-
-	"hawser/proto/support/wakeup"
 )
 
-// denialPause is the shortest interval at which error 403 on one channel causes a token to be fetched.
-// It protects the token issuer from a client that keeps trying what it may not do.
+// denialPause is the shortest interval at which error 403 on one channel causes a token fetch that does not
+// help. It protects the token issuer from a client that keeps repeating a forbidden command.
 const denialPause = 5 * time.Second
 
 // renewals coordinates the replacements of the token on a live connection.
@@ -21,7 +20,36 @@ type renewals struct {
 	started atomic.Uint64
 	changed atomic.Uint64 // replacements in which the server accepted a different token
 
-	denied map[string]time.Time // guarded by slot; when each channel last caused a replacement
+	startedAt time.Time // guarded by slot; when the last replacement started
+
+	mu     sync.Mutex
+	denied map[string]time.Time // guarded by mu; when each channel last caused a replacement that did not help
+}
+
+// A denial is error 403 for a command on a channel.
+type denial struct {
+	err    *Error
+	before renewalMark // from when the command was sent
+	at     time.Time
+}
+
+// admitDenial reports whether a denial on the channel may cause a replacement now, and records it if so.
+func (r *renewals) admitDenial(channel string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.denied, func(_ string, at time.Time) bool { return time.Since(at) >= denialPause })
+	if _, recently := r.denied[channel]; recently {
+		return false
+	}
+	r.denied[channel] = time.Now()
+	return true
+}
+
+// forgetDenial records that a command on the channel has succeeded.
+func (r *renewals) forgetDenial(channel string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.denied, channel)
 }
 
 // A renewalMark holds the counters of renewals from before a command was sent.
@@ -41,7 +69,7 @@ func (r *renewals) exclusively(ctx context.Context, f func() error) error {
 }
 
 // RefreshToken calls Config.Token, and returns when the permissions of the new token apply to the
-// connection. Existing subscriptions continue. If the server rejects the token, the connection keeps its
+// connection. Subscriptions that it does not grant end. If the server rejects the token, the connection keeps its
 // permissions. After a timeout, it may have the permissions of either token.
 //
 // The client also does this by itself, once, if a command on a channel fails with error 403.
@@ -67,6 +95,7 @@ func (c *Client) RefreshToken(ctx context.Context) error {
 // replaceToken fetches a token and presents it on s. The caller must hold renewals.slot.
 func (c *Client) replaceToken(ctx context.Context, s *socket, reason TokenReason) error {
 	c.renewals.started.Add(1)
+	c.renewals.startedAt = time.Now()
 	if err := c.fetchToken(ctx, reason); err != nil {
 		return err
 	}
@@ -82,55 +111,63 @@ func (c *Client) replaceToken(ctx context.Context, s *socket, reason TokenReason
 		c.renewals.changed.Add(1)
 	}
 	select {
-	case <-s.lifetimes: // the session goroutine needs only the newest
+	case <-s.refreshes: // the session goroutine needs only the newest
 	default:
 	}
-	s.lifetimes <- c.recordExpiry(m.GetRefreshed().GetExpiresMs())
+	s.refreshes <- c.recordExpiry(s, m.GetRefreshed().GetExpiresMs())
 	return nil
 }
 
-// mayNeedToken reports whether a new token may overcome the error of a command on a channel.
-func (c *Client) mayNeedToken(err error) bool {
-	refused, ok := err.(*Error)
-	return ok && refused.Code == http.StatusForbidden && c.cfg.Token != nil
+// denialOf returns the denial that err represents, or nil if a new token cannot overcome err.
+func (c *Client) denialOf(err error, before renewalMark) *denial {
+	if refused, ok := err.(*Error); ok && refused.Code == http.StatusForbidden && c.cfg.Token != nil {
+		return &denial{refused, before, time.Now()}
+	}
+	return nil
 }
 
-// renewAfterDenial reports whether the connection has another token than when the denied command was
-// sent. Commands that are denied together share one call to Config.Token.
-func (c *Client) renewAfterDenial(ctx context.Context, s *socket, channel string, before renewalMark) bool {
-	r := &c.renewals
+// renewAfterDenial gets a token that is newer than the denied command, and reports whether the command
+// should be repeated. Commands that are denied together share one call to Config.Token.
+func (c *Client) renewAfterDenial(ctx context.Context, s *socket, channel string, d *denial) bool {
+	r, earliest := &c.renewals, d.at.Add(nextSecond)
+	if d.err.Temporary && sleep(ctx, time.Until(earliest)) != nil {
+		return false
+	}
 	err := r.exclusively(ctx, func() error {
-		maps.DeleteFunc(r.denied, func(_ string, at time.Time) bool { return time.Since(at) >= denialPause })
-		if _, recently := r.denied[channel]; recently || r.started.Load() != before.started {
+		isNeeded := r.startedAt.Before(earliest)
+		if !d.err.Temporary {
+			isNeeded = r.started.Load() == d.before.started && r.admitDenial(channel)
+		}
+		if !isNeeded {
 			return nil
 		}
-		r.denied[channel] = time.Now()
 		return c.replaceToken(ctx, s, TokenRejected)
 	})
 	if err != nil {
 		c.cfg.Logger.Info("client token refresh failed", "err", err)
 	}
-	return r.changed.Load() != before.changed
+	return d.err.Temporary || r.changed.Load() != d.before.changed
 }
 
 // retryWithToken continues a denied subscription after it has tried to get a new token. It runs in place
 // of a fetch of a subscription token.
-func (c *Client) retryWithToken(ctx context.Context, on *socket, sub *Subscription, denial *Error, before renewalMark) {
-	defer wakeup.Send(on.nudge)
-	again := c.renewAfterDenial(ctx, on, sub.channel, before)
+func (c *Client) retryWithToken(ctx context.Context, on *socket, sub *Subscription, d *denial) {
+	again := c.renewAfterDenial(ctx, on, sub.channel, d)
 	select {
-	case <-on.ended: // the next connection subscribes again
-		again = true
+	case <-on.ended:
+		return // the next connection subscribes again
 	default:
 	}
 	c.mu.Lock()
-	on.own[ownToken]--
+	if on.phases[sub] == paging {
+		sub.permit.renewals++
+	}
 	if again && on.phases[sub] == paging {
 		delete(on.phases, sub)
 		sub.requestedAt = time.Now() // restart CommandTimeout for the subscribe command
 	}
 	c.mu.Unlock()
 	if !again {
-		c.refuseAnswer(on, sub, denial)
+		c.refuseAnswer(on, sub, d.err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 type ownKind uint8
 
 const (
-	ownChannel  ownKind = iota // subscribe and unsubscribe
+	ownChannel  ownKind = iota // subscribe, unsubscribe and the refresh of a subscription token
 	ownHistory                 // requests for pages of past publications
 	ownPresence                // requests for the member lists that OnJoin and OnLeave need
 	ownMember                  // changes to member data
@@ -37,15 +37,20 @@ type request struct {
 // syncSubscriptions sends as many pending subscription changes on s as the server's rate
 // limit allows. It must be called from the session goroutine.
 //
-// The "pause" result is the delay before the remaining changes can be sent, or 0 if all
-// changes were sent. The "resting" result reports whether any subscription is waiting to be
-// retried. An error indicates that the socket or ctx has ended.
+// The "pause" result is the delay before the remaining changes can be sent or a subscription token
+// must be renewed, or 0 if there is nothing to wait for. The "resting" result reports whether any
+// subscription is waiting to be retried. An error indicates that the socket or ctx has ended.
 func (c *Client) syncSubscriptions(
 	ctx context.Context,
 	s *socket,
 	wake bool,
 ) (pause time.Duration, resting bool, err error) {
 	due, pause, resting := c.nextRequests(s, wake, time.Now())
+	return pause, resting, s.sendRequests(ctx, due)
+}
+
+// sendRequests sends internal commands. An error indicates that the socket or ctx has ended.
+func (s *socket) sendRequests(ctx context.Context, due []request) (err error) {
 	for _, r := range due {
 		if r.start != nil {
 			r.start(ctx)
@@ -63,7 +68,7 @@ func (c *Client) syncSubscriptions(
 			err = nil // only this command failed, because it is too large
 		}
 	}
-	return pause, resting, err
+	return err
 }
 
 // nextRequests returns the internal commands to send on s now. If "wake" is true,
@@ -80,9 +85,9 @@ func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []reques
 		due = append(due, c.unsubscribeRequest(s, sub))
 	}
 	c.leaving = c.leaving[n:]
-	subs, resting := c.pendingSubscriptions(s, wake)
+	subs, resting := c.pendingSubscriptions(s, wake, now)
 	for _, sub := range subs {
-		kind := s.nextKind(sub)
+		kind := s.nextKind(sub, now)
 		atLookupLimit := kind != ownChannel && s.own[kind] == maxLookups
 		if len(due) == room || atLookupLimit {
 			left = true
@@ -93,14 +98,14 @@ func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []reques
 	more := s.recordSent(len(due), now)
 	if left || len(c.leaving) > 0 {
 		const least = 20 * time.Millisecond // minimum pause; a response wakes the session goroutine sooner
-		pause = max(more, least)
+		return due, max(more, least), resting
 	}
-	return due, pause, resting
+	return due, c.untilNextRenewal(s, now), resting
 }
 
 // pendingSubscriptions returns the subscriptions that need a command to be sent. New
 // subscriptions come first, because their callers are waiting. The caller must hold c.mu.
-func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscription, resting bool) {
+func (c *Client) pendingSubscriptions(s *socket, wake bool, now time.Time) (subs []*Subscription, resting bool) {
 	for _, sub := range c.subs {
 		if wake && s.phases[sub] == rests {
 			delete(s.phases, sub)
@@ -118,7 +123,7 @@ func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscriptio
 		isLive := s.phases[sub] == live
 		needsMember := isLive && sub.needsMemberCommand(s)
 		needsPresence := isLive && sub.wantsPresence() && s.presencePhases[sub] == idle
-		if s.phases[sub] == idle || needsMember || needsPresence {
+		if s.phases[sub] == idle || needsMember || needsPresence || s.needsRenewal(sub, now) {
 			subs = append(subs, sub)
 		}
 	}
@@ -141,13 +146,17 @@ func compareBools(a, b bool) int {
 }
 
 // nextKind returns the kind of command that sub needs next. The caller must hold Client.mu.
-func (s *socket) nextKind(sub *Subscription) ownKind {
+func (s *socket) nextKind(sub *Subscription, now time.Time) ownKind {
 	switch {
+	case s.needsRenewal(sub, now) && sub.permit.lease.fetched:
+		return ownChannel
+	case s.needsRenewal(sub, now):
+		return ownToken
 	case s.phases[sub] == live && sub.wantsPresence() && s.presencePhases[sub] == idle:
 		return ownPresence
 	case s.phases[sub] == live:
 		return ownMember
-	case sub.permit.needsFetch():
+	case sub.permit.needsFetch(now):
 		return ownToken
 	case sub.backfillOn(s).needsPage():
 		return ownHistory
@@ -167,10 +176,13 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 		return c.requestPage(s, sub)
 	case ownMember:
 		return c.requestMember(s, sub)
-	case ownToken:
-		return c.requestToken(s, sub)
 	}
-	if sub.past.needsToggle() {
+	switch {
+	case s.phases[sub] == live:
+		return c.requestRenewal(s, sub)
+	case kind == ownToken:
+		return c.requestToken(s, sub)
+	case sub.past.needsToggle():
 		return c.requestToggle(s, sub)
 	}
 	c.markPending(s, sub, asked)

@@ -187,6 +187,12 @@ func (rt *route) recordSilence(t target, node string) {
 	rt.demote(t)
 }
 
+// recordResponse undoes recordSilence after the connection has responded after all.
+func (rt *route) recordResponse(t target, node string) {
+	rt.silent = false
+	rt.recordConnection(new(round), t, node)
+}
+
 // demotePending moves the URLs whose handshakes were abandoned to the end of the preference
 // list. The URL that was pending the longest goes last.
 func (rt *route) demotePending(r *round) {

@@ -50,12 +50,18 @@ func (c *Client) run() {
 		case <-c.stable.C:
 			p.event = machine.StableDue{}
 		}
-		if lost, ok := p.event.(machine.Lost); ok {
-			lost.End.Worked = time.Since(connectedAt) >= c.cfg.StableAfter/10
-			p.event = lost
-		}
-		if m.State() != machine.Connected {
-			connectedAt = time.Now() // the last such event is the one that connects the client
+		worked := time.Since(connectedAt) >= c.cfg.StableAfter/10
+		switch ev := p.event.(type) {
+		case machine.Lost:
+			ev.End.Worked = worked
+			p.event = ev
+		case machine.Stalled:
+			ev.Worked = worked
+			p.event = ev
+		case machine.Established:
+			if m.State() != machine.Connected || c.stalled.attempt != nil { // not a move
+				connectedAt = time.Now()
+			}
 		}
 		var effects []machine.Effect
 		m, effects = m.Step(p.event)
@@ -81,6 +87,7 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 			p.err = p.err.withRetryAdvice()
 		}
 		c.reportState(State(e.State), p.err)
+		p.err = nil // a further state change of the same event has no reason of its own
 	case machine.Dial:
 		c.first = c.startAttempt(e.Attempt, func(ctx context.Context, retired <-chan time.Duration) *DisconnectError {
 			return c.runAttempt(ctx, e, retired)
@@ -101,6 +108,13 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 		p.take()
 		c.first.retired <- e.Within // never blocks, because a connection is replaced only once
 		c.first = c.second
+	case machine.KeepStalled:
+		c.keepStalled()
+	case machine.ResumeStalled:
+		c.resumeStalled()
+	case machine.DropStalled:
+		c.dropStalled(e.Replaced)
+		p.err = cmp.Or(p.err, lostPeer(errStalled))
 	case machine.StartRetryTimer:
 		c.retry.Reset(c.retryDelay(e))
 	case machine.StartStableTimer:

@@ -28,7 +28,7 @@ func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan 
 		return tokenFailure(err)
 	}
 	r, placed := c.planAttempt(ctx, d)
-	s, answer, err := c.open(ctx, r, d.Attempt, nil)
+	s, answer, err := c.open(ctx, r, d.Attempt, func(*socket) { c.post(machine.Opened{Attempt: d.Attempt}) })
 	c.mu.Lock()
 	c.placeFailed = placed && err != nil
 	if err == nil {
@@ -45,8 +45,14 @@ func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan 
 	defer c.detach(s)
 	defer c.recordEnd(s)
 	defer s.wait()
-	c.post(machine.Established{Attempt: d.Attempt})
-	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(answer.ExpiresMs), retired))
+	c.post(machine.Established{Attempt: d.Attempt, Resumed: answer.Resumed})
+	if s.announced != nil {
+		close(s.announced)
+	}
+	if s.isSuccessor {
+		c.notifyMove(s)
+	}
+	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(s, answer.ExpiresMs), retired))
 }
 
 // serve maintains the subscriptions and refreshes the token until the socket closes, ctx
@@ -54,15 +60,15 @@ func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan 
 func (c *Client) serve(
 	ctx context.Context,
 	s *socket,
-	life time.Duration,
+	refreshIn time.Duration,
 	retired <-chan time.Duration,
 ) *DisconnectError {
 	rate, rest, refresh := stoppedTimer(), stoppedTimer(), stoppedTimer()
 	defer rate.Stop()
 	defer rest.Stop()
 	defer refresh.Stop()
-	if life > 0 && c.cfg.Token != nil {
-		refresh.Reset(c.refreshAfter(life))
+	if refreshIn > 0 {
+		refresh.Reset(refreshIn)
 	}
 	renewing, cancel := context.WithCancel(ctx)
 	var renewal sync.WaitGroup
@@ -99,10 +105,10 @@ func (c *Client) serve(
 				}
 			})
 			continue
-		case life := <-s.lifetimes:
+		case next := <-s.refreshes:
 			refresh.Stop()
-			if life > 0 {
-				refresh.Reset(c.refreshAfter(life))
+			if next > 0 {
+				refresh.Reset(next)
 			}
 			continue
 		case next := <-renewed:

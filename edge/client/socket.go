@@ -26,7 +26,7 @@ type answer func(*clientv1.ServerMessage, error)
 // socket is a single WebSocket connection. It runs two goroutines, readLoop and writeLoop.
 type socket struct {
 	numbered  atomic.Bool        // see limits
-	lifetimes chan time.Duration // receives the lifetime of each new token; capacity 1, never closed
+	refreshes chan time.Duration // receives the delay until each new token is refreshed; capacity 1, never closed
 	token     string             // the token that the server has accepted; guarded by renewals.slot once the socket is connected
 
 	gws.BuiltinEventHandler
@@ -34,8 +34,9 @@ type socket struct {
 	// These fields do not change after the socket is opened.
 	attempt   int // sequence number of the connection attempt that opened the socket
 	place     target
-	arrival   arrival // zero unless the socket was opened to move to another node
-	streams   bool    // uses HTTP streaming instead of a real WebSocket
+	arrival   arrival       // zero unless the socket was opened to move to another node
+	streams   bool          // uses HTTP streaming instead of a real WebSocket
+	announced chan struct{} // nil unless commands are pipelined; closed once the client has reported the Connected state
 	ws        *gws.Conn
 	wire      *wire
 	codec     codec.Protocol
@@ -59,10 +60,12 @@ type socket struct {
 
 	hungUp atomic.Bool  // closeGracefully has been called
 	frames atomic.Int64 // data frames received
-	mute   atomic.Bool  // the client closed the socket because it carried no messages
+	mute   atomic.Bool  // the client closed the socket because it did not respond to a ping
 	lastID atomic.Uint32
 	ping   atomic.Int64 // idle time before a ping, in nanoseconds; 0 disables pings
 	pong   atomic.Int64 // pong timeout, in nanoseconds
+
+	isSuccessor bool // replaces a stalled socket without a state change; set while the session goroutine awaits its Established event
 
 	mu             sync.Mutex
 	waiting        map[uint32]sent  // guarded by mu; pending commands; nil after the socket ends
@@ -76,7 +79,9 @@ type socket struct {
 	own            [ownKinds]int           // guarded by Client.mu; number of internal commands in flight, by kind
 	phases         map[*Subscription]phase // guarded by Client.mu; a subscription without an entry is in the idle phase
 	presencePhases map[*Subscription]phase // guarded by Client.mu; status of each member list request
+	isStalled      bool                    // guarded by Client.mu; the client has begun to replace the socket, because its pong is late
 	health         Degraded                // guarded by Client.mu; the node's last reported status
+	tokenExpires   time.Time               // guarded by Client.mu; when the accepted token expires; zero if it does not
 }
 
 // start launches readLoop and writeLoop after the handshake.
@@ -120,6 +125,11 @@ func (s *socket) drain() <-chan struct{} {
 
 // call sends a command and waits for its response.
 func (s *socket) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1.ServerMessage, error) {
+	return s.callThen(ctx, m, func() {})
+}
+
+// callThen is like call, but runs a function between sending the command and waiting.
+func (s *socket) callThen(ctx context.Context, m *clientv1.ClientMessage, then func()) (*clientv1.ServerMessage, error) {
 	type result struct {
 		m   *clientv1.ServerMessage
 		err error
@@ -129,6 +139,7 @@ func (s *socket) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1
 	if err != nil {
 		return nil, err
 	}
+	then()
 	select {
 	case r := <-results:
 		return r.m, r.err
@@ -253,17 +264,21 @@ func (s *socket) dispatch(m *clientv1.ServerMessage) {
 		return
 	}
 	command.done(m, nil)
+	if m.GetConnected() != nil {
+		s.awaitAnnouncement()
+	}
 }
 
 // OnClose records why the connection ended. It is the last callback that gws makes on
 // readLoop.
 func (s *socket) OnClose(_ *gws.Conn, err error) {
 	s.err = s.endOf(err)
-	if s.greeted && s.err.Cause.Code == cause.TooBig && s.err.Advice == cause.Stop {
+	if (s.greeted || s.announced != nil) && s.err.Cause.Code == cause.TooBig && s.err.Advice == cause.Stop {
 		// The standard advice for this close code is not to reconnect, because a client
 		// might resend the oversized message. This client fails only the oversized call, so
-		// it can safely reconnect and continue with the other calls.
-		s.tooLong, s.err.Advice = true, cause.Retry
+		// it can safely reconnect and continue with the other calls. A node with a lower limit
+		// than the previous node may also reject pipelined commands, which are sent only once.
+		s.tooLong, s.err.Advice = s.greeted, cause.Retry
 	}
 }
 
@@ -304,7 +319,7 @@ func (s *socket) endOf(err error) *DisconnectError {
 		return newDisconnectError(cause.Code(closed.Code), string(closed.Reason), nil)
 	}
 	if s.mute.Load() {
-		return lostPeer(errMute)
+		return lostPeer(errStalled)
 	}
 	if unwritten := s.wire.writeError(); unwritten != nil {
 		return lostPeer(fmt.Errorf("write: %w", unwritten))

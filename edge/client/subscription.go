@@ -167,16 +167,16 @@ type SubscriptionConfig struct {
 	// Subscription.SetMemberData.
 	MemberData []byte
 	// Token is a subscription token, which is a JWT that grants this one subscription. The
-	// server checks it again after every reconnect and move, and the subscription ends with
-	// error 401 if the token has expired by then. Use TokenFunc to avoid that.
+	// subscription ends with error 401 when the token expires. Use TokenFunc to avoid that.
 	Token string
 	// TokenFunc returns a subscription token. It cannot be combined with Token. The client
-	// calls it before it first subscribes, and again if the server rejects the token as
-	// expired, subject to Config.MaxRejections. Calls for different subscriptions may be
+	// calls it before it first subscribes, before each token expires, and if the server rejects
+	// the token, subject to Config.MaxRejections. Calls for different subscriptions may be
 	// concurrent. The context is canceled when the connection ends or after 30s.
 	//
 	// If TokenFunc fails, SubscribeWith returns its error. Once the subscription exists, the
-	// client retries with backoff instead, unless the error is ErrUnauthorized.
+	// client retries instead. Return ErrUnauthorized if the user has lost access: the
+	// subscription then ends with that error when its token expires.
 	TokenFunc func(ctx context.Context, channel string) (string, error)
 }
 

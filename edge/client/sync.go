@@ -134,11 +134,12 @@ func (c *Client) activateSubscription(
 		return nil // the subscription was canceled or now belongs to another socket
 	}
 	broken := sub.broken
-	// Regions deliver a publication at different times, so a failback can miss publications even
-	// though the connections overlap. Report a gap unless the channel recovers from a position.
-	crossed := sub.source != nil && sub.source != s && s.arrival.goal.Failback
+	// A move is a gap unless the channel recovers from a position.
+	moved := sub.source != nil && sub.source != s
 	s.phases[sub], sub.source, sub.broken, sub.skip = live, s, false, false
-	sub.permit.accepted, sub.permit.rejections, sub.permit.renewed = true, 0, false
+	sub.permit.renewals = 0
+	c.renewals.forgetDenial(sub.channel)
+	c.acceptToken(s, sub, m.GetExpiresMs())
 	if state := sub.state; state != nil { // handleState completes the subscription when the keys arrive
 		state.feed, state.behind = feed, state.behind || broken
 		if broken {
@@ -151,7 +152,7 @@ func (c *Client) activateSubscription(
 	}
 	recovered := m.GetRecovered() || sub.hasRead(since, positionOf(m.GetPosition()))
 	again := Resubscribed{sub.channel, recovered}
-	tell := sub.deliverBackfill(c.applyPosition(sub, m, recovered, since != nil || broken || crossed, false))
+	tell := sub.deliverBackfill(c.applyPosition(sub, m, recovered, since != nil || broken || moved, false))
 	if !sub.granted {
 		sub.granted = true
 		close(sub.ready)
@@ -216,6 +217,7 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	if isDuplicate && !sub.ended && s == cmp.Or(c.joining, c.socket) {
 		c.leaving = append(c.leaving, c.newSubscription(SubscriptionConfig{Channel: sub.channel}))
 	}
+	denied := c.denialOf(err, sub.permit.before)
 	switch {
 	case sub.ended || !s.phases[sub].isPending():
 	case err.Code == http.StatusConflict && (isDuplicate || s != c.subscriptionSocket()):
@@ -223,9 +225,9 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	case sub.permit.discard(err, c.cfg.MaxRejections):
 		delete(s.phases, sub)
 		sub.refusal = err
-	case c.mayNeedToken(err) && !sub.permit.renewed && sub.permit.fetch == nil && sub.permit.token == "":
+	case sub.permit.mayRenewConnection(denied, c.cfg.MaxRejections):
 		delete(s.phases, sub)
-		sub.refusal, sub.permit.denial, sub.permit.renewed = err, err, true
+		sub.refusal, sub.permit.denial = err, denied
 	default:
 		ended = c.handleSubscribeError(s, sub, err)
 	}
@@ -269,7 +271,7 @@ func (c *Client) attach(s *socket, answer *clientv1.Connected) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.resumeToken = answer.ResumeToken
-	c.socket, c.session, c.groups.active = s, sessionOf(answer), c.groups.current
+	c.socket, c.joining, c.session, c.groups.active = s, nil, sessionOf(answer), c.groups.current
 }
 
 // detach removes all references to a socket that is closing, and marks its subscriptions as

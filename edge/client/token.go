@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,7 +9,6 @@ import (
 
 	clientv1 "hawser/proto/client/v1"
 
-	"hawser/edge/client/machine"
 	"hawser/proto/cause"
 )
 
@@ -81,45 +78,22 @@ func tokenFailure(err error) *DisconnectError {
 	return d
 }
 
-// recordExpiry records how long the server accepts the token. It returns the time within which
-// the token should be replaced, or 0 if it never expires.
-func (c *Client) recordExpiry(expiresMs uint64) time.Duration {
+// recordExpiry records how long the server accepts the token of s. It returns the delay until the
+// token should be refreshed, or 0 if it never expires or cannot be replaced.
+func (c *Client) recordExpiry(s *socket, expiresMs uint64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if expiresMs == 0 {
-		c.tokenExpires = time.Time{}
+		c.tokenExpires, s.tokenExpires = time.Time{}, time.Time{}
 		return 0
 	}
 	life := durationFromMillis(expiresMs)
 	c.tokenExpires = time.Now().Add(life)
-	return ownLifetime(c.token, life)
-}
-
-// ownLifetime shortens the time for which the server accepts a token, which includes auth.leeway, to
-// the token's own expiry. It reads the claims without verifying them.
-func ownLifetime(token string, accepted time.Duration) time.Duration {
-	_, rest, _ := strings.Cut(token, ".")
-	payload, _, _ := strings.Cut(rest, ".")
-	var claims struct{ Exp, Iat float64 }
-	if text, err := base64.RawURLEncoding.DecodeString(payload); err != nil || json.Unmarshal(text, &claims) != nil {
-		return accepted
+	s.tokenExpires = c.tokenExpires
+	if c.cfg.Token == nil {
+		return 0
 	}
-	life := accepted
-	if issued := claims.Exp - claims.Iat; issued >= 1 && issued < life.Seconds() {
-		life = time.Duration(issued * float64(time.Second))
-	}
-	// The local clock can be wrong, so it counts only if it roughly agrees with the server.
-	if left := claims.Exp - float64(time.Now().UnixMilli())/1000; left >= accepted.Seconds()/2 && left < life.Seconds() {
-		life = time.Duration(left * float64(time.Second))
-	}
-	return life
-}
-
-// refreshAfter returns a random delay between 3/4 and 7/8 of a token's lifetime. The jitter
-// prevents clients that received their tokens at the same time from refreshing them
-// simultaneously.
-func (c *Client) refreshAfter(life time.Duration) time.Duration {
-	return life*3/4 + c.jitter(life/8)
+	return c.refreshAfter(c.token, life)
 }
 
 // refresh sends a new token on the current connection. It returns the delay until the next
@@ -127,15 +101,14 @@ func (c *Client) refreshAfter(life time.Duration) time.Duration {
 // old token is still valid for a while. If that token expires, the server closes the
 // connection with token_expired.
 func (c *Client) refresh(ctx context.Context, s *socket) time.Duration {
-	again := machine.BackoffFirst + c.jitter(machine.BackoffMost)
 	err := c.renewals.exclusively(ctx, func() error { return c.replaceToken(ctx, s, TokenRefresh) })
-	if err != nil {
-		c.cfg.Logger.Info("client token refresh failed", "err", err)
-	}
-	if err == nil || errors.Is(err, ErrUnauthorized) {
+	if err == nil {
 		return 0
 	}
-	return again
+	c.cfg.Logger.Info("client token refresh failed", "err", err)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return retryRefreshAfter(err, s.tokenExpires)
 }
 
 func (c *Client) refreshCommand() *clientv1.ClientMessage {

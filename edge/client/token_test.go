@@ -107,8 +107,8 @@ func TestTokenIsRefreshedInTime(t *testing.T) {
 		c := start(t, f, func(cfg *Config) { cfg.Token = i.token })
 		connect(t, c)
 		pass(110 * time.Second)
-		if len(at) != 2 || at[0] < 45*time.Second || at[0] > 53*time.Second || at[1]-at[0] < 45*time.Second {
-			t.Errorf("refreshed at %v, want twice, each between 45s and 52.5s of the token's life", at)
+		if len(at) != 2 || at[0] < 42*time.Second || at[0] > 51*time.Second || at[1]-at[0] < 42*time.Second {
+			t.Errorf("refreshed at %v, want twice, each between 42s and 51s of the token's life", at)
 		}
 		want := []string{"connect", "refresh token2", "refresh token3"}
 		if got := f.commands(); !slices.Equal(got, want) {

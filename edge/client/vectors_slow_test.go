@@ -26,6 +26,7 @@ func TestVectors(t *testing.T) {
 			Vectors []struct {
 				Name  string
 				URLs  []string
+				Token bool
 				Steps []object
 			}
 		}
@@ -34,7 +35,7 @@ func TestVectors(t *testing.T) {
 		}
 		for _, v := range parsed.Vectors {
 			t.Run(strings.TrimSuffix(filepath.Base(file), ".json")+"/"+v.Name, func(t *testing.T) {
-				bubble(t, func(t *testing.T, p Protocol) { newStage(t, p, v.URLs).play(v.Steps) })
+				bubble(t, func(t *testing.T, p Protocol) { newStage(t, p, v.URLs, v.Token).play(v.Steps) })
 			})
 		}
 	}

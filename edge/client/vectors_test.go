@@ -65,14 +65,19 @@ type actor struct {
 	ended    bool     // guarded by mu
 }
 
-func newStage(t *testing.T, p Protocol, urls []string) *stage {
+func newStage(t *testing.T, p Protocol, urls []string, hasToken bool) *stage {
 	const seed = 11
 	if urls == nil {
 		urls = []string{"ws://hawser.test/ws/demo"}
 	}
 	st := &stage{t: t, codec: p.codec(), dials: make(chan *dialing, 8), conns: make(map[string]*actor),
 		subs: make(map[string]*Subscription), holds: make(map[string]chan bool)}
+	var token func(context.Context, TokenReason) (string, error)
+	if hasToken {
+		token = new(issuer).token
+	}
 	c, err := New(Config{
+		Token:    token,
 		URL:      urls[0],
 		MoreURLs: urls[1:],
 		Protocol: p,
@@ -196,6 +201,9 @@ func (st *stage) step(s object) error {
 		return st.conns[s.text("send")].say(s)
 	case s["event"] != nil:
 		return st.happened(s)
+	case s["wait_ms"] != nil:
+		pass(time.Duration(s["wait_ms"].(float64)) * time.Millisecond)
+		return nil
 	case s["quiet"] != nil:
 		return st.quiet()
 	}
@@ -290,6 +298,21 @@ func (st *stage) subscribe(ctx context.Context, s object) {
 	}
 	if history, ok := s["history"].(float64); ok {
 		cfg.History = int(history)
+	}
+	cfg.Token = s.text("token")
+	if tokens, ok := s["tokens"].([]any); ok {
+		cfg.TokenFunc = func(context.Context, string) (string, error) {
+			st.mu.Lock()
+			defer st.mu.Unlock()
+			if len(tokens) == 0 {
+				return "", ErrUnauthorized
+			}
+			token, ok := tokens[0].(string)
+			if tokens = tokens[1:]; !ok {
+				return "", errors.New("the token endpoint is down")
+			}
+			return token, nil
+		}
 	}
 	if s["presence"] == true {
 		tell := func(event string) func(context.Context, Member) {

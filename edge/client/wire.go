@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,12 @@ type wire struct {
 	silence      atomic.Int64 // read timeout in nanoseconds; 0 disables the timeout
 	begun        time.Time
 	readStart    atomic.Int64 // start of the current read, in nanoseconds relative to w.begun
+	patience     atomic.Int64 // how much longer a read may wait after its timeout, in nanoseconds
+	isOverdue    atomic.Bool  // the current read is using that additional time
+
+	// Set before the handshake.
+	onStall func() bool // called when a read times out; reports whether to wait longer
+	onHeard func()      // called when data arrives during that wait
 
 	// Set by the session goroutine before readLoop and writeLoop start.
 	opened bool // the handshake is complete, so only frames follow
@@ -128,8 +135,25 @@ func (w *wire) fill(p []byte) (int, error) {
 		}
 	}
 	n, err := w.Conn.Read(p)
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && w.patience.Load() > 0 && w.onStall() {
+		n, err = w.readOverdue(p)
+	}
 	if isTimeout(err) {
 		err = fmt.Errorf("no data received for %v: %w", w.silentFor().Round(time.Millisecond), err)
+	}
+	return n, err
+}
+
+// readOverdue continues a read that has timed out.
+func (w *wire) readOverdue(p []byte) (int, error) {
+	w.isOverdue.Store(true)
+	defer w.isOverdue.Store(false)
+	if err := w.SetReadDeadline(time.Now().Add(time.Duration(w.patience.Load()))); err != nil {
+		return 0, err
+	}
+	n, err := w.Conn.Read(p)
+	if n > 0 {
+		w.onHeard()
 	}
 	return n, err
 }

@@ -23,7 +23,7 @@ import (
 // responses reflect the state of the cluster.
 func TestApplicationByHTTP(t *testing.T) {
 	ctx := t.Context()
-	n := startDev(t, nil)
+	n := startDev(t, func(cfg *config.Config) { cfg.Auth.PublicClaims = []string{"name"} })
 
 	closed := make(chan struct{})
 	got := make(chan string, 8)

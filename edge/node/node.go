@@ -23,6 +23,7 @@ import (
 	"hawser/edge/observe/metrics"
 	"hawser/edge/transport/handover"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 )
 
 type (
@@ -78,6 +79,7 @@ func NewOn(host Host, cfg config.Config, log *slog.Logger) (*Node, error) {
 		Metrics:      metrics.New(collectors),
 		Registry:     collectors,
 		Life:         component.NewLifetime(),
+		Lateness:     new(lateness.Meter),
 	}
 	return &Node{
 		env:      env,

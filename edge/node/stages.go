@@ -56,9 +56,6 @@ type localStage struct {
 
 // openLocal opens the components that need no other node.
 func (w *wiring) openLocal(ctx context.Context) (*localStage, error) {
-	if err := w.settings.KeepMisreadings(); err != nil {
-		return nil, err
-	}
 	w.components.Add("settings", w.settings)
 	meter := tenancy.NewMeter(w.env, tenancy.MeterDeps{
 		Tenants: &w.registered,
@@ -190,6 +187,14 @@ func (s *localStage) openCluster(ctx context.Context) (*clusterStage, error) {
 	}, nil
 }
 
+// fetchKeys implements directory.Deps.FetchKeys.
+func (s *clusterStage) fetchKeys(ctx context.Context, node string) error {
+	if err := s.tenantCopy.Feed().Fetch(ctx, node, s.member.ClusterID()); err != nil {
+		return err
+	}
+	return s.stored.CatchUpWith(ctx, node)
+}
+
 // sessionStage is the result of openSessions.
 type sessionStage struct {
 	*clusterStage
@@ -275,15 +280,15 @@ func (s *clusterStage) openSessions() (*sessionStage, error) {
 	}
 	s.components.AddClosing(component.BeforeActors, "routes", routes)
 
-	clientBroker, clientStates := s.broker.GuardClients(tracedBroker, brokers.ActorStates())
+	absence := s.nats.Absence()
 	conns, err := sessions.Open(s.env, sessions.Deps{
 		Watchdog:      &s.watchdog,
 		IsHandingOver: s.handover.IsCommitted,
 		Export:        s.handover.ExportActors,
 		Rules:         s.protocols.NewRuleFeed(),
 		Ports: actors.Deps{
-			Broker:        clientBroker,
-			States:        clientStates,
+			Broker:        tracedBroker,
+			States:        brokers.ActorStates(),
 			Presence:      members.Service(),
 			Dialects:      append(s.protocols.Dialects(), rawPaths.Dialects()...),
 			Journal:       s.telemetry.Exporter().Journal(s.recorder.Port(s.env.Config())),
@@ -296,8 +301,8 @@ func (s *clusterStage) openSessions() (*sessionStage, error) {
 			Resumer:       placement.Resumer(),
 			Grants:        placement.Grants(),
 			RejectsResume: evacuator.RejectsResume,
-			MayLack:       s.broker.MayLack,
-			HoldsCommands: s.broker.Fabric().Absence().HoldsCommands,
+			HoldsCommands: func() bool { return !absence.Serves() },
+			EndsHold:      absence.Refuses,
 			IsHome:        placement.Placer().IsHome,
 			Fence:         s.regions.WrapFence(placement.Fence()),
 			IsCutOff:      s.regions.CutOffCheck(),
@@ -345,7 +350,9 @@ func (s *sessionStage) openTracking() (*trackingStage, error) {
 		System:        s.system,
 		Credentials:   s.credentials,
 		Grants:        s.placement.Grants(),
+		FetchKeys:     s.fetchKeys,
 		IsUpgraded:    s.inherited != nil,
+		PausedAt:      s.handover.PausedAt(),
 		IsSettled:     s.regions.SettledCheck(),
 		Journal:       s.recorder.Journal,
 		HomeOf:        s.regions.HomeOf,
@@ -525,7 +532,8 @@ func (s *trackingStage) openPorts() (*portStage, error) {
 		AcceptsClients: balancers.AcceptsClients,
 		RefusesClient:  s.evacuator.RefusesClient,
 		RejectsRelays: func() bool {
-			return s.evacuator.Active() || s.handover.IsLeaving() || s.env.IsCatchingUp() || !s.env.Life.HasStarted()
+			isOutdated := s.env.IsCatchingUp() || !s.nats.Absence().Serves()
+			return isOutdated || s.evacuator.Active() || s.handover.IsLeaving() || !s.env.Life.HasStarted()
 		},
 		HasProbe:            s.probe.IsActive(),
 		InheritsCompression: s.handover.InheritsCompression(),
@@ -563,6 +571,7 @@ func (s *portStage) openMonitors() (*monitorStage, error) {
 		s.components.Add("process", monitors.NewProcess(s.env, s.edge, s.nats, s.regions.Goroutines))
 		s.components.Add("streams", monitors.NewStreams(s.nats))
 	}
+	s.components.Add("lateness", monitors.NewLateness(s.env))
 	s.components.Add("diagnosis", monitors.NewDiagnosis(s.env, monitors.DiagnosisDeps{
 		Listeners:   s.listeners,
 		Member:      s.member,

@@ -30,8 +30,8 @@ type Config struct {
 	// uses the poll engine on Linux, and the goroutine engine otherwise.
 	Engine string
 	// HeaderTimeout limits how long a client may take to complete the TLS handshake and
-	// send its HTTP request headers. It protects against slowloris attacks. The default is
-	// 5s.
+	// send its HTTP request headers. It protects against slowloris attacks. A client may also
+	// wait this long for its turn, or longer on a slow node. The default is 5s.
 	HeaderTimeout time.Duration
 	// MaxHeaderBytes limits the size of the HTTP request line and headers. The default is
 	// 24 KiB.
@@ -39,10 +39,6 @@ type Config struct {
 	// PassHeaders lists the handshake headers that are passed to the actors for use by the
 	// backend. By default, no headers are passed.
 	PassHeaders []string
-	// RequireStreamSecret rejects event stream commands that do not include the stream's
-	// secret. The default is false, because SDKs from release 0.2.0 do not send the
-	// secret.
-	RequireStreamSecret bool
 	// CloseTimeout limits how long a closing connection may take to flush its remaining
 	// data and complete the closing handshake. The default is 5s.
 	CloseTimeout time.Duration
@@ -194,5 +190,5 @@ func (c *Config) frameLimits(deflate bool) frame.Limits {
 }
 
 func (c *Config) streamConfig() sse.Config {
-	return sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret}
+	return sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes}
 }

@@ -20,6 +20,7 @@
 // # Subpackages
 //
 //   - admission enforces the limits, validates requests and builds refusals.
+//   - turnstile lets new clients wait until the node has served the earlier ones.
 //   - message converts between bytes and messages.
 //   - tcp provides socket options and non-blocking I/O, and determines how a connection ended.
 //   - tlsrecord encrypts and decrypts TLS records after a handover.
@@ -68,8 +69,8 @@
 //	session ID in a /v1/place request  128 bytes     status 400
 //	frames waiting for the actor       64            reading pauses and TCP applies backpressure
 //	bytes read after a final response  1 MiB         the socket is closed
-//	TLS handshakes computing at once   CPUs / 2      the handshake waits, up to HeaderTimeout
-//	TLS handshakes waiting, per slot   4096          the socket is closed
+//	TLS handshakes computing at once   CPUs / 2      the handshake waits
+//	time until a client's turn         HeaderTimeout status 503, or a TLS socket is closed
 //	cached TLS ciphers                 262,144       a cipher is expanded for each read or write
 //
 // # Invariants

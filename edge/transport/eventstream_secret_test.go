@@ -2,8 +2,6 @@ package transport
 
 import (
 	"net/http"
-	"net/netip"
-	"strings"
 	"testing"
 
 	"hawser/edge/transport/admission"
@@ -22,30 +20,25 @@ func (r *rig) post(t *testing.T, name, body string, header ...string) int {
 	return response.StatusCode
 }
 
-// TestEventStreamWithoutSecretIsBound verifies the rule for streams that were opened with a
-// bearer token. A command without the secret must carry the same token or come from the
-// same address.
-func TestEventStreamWithoutSecretIsBound(t *testing.T) {
-	r := newRig(t, "goroutine", rigOptions{
-		edge: func(c *Config) { c.ForwardedFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")} },
-	})
-	l := r.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand, "Authorization", "Bearer ann",
-		"X-Forwarded-For", "192.0.2.1")
-	withoutDigests := strings.Join(strings.Split(l.id, ".")[:2], ".")
+// TestEventStreamNeedsSecret verifies that neither the token nor the address of the client that
+// opened a stream replaces its secret.
+func TestEventStreamNeedsSecret(t *testing.T) {
+	r := newRig(t, "goroutine", rigOptions{})
+	l := r.listen(t, "POST", "/ws/demo", admission.TypeLines, connectCommand, "Authorization", "Bearer ann")
 	for _, tt := range []struct {
-		name, body, token, from string
-		want                    int
+		body string
+		want int
 	}{
-		{l.id, pingCommand, "", "192.0.2.2", 403},
-		{l.id, pingCommand, "eve", "192.0.2.2", 403},
-		{withoutDigests, pingCommand, "", "192.0.2.2", 404},
-		{l.id, "secret=wrong\n" + pingCommand, "", "192.0.2.2", 404},
-		{l.id, pingCommand, "ann", "192.0.2.2", 204},
-		{l.id, pingCommand, "", "192.0.2.1", 204},
-		{l.id, "secret=" + l.secret + "\n" + pingCommand, "", "192.0.2.2", http.StatusNoContent},
+		{pingCommand, http.StatusForbidden},
+		{"", http.StatusForbidden},
+		{"secret=wrong\n" + pingCommand, http.StatusNotFound},
+		{"secret=" + l.secret + "\n" + pingCommand, http.StatusNoContent},
 	} {
-		if got := r.post(t, tt.name, tt.body, "Authorization", tt.token, "X-Forwarded-For", tt.from); got != tt.want {
+		if got := r.post(t, l.id, tt.body, "Authorization", "Bearer ann"); got != tt.want {
 			t.Errorf("%+v: got %d", tt, got)
 		}
+	}
+	if err := r.server.Command("demo", l.id, []byte(pingCommand)); err == nil {
+		t.Error("a command that another node has forwarded needs no secret")
 	}
 }

@@ -230,8 +230,8 @@ func TestEventStreamRefusals(t *testing.T) {
 			{"GET", "/ws/demo?channel=a*b", "", "", 400},
 			{"GET", "/ws/demo?" + strings.Repeat("channel=a&", 17), "", "", 400},
 			{"POST", "/ws/demo", strings.Repeat("x", 1025), "", 413},
-			{"POST", "/ws/demo?stream=unknown", "{}", "", 404},
-			{"POST", "/ws/demo?stream=node-9.unknown", "{}", "", 404},
+			{"POST", "/ws/demo?stream=unknown", "secret=s\n{}", "", 404},
+			{"POST", "/ws/demo?stream=node-9.unknown", "secret=s\n{}", "", 404},
 		} {
 			answer := r.request(t, tt.method, tt.target, tt.body, "Accept", admission.TypeEvents, "Origin", tt.origin)
 			answer.Body.Close()
@@ -261,11 +261,12 @@ func TestEventStreamOfAnotherNode(t *testing.T) {
 		edge: func(c *Config) { c.NodeID = "node-1" },
 		deps: func(d *Deps) { d.Streams = other },
 	})
+	const body = "secret=s\n" + pingCommand
 	for id, want := range map[string]int{"node-2.abc": 204, "node-3.abc": 404, "node-1.abc": 404} {
 		*other = elsewhereStreams{}
-		answer := r.request(t, "POST", "/ws/demo?stream="+id, `{"ping":{}}`)
+		answer := r.request(t, "POST", "/ws/demo?stream="+id, body)
 		answer.Body.Close()
-		isMisrouted := want == 204 && *other != (elsewhereStreams{"node-2", "demo", id, `{"ping":{}}`})
+		isMisrouted := want == 204 && *other != (elsewhereStreams{"node-2", "demo", id, body})
 		if answer.StatusCode != want || isMisrouted {
 			t.Errorf("%s: got %d, %+v, want %d", id, answer.StatusCode, *other, want)
 		}

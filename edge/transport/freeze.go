@@ -24,8 +24,9 @@ type Carrier interface {
 	// Tunnels returns how many of the clients that this node relays can be carried.
 	Tunnels() int
 	// PauseAccepting leaves new sockets in the kernel's accept queue, and closes idle HTTP
-	// connections so that their next request waits there too. The returned function must be
-	// called, after Server.Stop if the server is not to accept again.
+	// connections so that their next request waits there too. TLS sockets that wait for a turn are
+	// admitted or closed at once. The returned function must be called, after Server.Stop if the
+	// server is not to accept again.
 	PauseAccepting() (resume func())
 	// Handshakes returns the number of sockets that cannot be carried until they have completed
 	// their TLS and WebSocket handshakes, or their request for an event stream or its commands.

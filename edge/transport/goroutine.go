@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"sync"
 	"time"
 
@@ -90,6 +91,9 @@ func (e *goroutineEngine) Serve(ln net.Listener) error {
 		case err == nil:
 			delay = 0
 			e.accept(nc)
+			// In a storm, Accept never blocks. Yielding keeps the flood in the kernel's queue instead of the
+			// scheduler's, where the work of established clients would wait behind it.
+			runtime.Gosched()
 		case e.stopping.Load() || errors.Is(err, net.ErrClosed):
 			return nil
 		default: // probably out of file descriptors; wait for some to be closed

@@ -9,13 +9,14 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"runtime"
 	"syscall"
 	"time"
 
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
+	"hawser/edge/transport/tcp"
 	"hawser/proto/support/proxyheader"
+	"hawser/proto/support/stacks"
 )
 
 // accept applies the admission limits to a new socket, and starts a handshake goroutine
@@ -41,9 +42,6 @@ func (e *goroutineEngine) accept(nc net.Conn) {
 // request. If ownership of the socket is not transferred, handshake closes the socket and
 // frees its admission slot.
 func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
-	if e.config.TLS != nil {
-		growStack()
-	}
 	taken := false
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -80,7 +78,11 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 	}
 	nc := raw
 	if e.config.TLS != nil {
-		secure := e.newTLSServer(raw, deadline)
+		if refusal == nil && !e.awaitTLSTurn(raw, &in, deadline) {
+			return
+		}
+		stacks.Grow() // to the size that a TLS handshake needs
+		secure := e.newTLSServer(raw)
 		defer tapOf(secure).stop()
 		nc = secure
 		if refusal == nil {
@@ -101,12 +103,16 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		req, refusal = e.route(head, &in)
 		client = cmp.Or(req.Client, client)
 	}
+	if refusal == nil && !e.admission.TryTurn(&in, &req) {
+		refusal = e.admission.AwaitTurn(&in, func() bool { return tcp.HasPeerLeft(raw) })
+		nc.SetDeadline(time.Now().Add(e.config.HeaderTimeout))
+	}
 	if refusal == nil && req.Raw != nil {
 		refusal = e.admission.AwaitApproval(&req, addrText(cmp.Or(client, peerAddr(raw.RemoteAddr()))))
 		nc.SetDeadline(time.Now().Add(e.config.HeaderTimeout))
 	}
 	switch {
-	case refusal == closedUnused:
+	case refusal == closedUnused, refusal == admission.RefuseAbandoned:
 	case refusal != nil:
 		e.refuse(nc, &in, req.HTTP, refusal)
 	case req.Fallback:
@@ -125,22 +131,34 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 	}
 }
 
-// growStack enlarges the goroutine's stack to the size that a TLS handshake needs. Doing so at the
-// start is cheap. Otherwise the runtime would copy a deep stack each time that it doubles.
-//
-//go:noinline
-func growStack() {
-	var frame [12 << 10]byte
-	runtime.KeepAlive(&frame)
+// awaitTLSTurn waits for the start of the ClientHello, and then for the socket's turn, which does not count toward
+// its deadline. It returns false if the socket must be closed. A peer that is silent or does not speak TLS needs no
+// turn, because its handshake fails before any cryptography.
+func (e *goroutineEngine) awaitTLSTurn(raw net.Conn, in *admission.Entry, deadline time.Time) bool {
+	const handshakeRecord = 22 // the first byte of a ClientHello, RFC 8446 §5.1
+	isHello := false
+	err := tcp.Peek(raw, func(start []byte) {
+		isHello = start[0] == handshakeRecord
+		in.Identify(start)
+	})
+	if !isHello && !errors.Is(err, errors.ErrUnsupported) {
+		return true
+	}
+	left := time.Until(deadline)
+	if !e.admission.AwaitTLSTurn(in, func() bool { return tcp.HasPeerLeft(raw) }) {
+		return false
+	}
+	raw.SetDeadline(time.Now().Add(left))
+	return true
 }
 
 // newTLSServer returns the server side of a TLS connection. In the poll engine, the connection
 // runs on a tlsTap, so that it can be handed over later.
-func (e *goroutineEngine) newTLSServer(raw net.Conn, deadline time.Time) *tls.Conn {
+func (e *goroutineEngine) newTLSServer(raw net.Conn) *tls.Conn {
 	if e.handover == nil {
 		return tls.Server(raw, e.config.TLS)
 	}
-	return tls.Server(newTLSTap(raw, e.handover.pool, deadline), e.handover.config)
+	return tls.Server(newTLSTap(raw, e.handover.pool), e.handover.config)
 }
 
 // refuse sends a refusal to the client. r is nil if no request was parsed.

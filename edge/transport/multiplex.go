@@ -85,12 +85,16 @@ func (e multiplexEngine) Enter(from netip.Addr) (counted *admission.Link, onClos
 	if !ok {
 		return nil, nil
 	}
-	if in.NodeUnavailable() { // refuse the connection before spending time on cryptography
-		e.admission.Refuse(&in, nil, nil)
-		e.releaseRefusedSlot()
+	// A QUIC handshake cannot wait at the turnstile, so an overloaded node refuses it before any cryptography.
+	isRefused := in.NodeUnavailable() || e.admission.Turnstile().IsOverloaded()
+	counted = e.admission.NewLink(in)
+	if isRefused {
+		e.admission.Refuse(&in, nil, admission.RefuseOverloaded)
+		counted.Close()
+		e.conns.Done()
 		return nil, nil
 	}
-	return e.admission.NewLink(in), e.conns.Done
+	return counted, e.conns.Done
 }
 
 // Secured implements h3.Gate.

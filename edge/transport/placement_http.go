@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
@@ -72,6 +73,10 @@ func (e *core) handler() http.Handler {
 		switch healthy, isDialectHealth := e.admission.DialectHealth(r.URL.Path); {
 		case r.URL.Path == placePath && e.placer != nil:
 			e.servePlace(w, r)
+		case r.URL.Path == healthPath && r.URL.Query().Has("admission") && e.admission.Saturated(time.Now()):
+			// An SDK asks whether its WebSockets have failed because of this node, or because of a proxy.
+			w.Header().Set("Access-Control-Allow-Origin", "*")
+			admission.RefuseSaturated.Respond(w)
 		case r.URL.Path == healthPath:
 			e.serveHTTPHealth(w, "text/plain; charset=utf-8", "OK\n")
 		case isDialectHealth:

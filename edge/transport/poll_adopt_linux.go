@@ -181,7 +181,7 @@ func (f *inheritedLoops) Thaw() {
 		s.handleFrames(unread) // delivers nothing, but closes the connection if a lower size limit applies now
 	}
 	for _, s := range f.sockets() {
-		s.repeatLogin()
+		s.repeatRequest()
 	}
 	f.resume()
 }

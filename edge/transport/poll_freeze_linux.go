@@ -57,6 +57,9 @@ func (e pollCarrier) PauseAccepting() (resume func()) {
 	if pausable {
 		l.Pause()
 	}
+	if e.front != nil { // without TLS, the sockets that wait for a turn are carried
+		e.admission.Turnstile().Flush()
+	}
 	return func() {
 		e.web.SetKeepAlivesEnabled(true)
 		e.acceptPaused.Store(false)

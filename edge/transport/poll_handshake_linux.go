@@ -54,26 +54,34 @@ func (s *pollSocket) handleHead(b []byte) {
 		st = new(pendingConn)
 	}
 	st.client = cmp.Or(req.Client, st.client)
+	st.Request, st.remote, st.early = req, s.countedAddr(), head[end:]
 	switch {
 	case refusal != nil:
 		s.refuse(req.HTTP, refusal)
-	case req.Fallback:
-		s.handOffToHTTP(req.HTTP, head, st.client)
-	case req.Health:
-		s.serveHealth(req.HTTP)
+	case s.loop.engine.admission.TryTurn(s.state.entry, &st.Request):
+		s.serveRequest(st, head)
 	default:
-		st.Request, st.remote, st.early = req, s.countedAddr(), head[end:]
-		if req.Raw != nil {
-			s.startLogin(st, head)
-		} else {
-			s.upgrade(st)
-		}
+		s.awaitTurn(st, head)
+	}
+}
+
+// serveRequest handles a request that has been admitted. The head includes st.early.
+func (s *pollSocket) serveRequest(st *pendingConn, head []byte) {
+	switch {
+	case st.Fallback:
+		s.handOffToHTTP(st.HTTP, head, st.client)
+	case st.Health:
+		s.serveHealth(st.HTTP)
+	case st.Raw != nil:
+		s.awaitLogin(st, head)
+	default:
+		s.upgrade(st)
 	}
 }
 
 // recordIncompleteHead records a refusal if the client has closed its socket in the middle of a request.
 func (s *pollSocket) recordIncompleteHead() {
-	if s.stage == stageHandshake && !s.awaitsLogin() && len(s.state.head) > 0 {
+	if s.stage == stageHandshake && !s.isWaiting() && len(s.state.head) > 0 {
 		s.loop.engine.admission.Refuse(s.state.entry, nil, admission.RefuseBadRequest)
 	}
 }

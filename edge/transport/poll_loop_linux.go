@@ -318,8 +318,8 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 		s.openAdopted()
 	}
 	s.hangup = s.hangup || ev.Events&epollHangup != 0
-	if s.awaitsLogin() {
-		s.advanceLogin()
+	if s.isWaiting() {
+		s.advanceWait()
 	}
 	if s.stage == stageRelayPending && !s.advanceRelay() {
 		return // the socket gets another epoll event when the home node responds
@@ -351,7 +351,7 @@ func (l *pollLoop) readBacklog() {
 // expireDeadlines handles all timeouts that have expired.
 func (l *pollLoop) expireDeadlines(now time.Time) {
 	for _, s := range l.popExpired(&l.handshakeDeadlines, now) {
-		if s.stage == stageHandshake && !s.awaitsLogin() { // a login has the hook's timeout
+		if s.stage == stageHandshake && !s.isWaiting() { // the turnstile and the hook have their own timeouts
 			s.refuse(nil, admission.RefuseHeaderTimeout)
 		}
 	}

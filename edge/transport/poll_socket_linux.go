@@ -68,7 +68,7 @@ type pollState struct {
 	entry   *admission.Entry // set in stageHandshake
 	head    []byte           // the partial request head, in stageHandshake
 	pending *pendingConn     // the result of the handshake, until the connection opens
-	login   *pollLogin       // set in stageHandshake once the request for a raw path is complete
+	wait    *pollWait        // set in stageHandshake once a complete request has to wait
 	peek    *message.Peek    // set in stagePeeking
 	attempt *relayAttempt    // set in stageRelayPending
 	tunnel  *pollTunnel      // set once a relay.Line to the home node has been opened

@@ -12,6 +12,7 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/sse"
+	"hawser/edge/transport/turnstile"
 )
 
 // Deps holds the dependencies of a Server. Each field is required unless its comment says
@@ -35,6 +36,11 @@ type Deps struct {
 	IsCatchingUp func() bool
 	// RefusesClient implements admission.Config.RefusesClient.
 	RefusesClient func(canMove bool) bool
+	// IsBehind implements admission.Config.IsBehind.
+	IsBehind func() bool
+	// CatchUp returns when the work that is queued on this node and the core nodes has been done, or when its context
+	// is done. New clients are admitted at that pace. If it is nil, only the work of the engines counts.
+	CatchUp func(context.Context)
 	// Evacuating reports whether the node is moving its clients to other nodes. While it
 	// returns true, relay requests are rejected, and the entry nodes serve those clients
 	// themselves. If Evacuating is nil, the node is never evacuating.
@@ -62,8 +68,8 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	s := &Server{guests: relay.NewGuests(relayRecorder{d.Recorder})}
 	s.admission = admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom, Limiter: d.Limiter,
 		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, Endpoints: d.Endpoints, PassHeaders: c.PassHeaders, IsBackend: c.IsBackend, Tenant: d.Tenant,
-		IsCatchingUp: d.IsCatchingUp, RefusesClient: d.RefusesClient, Raw: d.Raw,
-		IsGateway: c.IsGateway}, d.Recorder, d.Logger)
+		IsCatchingUp: d.IsCatchingUp, RefusesClient: d.RefusesClient, IsBehind: d.IsBehind, Raw: d.Raw,
+		IsGateway: c.IsGateway, MaxWait: c.HeaderTimeout, CatchUp: func(ctx context.Context) { s.catchUp(ctx, d.CatchUp) }}, d.Recorder, d.Logger)
 	var err error
 	if c.Engine == "goroutine" || !pollSupported {
 		s.engine = newGoroutineEngine(c, s.admission, d, s.guests)
@@ -73,11 +79,21 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	}
 	common := s.engine.sharedCore()
 	common.events = sse.New(c.streamConfig(),
-		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Forwarder: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
+		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Forwarder: d.Streams, Recorder: d.Recorder})
 	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.blockingEngine},
 		Evacuating: d.Evacuating, LogPanic: common.logPanic, Guests: s.guests, Assemblers: common.assemblers, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
 	common.relayHome = s.relayHome
 	return s, nil
+}
+
+// catchUp passes the queues of a new client's work, in the order in which that work passes them.
+func (s *Server) catchUp(ctx context.Context, node func(context.Context)) {
+	if h := s.engine.sharedCore().handover; h != nil {
+		h.pool.catchUp(ctx)
+	}
+	if node != nil {
+		node(ctx)
+	}
 }
 
 // Serve accepts clients from ln until Stop or Close is called, and then returns nil.
@@ -96,7 +112,7 @@ func (s *Server) Command(tenant, id string, commands []byte) error {
 // Engine returns the name of the socket engine in use.
 func (s *Server) Engine() string { return s.engine.Name() }
 
-// Reload applies these fields of c, which must be valid: Limits, Paths, PassHeaders, RequireStreamSecret,
+// Reload applies these fields of c, which must be valid: Limits, Paths, PassHeaders,
 // MaxHeaderBytes, MaxMessageBytes and MaxFrameBytes. Open connections keep their size limits.
 func (s *Server) Reload(c Config) error {
 	common := s.engine.sharedCore()
@@ -119,8 +135,11 @@ func (s *Server) SetLimits(l admission.Limits) error {
 // Sockets returns the number of open sockets, including those in the handshake.
 func (s *Server) Sockets() int { return s.admission.Count() }
 
-// Saturated reports whether the node is at its connection limit or has recently exceeded
-// its accept rate.
+// TurnStats returns the current statistics of the turnstile.
+func (s *Server) TurnStats() turnstile.Stats { return s.admission.Turnstile().Stats() }
+
+// Saturated reports whether the node is at its connection limit or has recently refused a
+// client for lack of capacity.
 func (s *Server) Saturated(now time.Time) bool { return s.admission.Saturated(now) }
 
 // Responses returns a count that keeps increasing while the client port is handling
@@ -142,8 +161,8 @@ func (s *Server) Goroutines() int {
 	return n
 }
 
-// Stop closes the listener. Clients that are accepted while the listener is closing receive
-// status 503.
+// Stop closes the listener. Clients that are waiting for their turn, or are accepted while the
+// listener is closing, are refused.
 func (s *Server) Stop() {
 	s.admission.Drain()
 	s.engine.Stop()

@@ -32,8 +32,8 @@ const (
 // TLSPaths lists all values of TLSPath.
 var TLSPaths = [...]TLSPath{TLSPoll, TLSOldVersion, TLSMultiplexed, TLSFIPS, TLSFailed}
 
-// TLSStats describes the TLS connections of the poll engine. All values are zero if the server
-// uses the goroutine engine or does not terminate TLS.
+// TLSStats describes the TLS connections of the poll engine. All values are zero if the server does not
+// terminate TLS. The goroutine engine counts only dropped handshakes.
 type TLSStats struct {
 	// Number of WebSockets opened over TLS in the poll engine. Those labeled kind="poll" need no goroutine. The others
 	// use a goroutine and more memory, because of a CBC cipher suite of TLS 1.2 ("tls12"), HTTP/2 or HTTP/3
@@ -45,9 +45,12 @@ type TLSStats struct {
 	// Number of TLS handshakes that are waiting for a CPU. The poll engine uses at most half of the CPUs for
 	// handshakes.
 	Waiting int `metric:"hawser_edge_tls_handshakes_waiting"`
-	// Number of TLS handshakes that were dropped while waiting for a CPU. The reason is "queue_full" or "timeout".
+	// Number of sockets that were closed before their TLS handshake. The reason is "queue_full" or "timeout" if the
+	// node was overloaded, "abandoned" if the client had given up, or "refused" if the node was full or not ready.
 	QueueFull uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=queue_full"`
 	TimedOut  uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=timeout"`
+	Abandoned uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=abandoned"`
+	Refused   uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=refused"`
 	// Number of connections that the poll engine closed because of a TLS record. The reason is "bad_mac", "oversized",
 	// "malformed", "bad_key_update", "flood" (too many key updates or empty records), "renegotiation" or "peer_alert"
 	// (the client reported an error).
@@ -62,6 +65,9 @@ type TLSStats struct {
 // TLSStats returns the current TLS statistics.
 func (s *Server) TLSStats() TLSStats {
 	stats := TLSStats{Paths: map[TLSPath]uint64{}, RecordErrors: map[string]uint64{}}
+	dropped := s.admission.DroppedHandshakes()
+	stats.QueueFull, stats.TimedOut = dropped.QueueFull.Load(), dropped.TimedOut.Load()
+	stats.Abandoned, stats.Refused = dropped.Abandoned.Load(), dropped.Refused.Load()
 	h := s.engine.sharedCore().handover
 	if h == nil {
 		for _, path := range TLSPaths {
@@ -79,7 +85,6 @@ func (s *Server) TLSStats() TLSStats {
 		stats.RecordErrors[err.Reason] = h.recordErrors[i].Load()
 	}
 	stats.Polled, stats.Waiting = int(h.polled.Load()), int(h.pool.waiting.Load())
-	stats.QueueFull, stats.TimedOut = h.pool.queueFull.Load(), h.pool.timedOut.Load()
 	stats.CachedCiphers, stats.CipherMisses = h.ciphers.Len(), h.ciphers.Misses()
 	return stats
 }

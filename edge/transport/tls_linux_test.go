@@ -319,14 +319,14 @@ func TestTLS_StalledHandshakes(t *testing.T) {
 	r.connected(t)
 }
 
-// TestTLS_HandshakeQueue verifies the limits of the queue while all slots are computing, and that
+// TestTLS_HandshakeQueue verifies that a handshake waits while all slots are computing, and that
 // established connections are served in the meantime.
 func TestTLS_HandshakeQueue(t *testing.T) {
 	r := newRig(t, overTLS, rigOptions{edge: func(c *Config) { c.HeaderTimeout = patience }})
 	established := r.connected(t)
 	pool := r.server.engine.sharedCore().handover.pool
 	for range cap(pool.slots) {
-		pool.acquire(time.Now().Add(patience), true)
+		pool.acquire()
 	}
 	var waiter sync.WaitGroup
 	waiting := tls.Client(r.socket(t), r.tls)
@@ -335,15 +335,6 @@ func TestTLS_HandshakeQueue(t *testing.T) {
 	established.send(`{"id":2,"ping":{}}`)
 	if m := established.next(); m.GetPong() == nil {
 		t.Errorf("got %v, want pong", m)
-	}
-
-	pool.waiting.Add(pool.maxWaiting)
-	if err := tls.Client(r.socket(t), r.tls).Handshake(); err == nil || r.server.TLSStats().QueueFull != 1 {
-		t.Errorf("with a full queue: got %v and %+v, want one dropped handshake", err, r.server.TLSStats())
-	}
-	pool.waiting.Add(-pool.maxWaiting)
-	if err := pool.acquire(time.Now(), false); !isTimeout(err) || r.server.TLSStats().TimedOut != 1 {
-		t.Errorf("after the deadline: got %v and %+v, want one timeout", err, r.server.TLSStats())
 	}
 
 	for range cap(pool.slots) {

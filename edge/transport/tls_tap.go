@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"sync"
-	"time"
 
 	"hawser/edge/transport/tlsrecord"
 )
@@ -25,8 +24,6 @@ type tlsTap struct {
 // tapState is the part of a tlsTap that is needed only until the handover. It is pooled.
 type tapState struct {
 	pool     *handshakePool // nil once the expensive part of the handshake is over
-	deadline time.Time      // limits the wait for a slot
-	admitted bool           // the handshake has held a slot before
 	working  bool           // the handshake holds a slot
 	draining bool           // Read fails instead of passing on more input
 
@@ -88,9 +85,9 @@ func (r *recordTrail) reset() {
 	*r = recordTrail{secret: r.secret[:0], record: r.record[:0]}
 }
 
-func newTLSTap(raw net.Conn, pool *handshakePool, deadline time.Time) *tlsTap {
+func newTLSTap(raw net.Conn, pool *handshakePool) *tlsTap {
 	s := tapStates.Get().(*tapState)
-	s.pool, s.deadline, s.admitted, s.draining = pool, deadline, false, false
+	s.pool, s.draining = pool, false
 	return &tlsTap{Conn: raw, state: s}
 }
 
@@ -130,9 +127,7 @@ func (t *tlsTap) Read(p []byte) (int, error) {
 		}
 		t.ahead = s.buf[:n]
 	}
-	if err := s.acquireSlot(); err != nil {
-		return 0, err
-	}
+	s.acquireSlot()
 	n := s.read.follow(t.ahead[:min(len(p), len(t.ahead))])
 	copy(p, t.ahead[:n])
 	t.ahead = t.ahead[n:]
@@ -150,18 +145,15 @@ func (t *tlsTap) Write(p []byte) (int, error) {
 	return t.Conn.Write(p)
 }
 
-func (s *tapState) acquireSlot() error {
+func (s *tapState) acquireSlot() {
 	if s.working || s.pool == nil {
-		return nil
+		return
 	}
 	if len(s.written.secret) > 0 { // only the client's Finished message remains, which is cheap to verify
-		return nil
+		return
 	}
-	if err := s.pool.acquire(s.deadline, s.admitted); err != nil {
-		return err
-	}
-	s.working, s.admitted = true, true
-	return nil
+	s.pool.acquire()
+	s.working = true
 }
 
 func (s *tapState) releaseSlot() {

@@ -42,10 +42,6 @@ func (p *jsonPosition) proto() *clientv1.Position {
 	return &clientv1.Position{Incarnation: p.Incarnation, Seq: p.Seq}
 }
 
-type jsonToken struct {
-	Token string `json:"token"`
-}
-
 type jsonError struct {
 	Code      uint32 `json:"code"`
 	Message   string `json:"message"`
@@ -94,7 +90,10 @@ type jsonClient struct {
 		Stream uint32 `json:"stream"`
 		payload
 	} `json:"rpc"`
-	Refresh  *jsonToken   `json:"refresh"`
+	Refresh *struct {
+		Token   string `json:"token"`
+		Channel string `json:"channel"`
+	} `json:"refresh"`
 	Ping     *struct{}    `json:"ping"`
 	Presence *jsonChannel `json:"presence"`
 	History  *struct {
@@ -161,7 +160,7 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	}
 	if r := j.Refresh; r != nil {
 		bodies++
-		m.Body = &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: r.Token}}
+		m.Body = &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: r.Token, Channel: r.Channel}}
 	}
 	if j.Member != nil {
 		bodies++
@@ -270,6 +269,7 @@ type jsonServer struct {
 		Position    *jsonPosition `json:"position"`
 		Recovered   bool          `json:"recovered"`
 		State       bool          `json:"state"`
+		ExpiresMs   uint64        `json:"expires_ms"`
 		Grant       string        `json:"grant"`
 	} `json:"subscribed"`
 	Unsubscribed *struct {
@@ -365,6 +365,7 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 			Position:    j.Subscribed.Position.proto(),
 			Recovered:   j.Subscribed.Recovered,
 			State:       j.Subscribed.State,
+			ExpiresMs:   j.Subscribed.ExpiresMs,
 			Grant:       j.Subscribed.Grant,
 		}}
 	case j.Unsubscribed != nil:
@@ -539,6 +540,7 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 	case *clientv1.ClientMessage_Refresh:
 		o := object{b: append(b, `"refresh":{`...)}
 		o.writeText("token", body.Refresh.Token)
+		o.writeText("channel", body.Refresh.Channel)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Ping:
 		b = append(b, `"ping":{}`...)
@@ -592,6 +594,7 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 		o.writePosition("position", body.Subscribed.Position)
 		o.writeFlag("recovered", body.Subscribed.Recovered)
 		o.writeFlag("state", body.Subscribed.State)
+		o.writeNumber("expires_ms", body.Subscribed.ExpiresMs)
 		o.writeText("grant", body.Subscribed.Grant)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Unsubscribed:

@@ -70,6 +70,8 @@ type jsonState struct {
 	Ops         jsonOperations `json:"ops"`
 	More        bool           `json:"more"`
 	Applied     []jsonApplied  `json:"applied"`
+	StartSeq    uint64         `json:"start_seq"`
+	Purged      bool           `json:"purged"`
 }
 
 type jsonApplied struct {
@@ -78,7 +80,8 @@ type jsonApplied struct {
 }
 
 func (s *jsonState) proto() *clientv1.State {
-	m := &clientv1.State{Channel: s.Channel, Incarnation: s.Incarnation, Seq: s.Seq, Snapshot: s.Snapshot, Ops: s.Ops.proto(), More: s.More}
+	m := &clientv1.State{Channel: s.Channel, Incarnation: s.Incarnation, Seq: s.Seq, Snapshot: s.Snapshot, Ops: s.Ops.proto(), More: s.More,
+		StartSeq: s.StartSeq, Purged: s.Purged}
 	for _, a := range s.Applied {
 		m.Applied = append(m.Applied, &clientv1.Applied{Writer: a.Writer, Number: a.Number})
 	}
@@ -113,6 +116,8 @@ func appendState(b []byte, s *clientv1.State) []byte {
 	appendList(&o, "ops", s.GetOps(), appendOperation)
 	o.writeFlag("more", s.GetMore())
 	appendList(&o, "applied", s.GetApplied(), appendApplied)
+	o.writeNumber("start_seq", s.GetStartSeq())
+	o.writeFlag("purged", s.GetPurged())
 	return append(o.b, '}')
 }
 

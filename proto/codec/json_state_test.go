@@ -43,7 +43,7 @@ func TestGoldenState(t *testing.T) {
 				},
 			},
 		},
-		`{"state":{"channel":"a","incarnation":"i","seq":3,"snapshot":true,"ops":[{"op":"set","key":"k","data":{"x":1},"session":"s","user":"u"}],"more":true}}`: {
+		`{"state":{"channel":"a","incarnation":"i","seq":3,"snapshot":true,"ops":[{"op":"set","key":"k","data":{"x":1},"session":"s","user":"u"}],"more":true,"start_seq":2,"purged":true}}`: {
 			Body: &clientv1.ServerMessage_State{
 				State: &clientv1.State{
 					Channel:     "a",
@@ -51,6 +51,8 @@ func TestGoldenState(t *testing.T) {
 					Seq:         3,
 					Snapshot:    true,
 					More:        true,
+					StartSeq:    2,
+					Purged:      true,
 					Ops: []*clientv1.Operation{{
 						Op:      "set",
 						Key:     "k",

@@ -52,8 +52,9 @@ func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
 		Short: "Measure a typical application on three nodes, including the recovery from a crash",
 		Long: "Form a cluster of three nodes with default settings, and connect --conns clients with TLS. Each client has a token,\n" +
 			"a personal channel with history, and a room with presence. A backend publishes JSON through the HTTP API.\n" +
-			"Measure the empty cluster, the connects, the idle clients and the steady traffic, and then kill\n" +
-			"the node that leads the stream of the personal channels.\n" +
+			"Measure the empty cluster, the connects, the idle clients and the steady traffic. Then close 500 sockets, one at a\n" +
+			"time, and finally kill the node that leads the stream of the personal channels. For both faults, back_p50_ms and\n" +
+			"back_p99_ms are the time from the loss of a socket until its client has restored both subscriptions.\n" +
 			"--window limits the concurrent connection attempts, also after the crash.\n\n" +
 			"--sweep and --saturate add higher loads before the crash. The last table has the lost and repeated\n" +
 			"publications and the longest delay of the whole run, except for the saturation and for a rate that\n" +

@@ -23,7 +23,12 @@ const (
 	calmTime = 3 * time.Second
 	// maxEmptyTime limits the measurement of the empty cluster, which need not wait for the clients' pings.
 	maxEmptyTime = 10 * time.Second
+	// The phase "reconnect" closes appDrops sockets. It pauses for dropInterval after each client has returned.
+	appDrops     = 500
+	dropInterval = 10 * time.Millisecond
 )
+
+var errClusterWait = fmt.Errorf("timed out after %v", clusterWait)
 
 // appRun measures one product for `hawser bench app`. Only the goroutine that runs the command may use it.
 type appRun struct {
@@ -66,6 +71,7 @@ func (a *appRun) listPhases(start func(context.Context, *Run) error) []appPhase 
 		{"connect", true, a.connect},
 		{"idle", o.idle > 0, a.idle},
 		{"steady", true, a.steady},
+		{"reconnect", true, a.reconnect},
 		{"sweep", len(o.sweep) > 0, a.sweep},
 		{"saturation", o.saturate, a.saturate},
 		{"crash", true, a.crash},
@@ -213,6 +219,28 @@ func (a *appRun) steady(ctx context.Context, r *Run) error {
 	return nil
 }
 
+// reconnect closes one socket at a time under the steady traffic, and measures how long its client takes to
+// restore both subscriptions.
+func (a *appRun) reconnect(ctx context.Context, r *Run) error {
+	p := a.population
+	p.traffic.start(ctx, a.plan)
+	for _, client := range p.clients.all[:min(appDrops, len(p.clients.all))] {
+		client.drop()
+		if err := errors.Join(a.awaitSubscriptions(ctx, 0), pause(ctx, dropInterval)); err != nil {
+			return err
+		}
+	}
+	if err := a.awaitClients(ctx, 0); err != nil {
+		return err
+	}
+	p.traffic.finish()
+	clients := p.clients.takeCounts()
+	a.totals.add(a.check(ctx))
+	r.add("dropped_count", float64(clients.back.Total()))
+	r.addBack(&clients.back)
+	return nil
+}
+
 // crash kills a node under traffic. The node stays down.
 func (a *appRun) crash(ctx context.Context, r *Run) error {
 	p := a.population
@@ -259,14 +287,23 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 // awaitClients waits until all clients have their subscriptions and member lists, and none has changed for
 // the given period.
 func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("timed out after %v", clusterWait))
-	defer cancel()
-	p := a.population
-	if err := p.clients.awaitAll(ctx, calm); err != nil {
-		return errors.Join(err, p.swarm.takeCounts().firstError)
+	if err := a.awaitSubscriptions(ctx, calm); err != nil {
+		return err
 	}
-	if err := ticks.Await(ctx, 20*time.Millisecond, p.hasMemberLists); err != nil {
+	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, errClusterWait)
+	defer cancel()
+	if err := ticks.Await(ctx, 20*time.Millisecond, a.population.hasMemberLists); err != nil {
 		return fmt.Errorf("wait for the member lists: %w", err)
+	}
+	return nil
+}
+
+// awaitSubscriptions is like awaitClients, but does not wait for the member lists.
+func (a *appRun) awaitSubscriptions(ctx context.Context, calm time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, errClusterWait)
+	defer cancel()
+	if err := a.population.clients.awaitAll(ctx, calm); err != nil {
+		return errors.Join(err, a.population.swarm.takeCounts().firstError)
 	}
 	return nil
 }

@@ -60,9 +60,12 @@ func (c channelOptions) centrifugoRule() map[string]any {
 }
 
 // handleSubscribed subscribes to the peer's next private channel. After the last one, the peer
-// is ready.
+// is ready, and further calls do nothing.
 func (p *peer) handleSubscribed() {
 	l := p.loop
+	if p.phase >= ready {
+		return
+	}
 	if p.private == l.swarm.privateChannels {
 		p.phase = ready
 		l.recordJoined(p)

@@ -138,13 +138,9 @@ func (v *visit) handleEnded(p *peer, err error) {
 // reconnectBackoff limits the delay after a failed attempt; see "Reconnecting" in proto/PROTOCOL.md.
 var reconnectBackoff = backoff.Policy{First: 500 * time.Millisecond, Max: 20 * time.Second}
 
-const (
-	// backoffFirst is the protocol's limit for the delay before the first attempt.
-	backoffFirst = 50 * time.Millisecond
-	// attemptTimeout is the timeout for a connection attempt. Package edge/client uses the
-	// same value.
-	attemptTimeout = 10 * time.Second
-)
+// attemptTimeout is the timeout for a connection attempt. Package edge/client uses the
+// same value.
+const attemptTimeout = 10 * time.Second
 
 // reconnect schedules a dial with the backoff that the protocol requires. Every successful
 // connection resets the backoff, as if faults were minutes apart. If a node refuses the
@@ -160,12 +156,11 @@ func (r *roamer) reconnect(err error) {
 			return
 		}
 	}
-	most := backoffFirst
-	if r.failures > 0 {
-		most = reconnectBackoff.Delay(r.failures)
+	if r.failures > 0 { // the first attempt starts at once
+		wait += time.Duration(r.loop.masks.Int64N(int64(reconnectBackoff.Delay(r.failures))))
 	}
 	r.failures++
-	r.all.scheduleDial(r, wait+time.Duration(r.loop.masks.Int64N(int64(most))))
+	r.all.scheduleDial(r, wait)
 }
 
 // dial opens the connection that was scheduled for this client. The caller must hold a slot

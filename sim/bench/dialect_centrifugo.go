@@ -105,7 +105,7 @@ func (centrifugal) handleReply(p *peer, encoded []byte) error {
 		return p.handleRejection(reply.Id, reply.Error.Code, reply.Error.Message)
 	case a != nil:
 		return a.handleCentrifugoReply(p, &reply)
-	case reply.Subscribe != nil && p.phase != ready:
+	case reply.Subscribe != nil:
 		p.handleSubscribed()
 	}
 	return nil

@@ -47,7 +47,7 @@ func (centrifugalJSON) handleMessage(p *peer, payload []byte) error {
 			p.loop.send(p, p.loop.opcode, []byte("{}"))
 		case reply["error"] != nil:
 			return fmt.Errorf("rejected by the server: %q", reply["error"])
-		case reply["subscribe"] != nil && p.phase != ready:
+		case reply["subscribe"] != nil:
 			p.handleSubscribed()
 		}
 	}
@@ -88,9 +88,7 @@ func (d pusherDialect) handleMessage(p *peer, payload []byte) error {
 	case "pusher:connection_established":
 		p.loop.send(p, p.loop.opcode, d.encodeSubscribe(0, p.channel))
 	case "pusher_internal:subscription_succeeded":
-		if p.phase != ready {
-			p.handleSubscribed()
-		}
+		p.handleSubscribed()
 	case "pusher:ping":
 		p.loop.send(p, p.loop.opcode, []byte(`{"event":"pusher:pong","data":{}}`))
 	case "pusher:error", "pusher:subscription_error":

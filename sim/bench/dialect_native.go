@@ -88,7 +88,7 @@ func (p *peer) handleServerMessage(m *clientv1.ServerMessage) error {
 		return fmt.Errorf("unsubscribed by the server: %s", m.GetUnsubscribed().GetError().GetMessage())
 	case a != nil:
 		a.handleMessage(p, m)
-	case m.GetSubscribed() != nil:
+	case m.GetSubscribed() != nil && m.Id != 0: // without an ID, it reports a gap
 		p.handleSubscribed()
 	case m.GetPublication() != nil:
 		p.loop.handlePublication(p, m.GetPublication().Data)

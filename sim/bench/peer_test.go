@@ -133,6 +133,26 @@ func TestPeerCountsWhatItGets(t *testing.T) {
 	}
 }
 
+// A gap used to count as a second join, which took the slot of another connection attempt or blocked the loop.
+func TestPeerJoinsOnceDespiteGaps(t *testing.T) {
+	for _, p := range codec.All {
+		s, l, peer, _ := newScripted(t, p)
+		s.privateChannels = 1
+		gap := subscribed()
+		gap.Id = 0
+		l.handleData(peer, append([]byte(upgraded), messages(p, connected(), subscribed(), gap)...))
+		if peer.phase == ready {
+			t.Fatalf("%s: the peer is ready, although its private channel is not confirmed", p.Subprotocol())
+		}
+		l.handleData(peer, messages(p, subscribed()))
+		s.slots <- struct{}{} // another connection attempt
+		l.handleData(peer, messages(p, gap))
+		if got := s.takeCounts(); got.joined != 1 || len(s.slots) != 1 {
+			t.Errorf("%s: got %d joins and %d pending attempts, want 1 of each", p.Subprotocol(), got.joined, len(s.slots))
+		}
+	}
+}
+
 // fragmented returns the given message split into two frames.
 func fragmented(p codec.Protocol, m *clientv1.ServerMessage) string {
 	whole := messages(p, m)

@@ -188,6 +188,7 @@ func (a *audit) updatePosition(h *history, s *clientv1.Subscribed, from uint64) 
 // activate makes a connection whose subscriptions are confirmed the client's current connection.
 func (a *audit) activate(p *peer) {
 	if p.visit.client.active != nil {
+		a.room.Gap()
 		a.room.Moved()
 	} else {
 		a.online = time.Now()

@@ -93,7 +93,7 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 		cfg.Settings["cluster.leader_timeout"] = crowdedLeaderTimeout
 		cfg.Settings["cluster.placement"] = "accept" // a node must not relay a part of its series
 		s.report.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, " +
-			"and client nodes and workers have a lower priority and GOMAXPROCS=1")
+			"client nodes and workers have GOMAXPROCS=1, and client nodes have a lower priority")
 	}
 	if s.options.centrifugoShare > 0 {
 		cfg.Settings["centrifugo.tenant"] = scaleTenant
@@ -112,11 +112,17 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 		}
 	}
 	if placement := cfg.Settings["cluster.placement"]; placement == nil || placement == "relay" {
-		s.report.addNote("a client that was relayed to a killed node counts as a disconnected survivor; " +
-			"use --set cluster.placement=accept to prevent relaying")
+		s.relays = true
+		s.report.addNote("a client that was relayed to a killed node counts as a disconnected survivor, " +
+			"so such disconnects do not fail a step that kills a node; use --set cluster.placement=accept to prevent relaying")
+	}
+	cfg.OnLog = func(node string, line []byte) {
+		s.reactions.record(line)
+		if s.log != nil {
+			fmt.Fprintf(s.log, "%s %s\n", node, line)
+		}
 	}
 	if s.options.log != "" {
-		cfg.OnLog = func(node string, line []byte) { fmt.Fprintf(s.log, "%s %s\n", node, line) }
 		s.log, err = os.Create(s.options.log)
 	}
 	return cfg, err
@@ -186,7 +192,11 @@ func (s *scaleRun) startNode(ctx context.Context, n *testbed.Node) error {
 
 // roles returns the core nodes and the other nodes, in the order in which they joined.
 func (s *scaleRun) roles(ctx context.Context) (cores, others []*testbed.Node, err error) {
-	all, err := testbed.Admin(s.cluster.Nodes()...).Nodes(ctx)
+	var all *api.Nodes
+	err = retryPatiently(ctx, func(ctx context.Context) (err error) {
+		all, err = testbed.Admin(s.cluster.Nodes()...).Nodes(ctx)
+		return err
+	})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -45,7 +46,8 @@ type populationPlan struct {
 	Window, ReconnectWindow int
 	InSeries                bool // see roamers.nextNode
 
-	NoticeWithin time.Duration // see ledger.Client
+	NoticeWithin  time.Duration // see ledger.Client
+	LedgerTimeout time.Duration // unless it is 0, replaces ledgerTimeout in a check
 
 	// Rates per second. A ConnectRate of 0 means no limit.
 	ConnectRate, PublishRate, RoomRate float64
@@ -225,7 +227,7 @@ func (p *population) follow(ctx context.Context, o order) scaleCounts {
 // of their loss. It returns the events since the previous check.
 func (p *population) check(ctx context.Context) scaleCounts {
 	checkpoint := p.ledger.Checkpoint(func(*ledger.Feed) bool { return true })
-	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(p.plan.LedgerTimeout, ledgerTimeout))
 	defer cancel()
 	_ = ticks.Await(ctx, checkInterval, func() bool { return checkpoint.Outstanding() == 0 }) // Close reports the rest
 	checkpoint.Close()

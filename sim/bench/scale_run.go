@@ -11,13 +11,17 @@ import (
 	"sync"
 	"time"
 
+	"hawser/proto/support/ticks"
 	"hawser/sim/bench/server"
 	"hawser/sim/testbed"
 )
 
 const (
-	// stallTimeout is how long the number of connected clients may fail to grow.
-	stallTimeout     = 2 * time.Minute
+	// stallTimeout limits an operation on a cluster without faults.
+	stallTimeout = 2 * time.Minute
+	// scalePatience is how long the cluster may make no progress after a fault. It exceeds a shortage of CPU time of
+	// two minutes, together with the time that the cluster then needs to catch up.
+	scalePatience    = 5 * time.Minute
 	statusInterval   = 500 * time.Millisecond
 	progressInterval = 10 * time.Second
 )
@@ -35,11 +39,16 @@ type scaleRun struct {
 	mu     sync.Mutex // serializes the progress lines, which a child's output can cause
 	output io.Writer  // guarded by mu
 
+	reactions reactionMeter // the nodes' output updates it
+
 	log     *os.File // nil without --log
 	cluster *testbed.Cluster
 	plan    populationPlan // the fields that all workers share
 	workers scaleWorkers
 	reads   readMeter
+	usage   phaseMeter
+	relays  bool   // a node may relay its clients to another node
+	epoch   string // of historyStream, at the end of the previous step
 	killed  string // the client address of the node that is down, or ""
 	broken  error  // describes the violated guarantees
 }
@@ -109,7 +118,9 @@ func (s *scaleRun) record(scenario string, r Run) {
 // connect starts one worker after another, waits until all clients have subscribed, and measures the nodes' memory.
 func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
 	o := s.options
-	s.takeReads(ctx, "costs") // the earlier reads do not belong to this phase
+	if _, err := s.takeMeasurements(ctx, "costs"); err != nil { // the earlier work does not belong to this phase
+		return err
+	}
 	s.progress("connecting %d clients", o.conns)
 	began := time.Now()
 	for _, plan := range s.workerPlans() {
@@ -125,17 +136,25 @@ func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
 	if err != nil {
 		return err
 	}
+	measured, err := s.takeMeasurements(ctx, "connect")
+	if err != nil {
+		return err
+	}
 	var r Run
 	r.add("connect_seconds", took.Seconds())
 	r.add("connections_per_second", float64(o.conns)/took.Seconds())
 	r.add("failed_attempts_count", float64(counts.Failed))
 	r.add("centrifugo_clients_count", float64(o.countCentrifugoClients()))
-	r.Values = append(r.Values, s.takeReads(ctx, "connect")...)
+	r.Values = append(r.Values, measured...)
 	if counts.FirstError != "" {
 		s.progress("first connection error: %s", counts.FirstError)
 	}
 	s.record("connect", r)
-	return s.recordMemory(ctx, empty)
+	if err := s.recordMemory(ctx, empty); err != nil {
+		return err
+	}
+	_, err = s.takeUsage() // the garbage collections do not belong to the steady traffic
+	return err
 }
 
 func (o scaleOptions) countCentrifugoClients() (count int) {
@@ -147,15 +166,13 @@ func (o scaleOptions) countCentrifugoClients() (count int) {
 	return count
 }
 
+// startWorker leaves a worker its normal priority, unlike a client node. A starved worker would answer pings late,
+// and the nodes would rightly close its clients. The window limits the CPU time that the workers can take.
 func (s *scaleRun) startWorker(plan populationPlan) error {
 	if !s.options.isCrowded() {
 		return s.workers.start(s.launch, plan)
 	}
-	err := s.options.schedule(func() error { return s.workers.start(withEnvironment(s.launch, "GOMAXPROCS=1"), plan) })
-	if err != nil {
-		return err
-	}
-	return s.workers[len(s.workers)-1].process.LowerPriority()
+	return s.options.schedule(func() error { return s.workers.start(withEnvironment(s.launch, "GOMAXPROCS=1"), plan) })
 }
 
 // workerPlans divides the clients, the reconnects and the traffic among the workers.
@@ -169,6 +186,7 @@ func (s *scaleRun) workerPlans() (plans []populationPlan) {
 		share := float64(p.Clients) / float64(o.conns)
 		p.Window, p.ReconnectWindow = o.window, (o.window+count-1)/count
 		p.ConnectRate, p.PublishRate, p.RoomRate = float64(o.rate), share*o.publishRate, share*o.roomRate
+		p.LedgerTimeout = scalePatience
 		p.InSeries = o.isCrowded()
 		p.Channels, p.CentrifugoShare = o.channels, o.centrifugoShare
 		plans = append(plans, p)
@@ -188,7 +206,7 @@ func (s *scaleRun) awaitClients(ctx context.Context, want int) error {
 			grew = time.Now()
 		}
 		previous = counts.Up
-		if time.Since(grew) > stallTimeout {
+		if time.Since(grew) > scalePatience {
 			counts, err = s.workers.call(ctx, orderCheck)
 			stalled := fmt.Errorf("only %d of %d clients have connected; first error: %s",
 				previous, s.options.conns, counts.FirstError)
@@ -202,4 +220,17 @@ func (s *scaleRun) awaitClients(ctx context.Context, want int) error {
 			return err
 		}
 	}
+}
+
+// retryPatiently repeats a request to the cluster until it succeeds, for at most scalePatience.
+func retryPatiently(ctx context.Context, request func(context.Context) error) (last error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, scalePatience, fmt.Errorf("timed out after %v", scalePatience))
+	defer cancel()
+	err := ticks.Await(ctx, statusInterval, func() bool {
+		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		defer cancel()
+		last = request(ctx)
+		return last == nil
+	})
+	return errors.Join(err, last)
 }

@@ -5,9 +5,12 @@ package bench
 import (
 	"io"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/centrifugal/protocol"
 
@@ -138,5 +141,69 @@ func TestSurvivorsAreCountedByProtocol(t *testing.T) {
 		if got, _ := r.value(name); got != want {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
+	}
+}
+
+func TestDisconnectedSurvivorsFailTheRun(t *testing.T) {
+	const node = "127.0.0.1:1"
+	for _, c := range []struct {
+		killed        string
+		relays, fails bool
+	}{
+		{killed: node},
+		{killed: "127.0.0.1:2", fails: true},
+		{killed: "127.0.0.1:2", relays: true},
+		{relays: true, fails: true},
+	} {
+		s := &scaleRun{output: io.Discard, killed: c.killed, relays: c.relays}
+		s.addCuts(new(Run), scaleCounts{Cuts: []cutGroup{{Node: netip.MustParseAddrPort(node), Count: 1}}})
+		if (s.broken != nil) != c.fails {
+			t.Errorf("%+v: got the error %v", c, s.broken)
+		}
+	}
+}
+
+func TestNewEpochFailsTheRun(t *testing.T) {
+	var s scaleRun
+	for i, epoch := range []string{"a", "a"} {
+		if got := s.recordEpoch("steady", epoch); got.Value != 0 || s.broken != nil {
+			t.Errorf("reading %d: got %v and the error %v, want no ended epoch", i, got, s.broken)
+		}
+	}
+	if got := s.recordEpoch("kill core", "b"); got.Value != 1 || s.broken == nil {
+		t.Errorf("got %v and the error %v, want an ended epoch and an error", got, s.broken)
+	}
+}
+
+// TestReactionsAreCounted reads the code that logs each reaction, so that a reworded message cannot turn its
+// count into a constant 0.
+func TestReactionsAreCounted(t *testing.T) {
+	var m reactionMeter
+	for _, dir := range []string{"edge/sessions/evacuate", "cluster/detector"} {
+		files, _ := filepath.Glob("../../" + dir + "/*.go") // the pattern is valid
+		for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.record(text)
+		}
+	}
+	for _, want := range []float64{1, 0} {
+		for _, got := range m.take() {
+			if got.Value != want {
+				t.Errorf("got %v, want %v", got, want)
+			}
+		}
+	}
+}
+
+func TestParseMachineTimes(t *testing.T) {
+	busy, idle, err := parseMachineTimes("cpu  100 200 400 5000 1000 800 1600 3200 7 9\ncpu0 1 2 3 4 5 6 7 8 9 10\n")
+	if err != nil || busy != 63*time.Second || idle != time.Minute {
+		t.Errorf("got %v busy, %v idle and the error %v, want 63s and 1m", busy, idle, err)
+	}
+	if _, _, err := parseMachineTimes("cpu  1 2\n"); err == nil {
+		t.Error("an incomplete line was accepted")
 	}
 }

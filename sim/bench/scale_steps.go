@@ -41,7 +41,11 @@ func (s *scaleRun) killNode(ctx context.Context) error {
 
 // killCore kills and restarts the core node that leads the stream of the personal channels.
 func (s *scaleRun) killCore(ctx context.Context) error {
-	leader, err := streamLeader(ctx, s.cluster)
+	var leader *testbed.Node
+	err := retryPatiently(ctx, func(ctx context.Context) (err error) {
+		leader, err = streamLeader(ctx, s.cluster)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -72,6 +76,7 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 	s.progress("killing %s, which has clients at %s and its API at %s", n.ID, n.Edge, n.API)
 	err := s.step(ctx, "kill "+role, func(*Run) error {
 		s.killed = n.Edge
+		s.sampleUsage()
 		n.Kill()
 		return nil
 	})
@@ -146,10 +151,14 @@ func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) erro
 	if err != nil {
 		return err
 	}
+	measured, err := s.takeMeasurements(ctx, name)
+	if err != nil {
+		return err
+	}
 	r := Run{Case: name}
 	r.addCounts(counts)
 	s.addCuts(&r, counts)
-	r.Values = slices.Concat(r.Values, s.takeReads(ctx, name), own.Values)
+	r.Values = slices.Concat(r.Values, measured, own.Values)
 	s.record("traffic", r)
 	if counts.FirstError != "" {
 		s.progress("first connection error: %s", counts.FirstError)
@@ -183,7 +192,8 @@ func (r *Run) addCounts(c scaleCounts) {
 	r.add("moved_count", float64(c.Moves))
 }
 
-// addCuts adds the disconnects of one step. It also prints the causes for the nodes that were not killed.
+// addCuts adds the disconnects of one step. A disconnect from a node that was not killed makes the command
+// fail, unless that node may have relayed the client to the killed node.
 func (s *scaleRun) addCuts(r *Run, c scaleCounts) {
 	all, survivors := 0, map[string]int{}
 	for _, group := range c.Cuts {
@@ -198,6 +208,10 @@ func (s *scaleRun) addCuts(r *Run, c scaleCounts) {
 		survivors[protocol] += group.Count
 		s.progress("%d %s clients of the surviving node at %v were disconnected; first error: %s",
 			group.Count, protocol, group.Node, group.FirstError)
+	}
+	mayBeRelayed := s.relays && s.killed != ""
+	if count := survivors["hawser"] + survivors["centrifugo"]; count > 0 && !mayBeRelayed {
+		s.broken = errors.Join(s.broken, fmt.Errorf("%s: %d clients of surviving nodes were disconnected", r.Case, count))
 	}
 	r.add("disconnected_count", float64(all))
 	r.add("survivors_disconnected_hawser_count", float64(survivors["hawser"]))

@@ -39,6 +39,7 @@ func TestConfirmedMeansDelivered(t *testing.T) {
 		linkCut   = story{fault(5, "F3", "n1", "cut n1 <-> n2 for 1m")}
 		offline   = story{fault(19, "F3", "n1", "cut n1 <-> clients"), healed(30)}
 		split     = story{fault(5, "F51", "", "nats-split for 45s"), healed(50)}
+		next      = at(31, event.Event{Kind: event.Delivered, Client: "c0", Channel: "acme/live", ID: "p2"})
 		stepAside = story{unready(11, "n2")}
 	)
 	for _, c := range []struct {
@@ -58,7 +59,9 @@ func TestConfirmedMeansDelivered(t *testing.T) {
 		{"I24", "warning withdrawn before", false, []story{{degraded(15, "n1", true), degraded(19, "n1", false)}, via}, "never received p1"},
 		{"I24", "warned too late", false, []story{via, {degraded(36, "n1", true)}}, "never received p1"},
 		{"I24", "disconnected", false, []story{via, {live(30, event.Disconnected)}}, holds},
-		{"I24", "moved", false, []story{via, {live(30, event.Moved)}}, holds},
+		{"I24", "moved with a gap", false, []story{via, {live(29, event.Dialed), live(30, event.Gap), live(30, event.Moved), next}}, holds},
+		{"I24", "moved without a gap", false, []story{via, {live(29, event.Dialed), live(30, event.Moved), next}}, "never received p1"},
+		{"I24", "moved and not subscribed again", false, []story{via, {live(29, event.Dialed), live(30, event.Moved)}}, unchecked},
 		{"I24", "sent during a move", false, []story{{live(19, event.Moved)}, via}, unchecked},
 		{"I24", "sent after a move", false, []story{{live(19, event.Moved), live(19.5, event.Subscribed)}, via}, "never received p1"},
 		{"I24", "unsubscribed", false, []story{via, {live(30, event.Unsubscribed)}}, holds},

@@ -42,8 +42,8 @@
 //
 // On a channel without history, each confirmed publication is followed to each client that had
 // subscribed before it was sent. Invariants I24, I25 and I26 share this mechanism. A publication is
-// lost if, after 15 s, the client has neither received it nor been disconnected, moved,
-// unsubscribed or notified of a degraded node. If a fault may have broken the client's own
+// lost if, after 15 s, the client has neither received it nor been disconnected, unsubscribed,
+// told of the gap of a move or notified of a degraded node. If a fault may have broken the client's own
 // connection, the deadline is extended until the L2 deadline after that fault. During a split
 // of external NATS servers, it is extended until 15 s after the split ends.
 //
@@ -66,11 +66,12 @@
 //   - liveness conditions, if the run ends before the L1, L2, L5, L7 or L8 deadline
 //   - undelivered publications, if less time than the L2 deadline has passed since a fault
 //   - publications acknowledged in the last 5 s
-//   - ordering while a client changes connections, if the channel has no history
+//   - ordering while a publisher changes connections, or across the gap of a move or a reconnect,
+//     if the channel has no history
 //   - late or duplicate publications from a node that was cut off from NATS, if the channel
 //     has no history
-//   - publications without history that cross regions, that are sent while the subscriber moves,
-//     or that the fault nats-loss may have dropped
+//   - publications without history that cross regions, or that the fault nats-loss may have
+//     dropped
 //   - a backend's publication that is stored twice, because backends retry
 //   - journal records of clients that exit at the very end of the run
 //   - missing journal records after a network or NATS fault, because NATS delivers those

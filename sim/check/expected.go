@@ -10,7 +10,7 @@ import (
 )
 
 // warnedWithin is the time allowed for a confirmed publication without history to arrive, or for
-// its subscriber to be warned, moved or disconnected.
+// its subscriber to be warned, disconnected or told of the gap of a move.
 const warnedWithin = 15 * time.Second
 
 // expectation is a publication without history that one subscriber should receive.
@@ -25,7 +25,8 @@ type expectation struct {
 	strict      bool // a warning does not excuse a loss
 	warned      bool // the subscriber's node was reported as degraded at some time since the publication was sent
 	delivered   bool
-	released    bool // the subscriber was disconnected, moved or unsubscribed
+	released    bool // the subscriber was disconnected, unsubscribed or told of the gap of a move
+	isMoving    bool // the subscriber has changed its socket, and has received nothing on the channel since
 }
 
 // expected follows confirmed publications without history to their subscribers. The checkers of
@@ -40,6 +41,7 @@ type expected struct {
 
 	subscribers map[string]map[string]time.Duration // when each subscription was confirmed, by channel and client
 	moved       map[string]time.Duration            // when each client last changed its socket
+	dialed      map[string]time.Duration            // when each client last opened a socket
 	degraded    map[string]bool                     // by client
 	pending     []*expectation                      // oldest first
 	byID        map[string][]*expectation
@@ -54,6 +56,7 @@ func newExpected(s *runState, v *verdict, cover func(*expectation) bool, explain
 		explain:     explain,
 		subscribers: make(map[string]map[string]time.Duration),
 		moved:       make(map[string]time.Duration),
+		dialed:      make(map[string]time.Duration),
 		degraded:    make(map[string]bool),
 		byID:        make(map[string][]*expectation),
 	}
@@ -75,6 +78,16 @@ func (c *expected) Observe(e *event.Event) {
 		for _, x := range c.byID[e.ID] {
 			x.delivered = x.delivered || x.client == e.Client
 		}
+		if _, hasMoved := c.moved[e.Client]; hasMoved && e.Seq == 0 {
+			c.endMove(e.Client, e.Channel)
+		}
+	case event.Dialed:
+		c.dialed[e.Client] = e.At
+	case event.Gap:
+		if since, ok := c.subscribers[e.Channel][e.Client]; ok && c.dialed[e.Client] >= since {
+			c.subscribers[e.Channel][e.Client] = e.At
+			c.release(e.Client, e.Channel)
+		}
 	case event.DegradedNotified:
 		c.degraded[e.Client] = e.OK
 		for _, x := range c.pending {
@@ -90,7 +103,9 @@ func (c *expected) Observe(e *event.Event) {
 		c.release(e.Client, e.Channel)
 	case event.Moved, event.SocketClosed:
 		c.moved[e.Client] = e.At
-		c.release(e.Client, "")
+		for _, x := range c.pending {
+			x.isMoving = x.isMoving || x.client == e.Client
+		}
 	case event.Disconnected, event.ClientEnded:
 		for channel := range c.subscribers {
 			c.unsubscribe(e.Client, channel)
@@ -102,16 +117,24 @@ func (c *expected) Observe(e *event.Event) {
 	}
 }
 
-// expect adds an expectation for each subscriber of a publication's channel. It omits a client
-// that may be in the middle of a move and has not subscribed again yet.
+// expect adds an expectation for each subscriber of a publication's channel.
 func (c *expected) expect(e *event.Event) {
 	for _, client := range sortedKeys(c.subscribers[e.Channel]) {
 		who, since := c.Client(client), c.subscribers[e.Channel][client]
-		if moved := c.moved[client]; c.hostile[client] || who.Cut.Happened || moved >= since && c.Now-moved < lateness {
+		if c.hostile[client] || who.Cut.Happened {
 			continue
 		}
 		x := &expectation{id: e.ID, channel: e.Channel, client: client, home: who.Node, subscribed: since, sent: e.At, warned: c.degraded[client]}
+		moved, hasMoved := c.moved[client]
+		x.isMoving = hasMoved && moved >= since && c.Now-moved < lateness
 		c.pending, c.byID[e.ID] = append(c.pending, x), append(c.byID[e.ID], x)
+	}
+}
+
+// endMove records that a client receives a channel again, so that the gap of its move is overdue.
+func (c *expected) endMove(client, channel string) {
+	for _, x := range c.pending {
+		x.isMoving = x.isMoving && (x.client != client || x.channel != channel)
 	}
 }
 
@@ -158,7 +181,7 @@ func (c *expected) resolve(x *expectation, at time.Duration) bool {
 	case x.delivered, x.released, x.warned && !x.strict:
 	case !overdue || c.mayBeUnreachable(x.client) || c.isNATSSplit():
 		return false
-	case c.dropsMessages(x):
+	case x.isMoving, c.dropsMessages(x):
 		return true
 	default:
 		c.recordViolation("client %s on %s never received %s on channel %s, which %s confirmed at %.3fs%s",

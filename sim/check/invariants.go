@@ -8,7 +8,7 @@ var Invariants = []Invariant{
 	{"I1", "acked publications arrive", "P1", "An acknowledged publication reaches every client that was subscribed at the time, unless that client is notified of a gap.", newLost},
 	{"I2", "no silent gap", "P1", "On a channel with history, a client never skips a publication unless it is first notified of a gap.", newSilent},
 	{"I3", "consistent order", "P1", "Clients receive publications in order, and each position identifies exactly one publication. If publication A is acknowledged before publication B is sent, A is ordered before B.", newOrder},
-	{"I4", "no duplicates", "P1", "A client never delivers the same publication to its application twice, and a client's publication is never stored twice. On a channel without history, duplicates are ruled out only within a single connection.", newDuplicates},
+	{"I4", "no duplicates", "P1", "A client never delivers the same publication to its application twice, and a client's publication is never stored twice. On a channel without history, a new connection can repeat a publication, but only after the client has been notified of a gap.", newDuplicates},
 	{"I5", "one owner per session", "P2", "A client stops receiving new publications within 5 s after another client takes over its session. A node closes a connection within 15 s after a newer connection takes over the session.", newOwner},
 	{"I6", "ring versions are consistent", "P2", "A node never reverts to an older ring version. Nodes with the same version report the same ring hash, and each Raft term has at most one leader.", inEachRegion(newRing)},
 	{"I7", "every connection is accounted for", "P3", "On each node, the number of connections ever opened equals the number closed plus the number still open. The journal records the opening and closing of every connection exactly once, even if the connection's node died. Each recorded close includes a valid cause.", newAccounts},
@@ -29,7 +29,7 @@ var Invariants = []Invariant{
 	{"I22", "regions are independent", "P17", "During a partition or the loss of a region, the nodes of every running region stay ready, are not evicted and keep their clients. Their clients that use only local channels are not notified of a gap or a degraded node. This invariant is checked only if no other kind of fault occurred in the last minute.", newIndependent},
 	{"I23", "an unreachable home is reported", "P17", "Within 7 s after a partition or the loss of a region, clients are notified if their node cannot reach the home of their channels. Clients that reconnect during the outage are notified too. At the end of the run, the notice has been withdrawn.", newTold},
 	{"I24", "subscribed means subscribed", "P15", "On a channel without history, a publication that is sent after a client has subscribed, " +
-		"and that any node of the same region confirms, reaches that client. The client is exempt if it is disconnected, moved, unsubscribed " +
+		"and that any node of the same region confirms, reaches that client. The client is exempt if it is disconnected, unsubscribed, told of the gap of a move " +
 		"or notified of a degraded node within 15 s. On a channel with history, I1 applies.", newSubscribed},
 	{"I25", "only deliverable publications are confirmed", "P15", "I24 holds for the publications that a node confirms in the first 30 s after it restarts or joins. " +
 		"If a node has been cut off from NATS for 7 s, or is not ready because of a broken link, the publications that it confirms " +

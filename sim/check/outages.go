@@ -92,6 +92,7 @@ func (c *independent) Observe(e *event.Event) {
 		c.recordViolation("%s was disconnected from %s with cause %s although its own region had no fault", e.Client, e.Node, e.Cause)
 	case isLocal && e.Kind == event.DegradedNotified && e.OK && c.isBystander(e.Client):
 		c.recordViolation("%s uses only local channels, but was notified that %s was degraded: %s", e.Client, e.Node, e.Text)
+	case e.Kind == event.Gap && e.Epoch == "" && c.ledger.changingConnection(e.Client): // a move
 	case isLocal && e.Kind == event.Gap && c.isBystander(e.Client):
 		c.recordViolation("%s was notified of a gap on the local channel %s although its own region had no fault", e.Client, e.Channel)
 	}

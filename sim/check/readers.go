@@ -75,6 +75,9 @@ func (l *ledger) recordGap(e *event.Event) {
 	if l.stood, r.stood = r.stood, (position{}); l.stood == (position{}) && r.known {
 		l.stood = r.at
 	}
+	if l.changingConnection(e.Client) {
+		r.recent = r.recent[:0] // the new connection may repeat a publication
+	}
 	r.skip(position{e.Epoch, e.Seq})
 }
 
@@ -109,7 +112,7 @@ func (l *ledger) recordDelivery(e *event.Event) {
 	l.delivery = delivery{reader: r, before: r.at, known: r.known, post: l.posts[e.ID]}
 	h := &l.delivery
 	if e.Seq == 0 {
-		if l.changingConnection(e.Client) || h.post != nil && l.changingConnection(h.post.by) {
+		if h.post != nil && l.changingConnection(h.post.by) {
 			r.recent = r.recent[:0]
 		}
 		h.compareRecent(r)
@@ -148,7 +151,7 @@ func (l *ledger) recordDelivery(e *event.Event) {
 }
 
 // changingConnection reports whether the client may be switching connections. On a channel
-// without history, publications can be duplicated or reordered during the switch.
+// without history, its own publications can then be reordered, and it has a gap.
 func (l *ledger) changingConnection(client string) bool {
 	at, ever := l.shifted[client]
 	return ever && l.runState.Now-at < l.runState.times.MoveWithin

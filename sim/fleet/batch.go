@@ -103,12 +103,12 @@ func (f *fleet) sampleReconnects(kind uint8, cause Cause, count int, offline tim
 	for samples := min(count, batchSamples); samples > 0; samples-- {
 		n := count / samples
 		count -= n
-		gap, wait := f.shape.exponential(offline), f.shape.durationBelow(costs.AtOnce)
+		gap := f.shape.exponential(offline)
 		attempt := time.Duration(costs.RoundTrips)*f.rtt[kind][f.shape.index(rttStrata)] + cpu
 		t.detection.Add(gap, n)
 		t.attempt.Add(attempt, n)
-		t.reconnect.Add(wait+attempt, n)
-		if gap+wait > f.cfg.Edge.ResumeWindow {
+		t.reconnect.Add(attempt, n)
+		if gap > f.cfg.Edge.ResumeWindow {
 			f.ledger.lost += int64(n)
 		}
 	}

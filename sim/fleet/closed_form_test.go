@@ -37,10 +37,9 @@ func TestPathHazard(t *testing.T) {
 	paths := row(run(t, c).Causes, "path_reset")
 	near(t, "closes per connection hour", paths.PerConnHour, 0.01, 0.03)
 	near(t, "rate in percent", paths.Percent, 1.0/12, 0.03)
-	// The SDK waits for a random time of up to 50 ms and then makes one attempt, which
-	// takes 4 ms.
-	near(t, "median reconnect", paths.Reconnect.P50.Seconds(), 0.029, 0.05)
-	near(t, "p99 reconnect", paths.Reconnect.P99.Seconds(), 0.0535, 0.05)
+	// The SDK makes one attempt at once, which takes four round trips and 0.2 ms of CPU time.
+	near(t, "median reconnect", paths.Reconnect.P50.Seconds(), 0.0042, 0.05)
+	near(t, "p99 reconnect", paths.Reconnect.P99.Seconds(), 0.0042, 0.05)
 }
 
 // TestStormQueue verifies the duration of a reconnect storm. With N clients and n

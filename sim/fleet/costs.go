@@ -61,9 +61,6 @@ type Costs struct {
 	// rand(0, min(BackoffMost, BackoffFirst × 2ⁿ)).
 	BackoffFirst time.Duration `json:"backoff_first_ns"`
 	BackoffMost  time.Duration `json:"backoff_most_ns"`
-	// AtOnce is the maximum random delay before the first reconnect attempt after a stable
-	// connection is lost. It applies only if the server did not request a delay.
-	AtOnce time.Duration `json:"at_once_ns"`
 	// RetryAfter is the minimum time that a client waits before reconnecting after the
 	// server closes its connection. The default matches actors.DefaultRetryAfter.
 	RetryAfter time.Duration `json:"retry_after_ns"`
@@ -90,7 +87,6 @@ func DefaultCosts() Costs {
 		EchoSpread:      0.3,
 		BackoffFirst:    machine.BackoffFirst,
 		BackoffMost:     machine.BackoffMost,
-		AtOnce:          machine.AtOnce,
 		RetryAfter:      time.Second,
 	}
 }

@@ -59,7 +59,7 @@ func (f *fleet) scheduleDetection(c cohort) {
 		f.scheduleUniformly(c, f.now+f.cfg.Costs.RetryAfter, f.cfg.Costs.backoff(0), false)
 	default:
 		c.detectedAt = f.now
-		f.scheduleUniformly(c, f.now, f.cfg.Costs.AtOnce, false)
+		f.scheduleUniformly(c, f.now, 0, false)
 	}
 }
 
@@ -99,14 +99,12 @@ func (f *fleet) scheduleUniformly(c cohort, from, over time.Duration, notices bo
 }
 
 // scheduleAfterOutage schedules the reconnects of a cohort whose clients are temporarily
-// offline. The delay is the sum of an exponentially distributed offline time and the SDK's
-// initial delay. The offline time is counted as detection time, because a client cannot
-// reconnect while it is offline.
+// offline. The offline time is exponentially distributed. It is counted as detection time,
+// because a client cannot reconnect while it is offline.
 func (f *fleet) scheduleAfterOutage(c cohort, mean time.Duration) {
-	wait := f.cfg.Costs.AtOnce
 	each := func(count int, gap time.Duration) {
 		c.count, c.detectedAt = count, f.now+gap
-		c.at = c.detectedAt + f.shape.durationBelow(wait)
+		c.at = c.detectedAt
 		f.away.add(c)
 	}
 	if c.count <= spreadParts {
@@ -138,7 +136,7 @@ func (f *fleet) splitIntoParts(count int, part func(i, n int)) {
 func (f *fleet) runCohort(c cohort) {
 	if c.notices {
 		c.detectedAt = f.now
-		f.scheduleUniformly(c, f.now, f.cfg.Costs.AtOnce, false)
+		f.scheduleUniformly(c, f.now, 0, false)
 		return
 	}
 	f.dial(c)

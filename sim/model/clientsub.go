@@ -145,6 +145,7 @@ func (c *client) handleSubscribed(s *socket, sub *subscription, m *clientv1.Subs
 		return
 	}
 	broken, first := sub.broken, !sub.granted
+	moved := sub.source != nil && sub.source != s
 	recovered := sub.read != nil && (m.Recovered || sub.hasReceived(sub.since, m.Position))
 	s.link.phases[sub], sub.source, sub.broken, sub.granted = live, s, false, true
 	had := sub.read != nil
@@ -154,7 +155,7 @@ func (c *client) handleSubscribed(s *socket, sub *subscription, m *clientv1.Subs
 	if first || broken {
 		c.emit(event.Event{Kind: event.Subscribed, Channel: sub.full, OK: first || m.Recovered || recovered || c.w.mutant.forgetful, Epoch: sub.read.GetIncarnation(), Seq: sub.read.GetSeq()})
 	}
-	if !recovered && (had || broken) && !c.w.mutant.forgetful {
+	if !recovered && (had || broken || moved) && !c.w.mutant.forgetful {
 		c.reportGap(sub)
 	}
 	c.checkMoveReady()
@@ -220,7 +221,8 @@ func (c *client) findSubscription(s *socket, channel string) *subscription {
 // handleSkipped handles the server's notification that publications were lost.
 func (c *client) handleSkipped(s *socket, m *clientv1.Subscribed) {
 	sub := c.findSubscription(s, m.Channel)
-	if sub == nil || sub.hasReceived(m.Position, m.Position) {
+	isMark := m.Position.GetIncarnation() == "incomplete" // only for older clients
+	if sub == nil || isMark || sub.hasReceived(m.Position, m.Position) {
 		return
 	}
 	sub.read = positionOf(m.Position)
@@ -232,6 +234,9 @@ func (c *client) deliverPublication(s *socket, p *clientv1.Publication) {
 	sub := c.findSubscription(s, p.Channel)
 	if sub == nil {
 		return
+	}
+	if next := c.move.next; sub.read == nil && next != nil && next.link.phases[sub] == requested {
+		return // the new socket may deliver it too
 	}
 	if p.Seq != 0 && sub.read != nil {
 		if p.Seq <= sub.read.Seq && !c.w.mutant.gullible {

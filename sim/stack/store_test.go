@@ -114,8 +114,18 @@ func (w *storeWorld) run(seed uint64, dir string) error {
 		w.nodes[i].fabric.States().Unwatch("t", "c")
 	}
 	passTime(storeAge + 3*time.Minute)
-	if f := w.nodes[1].fabric; f.States().Stats().MemoryBytes != 0 || f.Streams()[0].Messages != 0 {
-		return fmt.Errorf("the abandoned channel still takes space: %+v, %+v", f.States().Stats(), f.Streams()[0])
+	return w.checkReclaimed()
+}
+
+// checkReclaimed verifies that only the floor of the abandoned channel is left, and that the channel reads as empty.
+func (w *storeWorld) checkReclaimed() error {
+	const maxFloorBytes = 256
+	f := w.nodes[1].fabric
+	if stream := f.Streams()[0]; f.States().Stats().MemoryBytes != 0 || stream.Messages != 1 || stream.Bytes > maxFloorBytes {
+		return fmt.Errorf("the abandoned channel has more or less than its floor: %+v, %+v", f.States().Stats(), stream)
+	}
+	if ops, _, err := f.States().Read(context.Background(), "t", "c", nil); err != nil || len(ops) != 0 {
+		return fmt.Errorf("the abandoned channel has %d keys, want none: %v", len(ops), err)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -56,6 +57,20 @@ func TestSDKTokens(t *testing.T) {
 	}
 	runSDK("integration-tokens.test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_TOKENS="+string(list),
 		"HAWSER_SECRET="+secret)
+}
+
+// TestSDKGrants runs the SDK's tests of the renewal and the end of grants.
+func TestSDKGrants(t *testing.T) {
+	t.Parallel()
+	runSDK := buildSDKTests(t)
+	api := harness.FreeAddresses(t, 1)[0]
+	n := startNode(t, func(c *config.Config) {
+		c.Auth.HMACSecret, c.Auth.Leeway, c.Applications.Listen = harness.Secret, 2*time.Second, api
+		rule := config.ChannelRule{Pattern: "doc:*", Subscribe: "token", Class: config.Fire, Presence: true}
+		c.Channels = slices.Insert(c.Channels, 0, rule)
+	})
+	runSDK("integration-grants.test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_API=http://"+api,
+		"HAWSER_SECRET="+harness.Secret)
 }
 
 // TestSDKState runs the SDK's tests of shared state, of the Yjs provider and of the backend

@@ -16,7 +16,7 @@ import (
 // TestPageWithoutWebSockets verifies that the demo page works behind a proxy that blocks
 // WebSockets, as some office and hotel networks do.
 func TestPageWithoutWebSockets(t *testing.T) {
-	b, n := newBrowser(t), startNode(t, func(c *config.Config) { c.Edge.StreamSecret = "required" })
+	b, n := newBrowser(t), startNode(t, func(*config.Config) {})
 	page, err := url.Parse(n.Page())
 	if err != nil {
 		t.Fatal(err)

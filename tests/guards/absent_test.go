@@ -139,7 +139,7 @@ func TestRemovalsReachAnAbsentNode(t *testing.T) {
 
 func testAbsentNode(t *testing.T, nodes int) {
 	hookCalls := new(wsclient.Transcript)
-	w, cluster := startAbsentWorld(t, nodes, hookCalls)
+	w, cluster := startAbsentWorld(t, nodes, harness.DefaultNATS, hookCalls)
 	absent := cluster.Nodes[nodes-1]
 	far := &region{Process: absent.Process}
 	newCell := func(e *entrance) *cell {
@@ -212,11 +212,16 @@ func testAbsentNode(t *testing.T, nodes int) {
 		t.Error("a login right after the disconnect cannot resume")
 	}
 	if got := absent.Metric("hawser_node_absence_timeouts_total"); got != 0 {
-		t.Errorf("the node has given up %v holds", got)
+		t.Errorf("the node has refused commands after %v absences", got)
 	}
 }
 
-func startAbsentWorld(t *testing.T, nodes int, hookCalls *wsclient.Transcript) (*world, *harness.Cluster) {
+func startAbsentWorld(
+	t *testing.T,
+	nodes int,
+	nats harness.NATSKind,
+	hookCalls *wsclient.Transcript,
+) (*world, *harness.Cluster) {
 	hooks := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the node ignores the response to an incomplete request
 		hookCalls.Record(string(body))
@@ -229,6 +234,7 @@ func startAbsentWorld(t *testing.T, nodes int, hookCalls *wsclient.Transcript) (
 	testkit.ExpectNodes(t, nodes)
 	cluster := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
+		NATS:   nats,
 		Config: fmt.Sprintf(absentConfig, w.dir, hooks.URL),
 		Errors: harness.EvictionErrors,
 		Own: func(n *harness.Node) []string {

@@ -20,54 +20,42 @@ import (
 
 const day = 24 * time.Hour
 
-// TestLogoutsLockNobodyOut starts a node with the logouts of the last 90 days, and logs out three more users.
+// TestLogoutsLockNobodyOut starts a node with the logouts of the last 90 days, as release 0.7.0 has stored them with
+// and without for_ms, and logs out more users.
 func TestLogoutsLockNobodyOut(t *testing.T) {
-	t.Run("expired", func(t *testing.T) {
-		users := 250_000
-		if testkit.RaceEnabled { // reading the file would take most of the time that a node has to start
-			users = 60_000
-		}
-		node, c := startWithLogouts(t, users, 16*time.Minute)
-		c.call(c.tenant, "refresh", `"user":"dan","new_token":true,"for_ms":1`)
-		c.call(c.tenant, "refresh", `"user":"eve","new_token":true`)
-		c.call(c.tenant, "refresh", `"user":"eve","new_token":true,"for_ms":1`)
-		if size := node.Metric("hawser_node_token_revocations"); size < 4 || size > 5 { // dan's entry may remain for a while
-			t.Errorf("the list has %v entries, want only the new demands", size)
-		}
-		checkTokens(t, node, c, []tokenCase{
-			{"a token without iat", "other", 0, time.Hour, true},
-			{"an old device token", "other", -100 * day, 300 * day, true},
-			{"a token without iat after a stored demand", "u0", 0, time.Hour, true},
-			{"a token without iat after a demand has expired", "dan", 0, time.Hour, true},
-			{"an old token during a demand", "ann", -time.Minute, time.Hour, false},
-			{"a token without iat during a demand", "ann", 0, time.Hour, false},
-			{"an old token after a permanent and a short demand", "eve", -time.Minute, time.Hour, false},
-		})
-	})
-	t.Run("permanent", func(t *testing.T) {
-		node, c := startWithLogouts(t, 49_999, 0)
-		if size := node.Metric("hawser_node_token_revocations"); size < 40_000 || size >= 50_000 {
-			t.Fatalf("the list has %v entries, so it has not overflowed", size)
-		}
-		checkTokens(t, node, c, []tokenCase{
-			{"a new token", "other", -time.Second, time.Hour, true},
-			{"a new token after a replaced demand", "u0", -time.Second, time.Hour, true},
-			{"an old token after a replaced demand", "u0", -100 * day, time.Hour, false},
-			{"a token without iat in its last hour", "u0", 0, time.Hour, false},
-			{"a long-lived token without iat", "u0", 0, 300 * day, false},
-		})
-	})
+	users := 250_000
+	if testkit.RaceEnabled { // reading the file would take most of the time that a node has to start
+		users = 60_000
+	}
+	node, c := startWithLogouts(t, users)
+	c.call(c.tenant, "refresh", `"user":"ann","new_token":true`)
+	c.call(c.tenant, "refresh", `"user":"bob","new_token":true,"for_ms":1`)
+	c.call(c.tenant, "refresh", `"user":"cid","new_token":true,"for_ms":%d`, uint64(math.MaxUint64))
+	if size := node.Metric("hawser_node_token_revocations"); size != float64(users+3) {
+		t.Errorf("the list has %v entries, want all demands", size)
+	}
+	cases := []tokenCase{
+		{"a token without iat", "other", 0, time.Hour, true},
+		{"an old device token", "other", -100 * day, 300 * day, true},
+		{"a new token after a stored demand", "u0", -time.Second, time.Hour, true},
+	}
+	for _, user := range []string{"u0", "u1", "ann", "bob", "cid"} {
+		cases = append(cases,
+			tokenCase{"an old token of " + user, user, -100 * day, 300 * day, false},
+			tokenCase{"a token without iat of " + user, user, 0, time.Hour, false})
+	}
+	checkTokens(t, node, c, cases)
 }
 
-// startWithLogouts stores demands that last for the given time, or permanently if it is 0. It then logs out ann, bob and cid.
-func startWithLogouts(t *testing.T, users int, lasts time.Duration) (*harness.Process, *cell) {
+// startWithLogouts stores demands, of which every second one has expired for release 0.7.0.
+func startWithLogouts(t *testing.T, users int) (*harness.Process, *cell) {
 	t.Helper()
 	now, dir := time.Now(), t.TempDir()
 	var list strings.Builder
 	for i := range users {
 		at, untilMs := now.Add(-90*day+time.Duration(i)*(89*day/time.Duration(users))), int64(math.MaxInt64)
-		if lasts != 0 {
-			untilMs = at.Add(lasts).UnixMilli()
+		if i%2 == 1 {
+			untilMs = at.Add(16 * time.Minute).UnixMilli()
 		}
 		fmt.Fprintf(&list, `{"tenant":%q,"user":"u%d","channel":"tokens","since_ms":%d,"until_ms":%d}`+"\n",
 			centrifugoTenant, i, at.UnixMilli(), untilMs)
@@ -90,9 +78,6 @@ channels: [{pattern: ">", subscribe: allow}]
 	c := w.newCell("logouts", centrifugo)
 	c.t = t
 	t.Cleanup(c.closeAll)
-	for _, user := range []string{"ann", "bob", "cid"} {
-		c.call(c.tenant, "refresh", `"user":%q,"new_token":true,"for_ms":%d`, user, lasts.Milliseconds())
-	}
 	return node, c
 }
 

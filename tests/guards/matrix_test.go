@@ -208,6 +208,26 @@ var guards = []guard{
 	{"blocks", []string{"cause forbidden"}, []span{run(checkBlocks, clients, rawClients), userlessBackend}},
 	{"disconnects", []string{"cause kicked"}, []span{run(checkDisconnects, clients, rawClients), userlessBackend}},
 	{"revoked grants", nil, []span{run(checkRevokedGrants, clients, rawClients), userlessBackend}},
+	{"a refresh without the grant", nil, []span{
+		run(checkNarrowerToken, hawserClients, of(centrifugo, upgradedCentrifugo, link)), commandless, readOnly,
+		skip("the client has no token", pusherClients, of(proxied, upgradedProxied)),
+		userlessBackend}},
+	{"subscription expiry", nil, []span{
+		run(checkSubscriptionExpiry, hawserClients, centrifugoClients, of(link)), commandless,
+		skip("a signature is valid for one connection, and has no expiry", pusherClients),
+		skip("the request has no place for a subscription token", of(eventSource)),
+		userlessBackend}},
+	{"withdrawn credentials", nil, []span{
+		run(checkWithdrawnTokens, hawserClients, centrifugoClients, of(link)),
+		run(checkWithdrawnSignature, pusherClients),
+		run(checkWithdrawnFollower, of(eventSource)),
+		commandless, userlessBackend}},
+	{"logouts in other protocols", nil, []span{
+		run(checkCentrifugoLogout, of(centrifugo, upgradedCentrifugo)),
+		run(checkPusherLogout, pusherClients),
+		skip("the row is about the error codes of Centrifugo and the signatures of Pusher", hawserClients, rawClients,
+			of(eventSource, link, proxied, upgradedProxied)),
+		userlessBackend}},
 	{"token expiry", []string{"cause token_expired"}, []span{
 		run(checkExpiry, clients, rawClients),
 		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin, outbox)),

@@ -13,7 +13,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestPositionSurvivesReleases saves a position on the previous release, which does not maintain hawser.counts.
+// TestPositionSurvivesReleases saves a position on the previous release.
 // An upgrade, a rollback, another upgrade and kill -9 must each keep the epoch. The third of three nodes is never upgraded.
 func TestPositionSurvivesReleases(t *testing.T) {
 	t.Parallel()

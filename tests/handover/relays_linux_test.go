@@ -187,7 +187,7 @@ func TestRollbackToOutdatedRelease(t *testing.T) {
 	_, home := startRelay(t, harness.HawserBinary(t))
 	c := home.connect(t)
 	home.install(outdated)
-	if _, stderr, code := home.tryUpgrade(home.id); code != 1 || !strings.Contains(stderr, "back to 0.6.0 first") {
+	if _, stderr, code := home.tryUpgrade(home.id); code != 1 || !strings.Contains(stderr, "back to 0.7.0 first") {
 		t.Errorf("got exit code %d and %q, want a refusal", code, stderr)
 	}
 	c.Ping(t, "a client of the node")

@@ -49,7 +49,7 @@ func TestSafeToTry(t *testing.T) {
 	})
 	step("a release without in-place upgrades", func() {
 		n.installScript(`echo "hawser: unknown flag: --check-upgrade; see hawser serve --help" >&2; exit 78`)
-		n.wantRefusal("0.5.0 or earlier", "back to 0.6.0 first")
+		n.wantRefusal("0.6.0 or earlier", "back to 0.7.0 first")
 	})
 	step("an invalid configuration", func() {
 		n.Configure(baseConfig + "edge: {ping_intervall: 1s}")

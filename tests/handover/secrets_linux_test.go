@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"hawser/tests/harness"
@@ -17,7 +16,12 @@ import (
 // startPrevious runs the previous release. The returned setup starts the node's program again.
 func startPrevious(t *testing.T, config string) (*node, harness.Setup) {
 	t.Helper()
-	_, old := harness.Previous.Build(t)
+	return startNodeOf(t, harness.Previous, config)
+}
+
+func startNodeOf(t *testing.T, release *harness.Release, config string) (*node, harness.Setup) {
+	t.Helper()
+	_, old := release.Build(t)
 	n := &node{t: t, program: filepath.Join(t.TempDir(), "hawser"), dataDir: t.TempDir()}
 	n.install(old)
 	s := harness.Setup{
@@ -96,52 +100,65 @@ func writeConfig(t *testing.T, text string) string {
 	return path
 }
 
-// TestPlaceholdersSurviveUpgrade upgrades a node whose files and tenants have placeholders and a tag.
-func TestPlaceholdersSurviveUpgrade(t *testing.T) {
+// TestPlaceholdersPreventUpgrade corrects the mistakes that release 0.6.0 accepted, one source at a time.
+func TestPlaceholdersPreventUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, way := range []string{"in place", "by restart"} {
-		t.Run(way, func(t *testing.T) {
-			t.Parallel()
-			n, setup := startPrevious(t, misreadConfig)
-			n.wantCommand(true, "", "tenant", "add", "acme")
-			n.wantCommand(true, "", "tenant", "set", "acme", misreadTenant)
-			restart := func() {
-				n.Stop()
-				n.Process = harness.Start(t, setup)
-			}
-			if n.install(harness.HawserBinary(t)); way == "in place" {
-				n.upgrade(0, 0)
-			} else {
-				restart()
-			}
-			restart()
-			n.awaitFindings("pusher.apps[0].secret", "hooks.token", "auth.hmac_secret of tenant acme")
-			n.wantCommand(true, "", "tenant", "set", "acme", "--set=limits.connections=5")
-			n.wantCommand(false, "is a placeholder", "tenant", "set", "acme", misreadTenant+"_EITHER")
-
-			n.Configure(baseConfig)
-			n.Signal(syscall.SIGHUP)
-			testkit.Eventually(t, "the finding ends", func() bool {
-				output, _ := n.command("doctor")
-				return !strings.Contains(output, "pusher.apps") && !strings.Contains(output, "hooks.token")
-			})
-			n.Configure(misreadConfig)
-			n.wantRefusal("pusher.apps[0].secret is a placeholder", "hooks.token starts with !")
-		})
-	}
-}
-
-// TestStoredPlaceholderSurvivesUpgrade verifies that a stored placeholder can stay, but none can be added.
-func TestStoredPlaceholderSurvivesUpgrade(t *testing.T) {
-	t.Parallel()
-	n, setup := startPrevious(t, baseConfig)
+	_, previous := harness.Previous.Build(t)
+	n, setup := startNodeOf(t, harness.Outdated, misreadConfig)
 	stored, _, _ := strings.Cut(misreadConfig, "hooks:")
 	n.wantCommand(true, "", "config", "apply", writeConfig(t, stored))
+	n.wantCommand(true, "", "tenant", "add", "acme")
+	n.wantCommand(true, "", "tenant", "set", "acme", misreadTenant)
+	n.Stop()
+	n.install(previous)
+	n.Process = harness.Start(t, setup)
+	c, _ := harness.ConnectRaw(t, n.Process, "")
+	n.awaitFindings("pusher.apps[0].secret", "hooks.token", "auth.hmac_secret of tenant acme")
+
+	n.install(harness.HawserBinary(t))
+	// Until the node's heartbeat has reported the findings, the refusal comes from the node's own check.
+	testkit.Eventually(t, "the command names a finding", func() bool {
+		output, code := n.command("cluster", "restart", "--upgrade")
+		if code == 0 {
+			t.Fatalf("the node was upgraded:\n%s", output)
+		}
+		return strings.Contains(output, "correct it first")
+	})
+	n.wantRefusal("hooks.token starts with !")
+	n.Configure(baseConfig)
+	n.wantRefusal("pusher.apps[0].secret is a placeholder", "hawser config apply")
+	n.wantCommand(true, "", "config", "apply", writeConfig(t, baseConfig))
+	n.wantRefusal("tenant acme: auth.hmac_secret is a placeholder", "hawser tenant set")
+	n.wantCommand(true, "", "tenant", "set", "acme", "--set=auth.hmac_secret="+harness.Secret)
+	c.Alive()
+	n.upgrade(1, 0)
+	c.Alive()
+}
+
+// TestStoredPlaceholdersHaveNoEffect starts a node on such data without the checks of an upgrade.
+func TestStoredPlaceholdersHaveNoEffect(t *testing.T) {
+	t.Parallel()
+	n, setup := startNodeOf(t, harness.Outdated, baseConfig)
+	stored, _, _ := strings.Cut(misreadConfig, "hooks:")
+	n.wantCommand(true, "", "config", "apply", writeConfig(t, stored))
+	n.wantCommand(true, "", "tenant", "add", "acme")
+	n.wantCommand(true, "", "tenant", "set", "acme", misreadTenant)
 	n.Stop()
 	n.install(harness.HawserBinary(t))
-	n.Process = harness.Start(t, setup)
-	n.awaitFindings("pusher.apps[0].secret")
-	n.wantCommand(true, "", "config", "apply", writeConfig(t, stored+"edge: {max_channels: 7}"))
-	n.wantCommand(false, "pusher.apps[0].secret is a placeholder",
-		"config", "apply", writeConfig(t, strings.Replace(stored, "REVERB", "OTHER", 1)))
+	n.Process = harness.Launch(t, setup)
+	n.AwaitServing()
+	n.awaitFindings("pusher.apps[0].secret is a placeholder", "tenant acme is not served")
+	if n.Ready() {
+		t.Error("a node with a placeholder in its stored settings is ready")
+	}
+	n.wantCommand(false, "is a placeholder", "config", "apply", writeConfig(t, stored+"edge: {max_channels: 7}"))
+	n.wantCommand(true, "", "config", "apply", writeConfig(t, baseConfig))
+	testkit.Eventually(t, "the node is ready", n.Ready)
+	n.wantCommand(false, "is a placeholder", "config", "rollback")
+	n.wantCommand(false, "is a placeholder", "tenant", "set", "acme", "--set=limits.connections=5")
+	n.wantCommand(true, "", "tenant", "set", "acme", "--set=auth.hmac_secret="+harness.Secret)
+	testkit.Eventually(t, "the findings end", func() bool {
+		output, _ := n.command("doctor")
+		return !strings.Contains(output, "placeholder")
+	})
 }

@@ -15,7 +15,7 @@ import (
 type PlainClient struct {
 	wsclient.Raw // on Wire, or on a TLS connection on Wire
 	Wire         *HeldConn
-	// IgnoresMoves makes Next skip the requests to move to another node.
+	// IgnoresMoves makes Next skip the requests to move to another node, and the positions that precede them.
 	IgnoresMoves bool
 	// IgnoresDegraded makes Next skip "degraded" notices, which the upgrade of a core node can cause. It also
 	// skips the position that a degraded node gives a moving client, and the withdrawal of that position.
@@ -76,12 +76,17 @@ func (c *PlainClient) Call(format string, args ...any) (Reply, error) {
 func (c *PlainClient) Next() (Reply, error) {
 	for {
 		r, err := c.Raw.Next()
-		isIgnoredMove := c.IgnoresMoves && strings.HasPrefix(r.Text, `{"move":`)
+		isIgnoredMove := c.IgnoresMoves && (strings.HasPrefix(r.Text, `{"move":`) || IsMoveMark(r.Text))
 		isIgnoredNotice := c.IgnoresDegraded && c.trackDegradation(r.Text)
 		if !isIgnoredMove && !isIgnoredNotice {
 			return r, err
 		}
 	}
+}
+
+// IsMoveMark reports whether a message gives a channel without history the position that makes a move a gap.
+func IsMoveMark(text string) bool {
+	return strings.HasPrefix(text, `{"subscribed":`) && strings.Contains(text, `"incarnation":"incomplete"`)
 }
 
 // trackDegradation reports whether a message is one that a degraded node sends without being asked.
@@ -90,7 +95,7 @@ func (c *PlainClient) trackDegradation(text string) bool {
 		return strings.HasPrefix(text, `{"degraded":`)
 	}
 	wasMarked := c.isMarked
-	c.isMarked = strings.Contains(text, `"incarnation":"incomplete"`)
+	c.isMarked = IsMoveMark(text)
 	return wasMarked || c.isMarked
 }
 

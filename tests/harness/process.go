@@ -191,6 +191,9 @@ func (h *Process) Configure(text string) {
 	}
 }
 
+// Pid returns the process ID.
+func (h *Process) Pid() int { return h.process.Pid() }
+
 // Gone reports whether the process has exited.
 func (h *Process) Gone() bool { return !h.process.Running() }
 

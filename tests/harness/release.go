@@ -10,9 +10,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// Release describes a previously published version of hawser. The current version must
-// remain compatible with that version's commands, configuration files, SDKs and data, but
-// only with the nodes of the Previous release.
+// Release describes a previously published version of hawser. The current version must open
+// the stored data of every release. All other checks compare it only with the Previous release.
 type Release struct {
 	Commit string
 	// HasBackend reports whether the release has the HTTP API and webhooks.
@@ -24,14 +23,15 @@ type Release struct {
 }
 
 // Releases lists the published versions of hawser, oldest first. The script .ci/apidiff
-// lists the same commits.
+// names the last commit too.
 var Releases = []*Release{
 	newRelease(&Release{Commit: "ab26d2172d3a15a3284067549b51f329248ffa2d"}),
 	newRelease(&Release{Commit: "1f2dc874e7180ba222626580d1283be868282834", HasBackend: true}),
 	newRelease(&Release{Commit: "7398eeef724472874a85a05cbefba9fe65becf15", HasBackend: true}),
 	newRelease(&Release{Commit: "6ca89ad2227e09fcc4549674aa4a0164adae1e7a", HasBackend: true}),
 	newRelease(&Release{Commit: "0e755d15d7ea0350dcc9cca95cb1f984bbb38a3d", HasBackend: true}),
-	newRelease(&Release{Commit: "fdf2213bbc90a09d3515e8dfd2498e5fe2b68a74", HasBackend: true, isPrevious: true}),
+	newRelease(&Release{Commit: "fdf2213bbc90a09d3515e8dfd2498e5fe2b68a74", HasBackend: true}),
+	newRelease(&Release{Commit: "a56f5b345db23de8c4b60b98aba0e3093c87f819", HasBackend: true, isPrevious: true}),
 }
 
 // Previous is the only release whose nodes can run in one cluster with the current version.
@@ -114,15 +114,4 @@ func (r *Release) Tree(t *testing.T) string {
 			err, output)
 	}
 	return compiled(t, r.tree)
-}
-
-// ForEachRelease runs a parallel subtest for each release.
-func ForEachRelease(t *testing.T, test func(*testing.T, *Release)) {
-	t.Helper()
-	for _, r := range Releases {
-		t.Run(r.Name(), func(t *testing.T) {
-			t.Parallel()
-			test(t, r)
-		})
-	}
 }

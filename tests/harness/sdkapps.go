@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -194,52 +193,32 @@ func (a *SDKApp) Check() {
 	}
 }
 
-// AppCommands returns the commands that run the test programs, keyed by name. JavaScript
-// programs are omitted if Node.js is not installed.
-func AppCommands(t *testing.T, release *Release) map[string][]string {
+// AppCommands returns the commands that run the test programs with the SDKs of the previous release
+// and of the current version, keyed by name. JavaScript programs are omitted if Node.js is not installed.
+func AppCommands(t *testing.T) map[string][]string {
 	t.Helper()
-	const (
-		appDir       = "tests/harness/testdata/release/app"
-		formerAppDir = "tests/testdata/release/app" // in releases up to 0.5.0
-	)
+	const appDir = "tests/harness/testdata/release/app"
 	present, err := filepath.Abs(FromRoot(appDir))
 	if err != nil {
 		t.Fatal(err)
 	}
 	commands := map[string][]string{}
-	for version, root := range map[string]string{"release": release.Tree(t), "present": FromRoot(".")} {
-		var flags []string
-		if version == "release" {
-			flags = release.flags()
-		}
-		source, err := ReadSourceFor(root, filepath.Join(present, "main.go"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		main := filepath.Join(t.TempDir(), "main.go") // the first release does not contain the program
-		if err := os.WriteFile(main, source, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		for _, dir := range []string{appDir, formerAppDir} {
-			if _, err := os.Stat(filepath.Join(root, dir)); err == nil {
-				main = "./" + dir
-			}
-		}
-		program, err := compile(root, main, flags...)
+	for version, root := range map[string]string{"release": Previous.Tree(t), "present": FromRoot(".")} {
+		program, err := compile(root, "./"+appDir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		commands["go-"+version] = []string{program}
-		if node := nodeCommand(t); node != nil {
+		if node := NodeCommand(t); node != nil {
 			commands["js-"+version] = append(node, present+".mjs", filepath.Join(root, "edge/client/js/dist/hawser.js"))
 		}
 	}
 	return commands
 }
 
-// nodeCommand returns the command that runs Node.js with WebSocket support, which Node.js
+// NodeCommand returns the command that runs Node.js with WebSocket support, which Node.js
 // 20 enables only with a flag. The result is nil if Node.js is not installed.
-func nodeCommand(t *testing.T) []string {
+func NodeCommand(t *testing.T) []string {
 	t.Helper()
 	version, err := exec.Command("node", "--version").Output()
 	if err != nil {

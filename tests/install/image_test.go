@@ -89,7 +89,8 @@ func receive(t *testing.T, edge, secret string, publish func() error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	token, err := auth.Mint(auth.MintOptions{Secret: secret, Tenant: "demo", User: "ann", TTL: time.Hour})
+	token, err := auth.Mint(auth.MintOptions{Secret: secret, Tenant: "demo", User: "ann", TTL: time.Hour,
+		Subscribe: []string{"chat"}})
 	if err != nil {
 		t.Fatal(err)
 	}

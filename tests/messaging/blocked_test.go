@@ -113,7 +113,6 @@ channels: [{pattern: '>', subscribe: allow, publish: allow, publish_to: channel}
 func TestBlockedWebSockets(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Setup{Config: `
-edge: {stream_secret: required}
 auth: {allow_anonymous: true}
 channels:
   - {pattern: price, subscribe: allow, publish: allow, publish_to: channel, class: history, tags: true}

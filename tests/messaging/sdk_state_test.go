@@ -52,14 +52,14 @@ type sdkRig struct {
 	transport string
 }
 
-func startSDKRig(t *testing.T, nodes int) sdkRig {
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Config: sdkChannels, Args: []string{
+func startSDKRig(t *testing.T, nodes int, args ...string) sdkRig {
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Config: sdkChannels, Args: append([]string{
 		"--applications.listen=127.0.0.1:0",
 		"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
 		harness.NoRelays,
 		"--auth.hmac_secret=" + harness.Secret,
 		"--auth.resume_secret=" + strings.Repeat("resume-", 6),
-	}})
+	}, args...)})
 	cfg := app.Config{Key: "dev", Tenant: "demo", Transport: &http.Transport{DisableKeepAlives: true}}
 	for _, n := range c.Nodes {
 		testkit.Eventually(t, "the API to listen", func() bool {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -175,8 +176,9 @@ channels:
 		t.Errorf("got %s, want the own publication", r.Text)
 	}
 	c.Send(`{"id":5,"refresh":{"token":%q}}`, harness.MintToken(t, "--user=ann"))
-	if r := c.Next(); r.Refreshed == nil {
-		t.Fatalf("got %s, want refreshed", r.Text)
+	got := c.Next().Text + c.Next().Text // in either order
+	if !strings.Contains(got, `"refreshed"`) || !strings.Contains(got, `"unsubscribed":{"channel":"room.a"`) {
+		t.Fatalf("got %s, want refreshed and the end of room.a", got)
 	}
 	c.Refused(403, `"subscribe":{"channel":"room.b"}`)
 	c.Refused(403, `"publish":{"channel":"room.a","data":1}`)

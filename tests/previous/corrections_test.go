@@ -1,24 +1,31 @@
 package previous
 
-// A correction is a test of the previous release that must fail, because it expects a wrong result.
+// A correction is a test of the previous release that must fail, because it expects a wrong or unsafe result.
 type correction struct {
 	dir     string
 	test    string // full name of the innermost test or subtest that fails
 	message string // part of the failure's output
-	reason  string // why the old result was wrong
+	reason  string // why the old result was wrong, or what users gain from the change
 }
 
 // corrections lists the expected failures. Any other failure is a break, which must be repaired in
-// the product. Empty the list when harness.Previous changes.
+// the product. CHANGELOG.md must have the upgrade step for each entry that can break a program.
+// Empty the list when harness.Previous changes.
 var corrections = []correction{
-	{"tests/protocols", "TestProtocolDetails/health", "/up without its protocol: got 200",
-		"deployment tools check /up by default, and took a healthy node without a Pusher app for a failed one"},
-	{"tests/protocols", "TestRawPathHooks", "map[Origin:[device]] has status 400, want 403",
-		"an origin that no browser can send was taken for a foreign page, which locked out native apps"},
-	{"tests/protocols", "TestCentrifugoMigrationExample", "http_api.key: left out, because the value is a placeholder", publishedSecret},
-	{"tests/manual", "TestAppExamples", "centrifugo.api_key is a placeholder", publishedSecret},
-	{"tests/manual", "TestOperateNodes/tenants#07", "hooks.token is a placeholder", publishedSecret},
-	{"tests/manual", "TestReferencePusherApps", `"secret": "a-long-random-secret"`, publishedSecret},
+	{
+		dir: "tests/messaging", test: "TestTokenGrants", message: "new token does not grant this subscription",
+		reason: "a subscription outlived the grant that a new token had withdrawn",
+	},
+	{
+		dir: "edge/client/python", test: "TestNode/channels", message: "test_token_demand_has_a_duration",
+		reason: "a logout expired while the tokens that it had revoked were still valid, so for_ms is now ignored",
+	},
+	{
+		dir: "tests/protocols", test: "TestCentrifugo/raw/subscription_tokens", message: `"expires":true`,
+		reason: "a subscription outlived its token, so the reply now tells the client when to renew it",
+	},
+	{
+		dir: "tests/protocols", test: "TestPusherAPI", message: "set public_channels for the app",
+		reason: "without channel rules, every client could read every channel",
+	},
 }
-
-const publishedSecret = "a placeholder from the manual became a secret that anyone could guess"

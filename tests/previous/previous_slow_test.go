@@ -17,16 +17,14 @@ import (
 )
 
 var (
-	releaseFlag = flag.String("release", harness.Previous.Name(), "commit of the release whose tests run")
-	binaryFlag  = flag.String("binary", "", "absolute path of the hawser binary; the default is the current version")
-	testsFlag   = flag.String("tests", "", "run only those tests of the release that match this regular expression")
+	binaryFlag = flag.String("binary", "", "absolute path of the hawser binary; the default is the current version")
+	testsFlag  = flag.String("tests", "", "run only those tests of the release that match this regular expression")
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.RunTests(m)) }
 
 func TestPreviousRelease(t *testing.T) {
-	release := chooseRelease(t)
-	tree, hawser := prepareTree(t, release), chooseBinary(t)
+	tree, hawser := prepareTree(t, harness.Previous), chooseBinary(t)
 	only, err := regexp.Compile(*testsFlag)
 	must(t, err)
 
@@ -45,16 +43,12 @@ func TestPreviousRelease(t *testing.T) {
 	if len(packages) == 0 {
 		t.Fatalf("no selected test matches %q", only)
 	}
-	var expected []correction
-	if release == harness.Previous {
-		expected = corrections
-	}
-	for _, c := range expected {
+	for _, c := range corrections {
 		if err := c.validate(selected); err != nil {
 			t.Errorf("correction for %s %s: %v", c.dir, c.test, err)
 		}
 	}
-	runPackages(t, tree, packages, expected)
+	runPackages(t, tree, packages, corrections)
 }
 
 // runPackages runs the packages and checks their results.
@@ -79,17 +73,6 @@ func runPackages(t *testing.T, tree string, packages []*oldPackage, expected []c
 		})
 	}
 	testrun.PrintSummary(t.Output(), all)
-}
-
-func chooseRelease(t *testing.T) *harness.Release {
-	t.Helper()
-	for _, r := range harness.Releases {
-		if strings.HasPrefix(*releaseFlag, r.Name()) {
-			return r
-		}
-	}
-	t.Fatalf("-release %q is not in harness.Releases", *releaseFlag)
-	return nil
 }
 
 func chooseBinary(t *testing.T) string {

@@ -23,7 +23,7 @@ type suite struct {
 }
 
 // suitesRelease is the release whose directories the suites name.
-const suitesRelease = "fdf2213"
+const suitesRelease = "a56f5b3"
 
 // suites starts with the slowest packages. It leaves out tests that start no hawser binary, need an
 // earlier release or another product's server, or measure the node.
@@ -41,7 +41,8 @@ var suites = []suite{
 	{
 		dir: "tests/manual",
 		tests: []string{
-			"App.*", "Operate.*", "Reference.*", "PHPTutorial", "Recipes", "TestingPage", "Tutorial", "WebhookReceiver",
+			"App.*", "Operate.*", "Reference.*", "PHPTutorial", "Recipes", "RevertDiskImage", "TestingPage",
+			"Tutorial", "WebhookReceiver",
 		},
 		without: []string{
 			"AppExamplesWithTools", "OperateSimulator", "OperateSoak", "ReferenceScenarios", "ReferenceTenantAdvice",
@@ -101,7 +102,7 @@ func TestMovedTests(t *testing.T) {
 		for dir, patterns := range s.moved {
 			if harness.Previous.Name() != suitesRelease {
 				t.Errorf("the previous release has changed: move %q from the suite %s to the tests of a suite with the dir %s, "+
-					"delete a suite that becomes empty, and update suitesRelease and the flag -release in tests/README.md",
+					"delete a suite that becomes empty, and update suitesRelease",
 					patterns, s.dir, dir)
 			}
 			if _, err := (suite{dir: dir, tests: patterns}).selectTests(currentTests(t, dir)); err != nil {

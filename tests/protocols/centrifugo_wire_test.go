@@ -252,7 +252,7 @@ func testCFSubscriptionTokens(t *testing.T, n *cfNode) {
 			"exp": cfIn(time.Hour),
 			"hw":  map[string]any{"channel": "private:own"},
 		}))
-	s.want(`{"id":6,"subscribe":{"recoverable":true,…}}`)
+	s.want(`{"id":6,"subscribe":{"expires":true,…}}`)
 }
 
 // testCFExpiry checks what happens to a client that does not refresh its tokens.

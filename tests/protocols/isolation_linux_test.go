@@ -72,9 +72,9 @@ func TestIsolatedNodeReleasesClients(t *testing.T) {
 	}
 }
 
-// TestMoveIsAGapOnlyFromIsolatedNode moves an SDK client twice without a disconnect: away from a node that is
+// TestMoveIsAGapOnlyWithoutHistory moves an SDK client twice without a disconnect: away from a node that is
 // drained, and then away from a node that is cut off.
-func TestMoveIsAGapOnlyFromIsolatedNode(t *testing.T) {
+func TestMoveIsAGapOnlyWithoutHistory(t *testing.T) {
 	t.Parallel()
 	v, cut := startIsolable(t)
 	var next, moves, gaps, disconnects atomic.Int32
@@ -110,6 +110,6 @@ func TestMoveIsAGapOnlyFromIsolatedNode(t *testing.T) {
 			t.Errorf("%d gaps and %d disconnects on node-%d, want %d and 0", gaps.Load(), disconnects.Load(), to, wantGaps)
 		}
 	}
-	move(3, func() { v.Run("hawser", "node", "drain", "node-2") }, 0)
-	move(1, cut, 1)
+	move(3, func() { v.Run("hawser", "node", "drain", "node-2") }, 1)
+	move(1, cut, 2)
 }

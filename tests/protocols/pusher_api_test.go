@@ -22,6 +22,7 @@ func TestPusherAPI(t *testing.T) {
 		Own:   func(n *harness.Node) []string { return []string{"--applications.listen=" + api[n.ID]} },
 		Config: `
 auth: {hmac_secret: "` + harness.Secret + `", resume_secret: "` + harness.Secret + `-resume"}
+channels: [{pattern: ">", subscribe: allow}]
 pusher:
   apps:
     - {id: shop, key: shop-key, secret: the-secret-of-the-shop, client_events: true, subscription_count: true, webhook_url: "http://` +

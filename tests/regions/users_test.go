@@ -164,11 +164,13 @@ func (s *userStory) revokeTokens(t *testing.T) {
 	delete(s.tokens, "eve")
 	s.connect(t, s.west, "eve", "").Alive()
 
-	// A demand that expires at once closes the connection, and the other region then accepts the old token.
+	// for_ms does not shorten a demand.
 	far = s.connect(t, s.west, "fay", "")
 	s.call(t, s.east, "refresh", `"user":"fay","new_token":true,"for_ms":1`, `{"sessions":1}`)
 	far.wantClosed(t, cause.TokenExpired)
-	s.connect(t, s.west, "fay", "").Alive()
+	again = visitor{RawClient: harness.DialRaw(t, s.west.Process)}
+	again.Send(`{"id":1,"connect":{%s}}`, s.connectCommand(t, "fay", ""))
+	again.wantClosed(t, cause.TokenExpired)
 }
 
 func (s *userStory) failOver(t *testing.T) {

@@ -1,2 +1,2 @@
-// Package releases tests upgrades from earlier releases and compatibility with them.
+// Package releases tests upgrades from every earlier release, and compatibility with the previous one.
 package releases

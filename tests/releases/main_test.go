@@ -4,6 +4,7 @@ package releases
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 
 	"hawser/tests/harness"
@@ -24,4 +25,19 @@ func TestReleasesBuild(t *testing.T) {
 	for _, release := range harness.Releases {
 		release.Build(t)
 	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// writeFile returns the path of a new file with the given contents.
+func writeFile(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	must(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
 }

@@ -14,10 +14,12 @@ import (
 	"strings"
 	"testing"
 
+	"go.yaml.in/yaml/v3"
+
 	"hawser/tests/harness"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the names of a new release into testdata")
+var rewrite = flag.Bool("rewrite", false, "write the names of the previous release into testdata")
 
 // version is one of the two hawser versions that a test compares.
 type version struct {
@@ -42,40 +44,19 @@ var releaseLists = map[string]func(*testing.T, version) names{
 	"NATS subjects":      subjectNames,
 }
 
-// grown maps each name whose properties have changed to the reason why the change is
-// compatible.
-var grown = map[string]string{
-	"auth.audience":           "a text is a list of one",
-	"auth.issuer":             "a text is a list of one",
-	"channels[].data":         "one word more is accepted",
-	"channels[].publish":      "one word more is accepted",
-	"channels[].publish_to":   "one word more is accepted",
-	"channels[].state_age":    "one word more is accepted",
-	"channels[].subscribe":    "one word more is accepted",
-	"edge.outbox_total_bytes": "0 is accepted too",
-}
-
-// misdocumented lists the keys whose type or reloadability was documented incorrectly in
-// the releases. The values that these keys accept have not changed.
-var misdocumented = []string{
-	"channels[].class", "channels[].presence", "channels[].sender", "channels[].tags", "channels[].history_messages",
-	"channels[].history_age", "channels[].history_bytes", "channels[].history_channels", "channels[].replicas",
-	"channels[].storage", "paths[].channels", "webhooks[].secrets", "webhooks[].secrets_file", "webhooks[].events",
-	"webhooks[].tenants", "webhooks[].channels", "routes[].descriptor_file", "routes[].token", "routes[].authenticates",
-}
-
-// TestReleaseNames verifies that every name that a release exposed to scripts,
-// configurations, dashboards and programs still exists.
+// TestReleaseNames verifies that every name that the previous release exposed to scripts, configurations,
+// dashboards and programs still exists with the same properties, unless it is listed in changes.
 func TestReleaseNames(t *testing.T) {
 	t.Parallel()
-	harness.ForEachRelease(t, checkReleaseNames)
-}
-
-func checkReleaseNames(t *testing.T, release *harness.Release) {
-	old := version{release.Tree(t), "", release.Name()}
+	old := version{harness.Previous.Tree(t), "", harness.Previous.Name()}
 	present := version{harness.FromRoot("."), harness.HawserBinary(t), ""}
 	if *rewrite {
-		_, old.binary = release.Build(t)
+		_, old.binary = harness.Previous.Build(t)
+	}
+	for _, c := range changes {
+		if releaseLists[c.list] == nil || c.reason == "" {
+			t.Errorf("the change of %s needs a key of releaseLists and a reason", c.name)
+		}
 	}
 	for what, list := range releaseLists {
 		t.Run(what, func(t *testing.T) {
@@ -85,53 +66,100 @@ func checkReleaseNames(t *testing.T, release *harness.Release) {
 			}
 			few := harness.FirstErrors{T: t}
 			defer few.Done()
-			for _, name := range slices.Sorted(maps.Keys(was)) {
-				// A configuration key may become reloadable, but not the reverse.
-				if got, found := is[name]; !found {
-					few.Errorf("%s is gone", name)
-				} else if got != was[name] && got != " ↻"+was[name] && grown[name] == "" &&
-					!slices.Contains(misdocumented, name) {
-					few.Errorf("%s is %q, and was %q", name, got, was[name])
-				}
+			for _, problem := range compareNames(was, is, changedNames(what)) {
+				few.Errorf("%s", problem)
 			}
 			t.Logf("%d names of the release, %d now", len(was), len(is))
 		})
 	}
 }
 
-// TestReleaseConfig verifies that the current version accepts a configuration file that
-// contains every key of a release.
-func TestReleaseConfig(t *testing.T) {
-	t.Parallel()
-	harness.ForEachRelease(t, checkReleaseConfig)
+// compareNames describes each difference that is not declared, and each declared name that has not changed.
+func compareNames(was, is names, declared []string) (problems []string) {
+	const advice = "; restore it, or add it to changes_test.go"
+	isUsed := map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(was)) {
+		got, found := is[name]
+		// A configuration key may become reloadable, but not the reverse.
+		if found && (got == was[name] || got == " ↻"+was[name]) {
+			continue
+		}
+		i := slices.IndexFunc(declared, func(d string) bool {
+			return name == d || strings.HasPrefix(name, d+" ") || strings.HasPrefix(name, d+".")
+		})
+		switch {
+		case i >= 0:
+			isUsed[declared[i]] = true
+		case found:
+			problems = append(problems, fmt.Sprintf("%s is %q, and was %q%s", name, got, was[name], advice))
+		default:
+			problems = append(problems, name+" is gone"+advice)
+		}
+	}
+	for _, name := range declared {
+		if !isUsed[name] {
+			problems = append(problems, name+" is listed in changes_test.go, but has not changed")
+		}
+	}
+	return problems
 }
 
-func checkReleaseConfig(t *testing.T, release *harness.Release) {
-	tree := release.Tree(t)
+func TestCompareNames(t *testing.T) {
+	was := names{"a": "text", "a --flag": "", "a.b": "", "ab": ""}
+	for _, c := range []struct {
+		is       names
+		declared []string
+		want     string // the beginning of the only problem
+	}{
+		{was, nil, ""},
+		{names{"a": " ↻text", "a --flag": "", "a.b": "", "ab": "", "new": ""}, nil, ""},
+		{names{"a": "list", "a --flag": "", "a.b": "", "ab": ""}, nil, `a is "list", and was "text"`},
+		{names{"a": "list", "a --flag": "", "a.b": "", "ab": ""}, []string{"a"}, ""},
+		{names{}, []string{"a"}, "ab is gone"},
+		{was, []string{"a"}, "a is listed"},
+	} {
+		got := compareNames(was, c.is, c.declared)
+		if len(got) != min(len(c.want), 1) || !strings.HasPrefix(strings.Join(got, ""), c.want) {
+			t.Errorf("%v with the changes %q: got %q, want %q", c.is, c.declared, got, c.want)
+		}
+	}
+}
+
+// TestReleaseConfig verifies that the current version accepts a configuration file that contains
+// every key of the previous release, except for those that are listed in changes.
+func TestReleaseConfig(t *testing.T) {
+	t.Parallel()
+	var sections map[string]any
+	text := harness.MustRead(t, filepath.Join(harness.Previous.Tree(t), "deploy", "hawser.yml"))
+	must(t, yaml.Unmarshal([]byte(text), &sections))
+	for _, key := range changedNames("configuration keys") {
+		deleteKey(sections, key)
+	}
+	remaining, err := yaml.Marshal(sections)
+	must(t, err)
 	environ := []string{
 		"HAWSER_AUTH_HMAC_SECRET=" + harness.Secret,
 		"HAWSER_AUTH_AUDIENCE=api",
 		"HAWSER_AUTH_ISSUER=https://id.example.org",
 	}
-	stdout, stderr, code := harness.Run(t, environ, "config", "check", filepath.Join(tree, "deploy", "hawser.yml"))
+	stdout, stderr, code := harness.Run(t, environ, "config", "check", writeFile(t, string(remaining)))
 	if code != 0 {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
 }
 
+// deleteKey removes a key such as edge.listen from a configuration.
+func deleteKey(section map[string]any, key string) {
+	first, rest, _ := strings.Cut(key, ".")
+	if inner, ok := section[first].(map[string]any); ok {
+		deleteKey(inner, rest)
+	}
+	delete(section, key)
+}
+
 func read(t *testing.T, v version, name string) string {
 	t.Helper()
 	return harness.MustRead(t, filepath.Join(v.tree, filepath.FromSlash(name)))
-}
-
-// readMoved reads a page that has moved. It uses the former path only for a release that
-// predates the move.
-func readMoved(t *testing.T, v version, current, former string) string {
-	t.Helper()
-	if _, err := os.Stat(filepath.Join(v.tree, filepath.FromSlash(current))); err != nil && v.release != "" {
-		return read(t, v, former)
-	}
-	return read(t, v, current)
 }
 
 // submatches finds all matches of pattern in text. The first group of each match is a name,
@@ -208,18 +236,13 @@ func configNames(t *testing.T, v version) names {
 
 // metricNames returns all metrics with their types and labels.
 func metricNames(t *testing.T, v version) names {
-	return submatches(readMoved(t, v, "deploy/manual/reference/metrics.md", "edge/metrics/METRICS.md"),
+	return submatches(read(t, v, "deploy/manual/reference/metrics.md"),
 		"(?m)^\\| `(hawser_\\w+)` \\| (\\w+) \\| (.*?) \\|")
 }
 
 // subjectNames returns the documented NATS subjects for backends.
 func subjectNames(t *testing.T, v version) names {
-	text := readMoved(t, v, "deploy/manual/apps/nats.md", "proto/PROTOCOL.md")
-	// Release 0.3.0 and earlier have no separate reference page.
-	reference, err := os.ReadFile(filepath.Join(v.tree, "deploy", "manual", "reference", "nats-backends.md"))
-	if err == nil {
-		text += string(reference)
-	}
+	text := read(t, v, "deploy/manual/apps/nats.md") + read(t, v, "deploy/manual/reference/nats-backends.md")
 	return submatches(text, "`(hw\\.[^` ]+)`")
 }
 

@@ -17,11 +17,11 @@ import (
 )
 
 // steps is the advice in every refusal of an outdated release.
-const steps = "upgrade every node to 0.6.0 first, or stop all nodes"
+const steps = "upgrade every node to 0.7.0 first, or stop all nodes"
 
 // TestUpgradeTogether covers the releases that cannot share a cluster with the current version.
 // Upgrading a single node must be refused without harm, and stopping all nodes must work instead.
-// The commands and SDKs of the release must work with the upgraded cluster.
+// The upgraded cluster must have the data that the release has stored.
 func TestUpgradeTogether(t *testing.T) {
 	t.Parallel()
 	for _, release := range harness.Releases[:len(harness.Releases)-1] {
@@ -59,7 +59,7 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 	s.launch(last, old)
 	s.await(s.nodes...)
 
-	apps := s.apps(release, channels)
+	apps := s.apps(channels)
 	checkBlocks()
 	kept := s.decide(old, "node-1", "150", apps[0])
 	for _, n := range s.nodes {
@@ -97,7 +97,6 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 		a.ForgetTroubles() // they have all reconnected
 	}
 	s.check(present, kept)
-	s.check(old, append(kept, s.decide(old, "node-2", "80", apps[1])...))
 	press.Stop()
 	if backend != nil {
 		backend.finish(apps)
@@ -162,7 +161,7 @@ func TestUnfinishedUpgrade(t *testing.T) {
 	for _, n := range c.Nodes {
 		install(n.ID, present)
 		_, stderr, code := harness.Run(t, nil, "node", "upgrade", n.ID, "--admin=http://"+n.Process.Admin)
-		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.5.0 or earlier") ||
+		if code != 1 || !strings.Contains(stderr, "node n2 runs hawser 0.6.0 or earlier") ||
 			!strings.Contains(stderr, steps) || !n.Ready() {
 			t.Errorf("upgrading %s in place: got exit code %d and %q, want a refusal that leaves it ready",
 				n.ID, code, stderr)

@@ -249,7 +249,7 @@ func TestUpgrade(t *testing.T) {
 	}
 	s.await(s.nodes...)
 	backend.awaitWebhook()
-	apps := s.apps(harness.Previous, []string{pressRoom, httpRoom})
+	apps := s.apps([]string{pressRoom, httpRoom})
 	backend.startPublishing()
 	backend.blockAndCheck()
 	press := s.startTalk(apps)
@@ -293,13 +293,13 @@ func (s *site) nats() string {
 
 // apps starts one application for each SDK of each version. Each application subscribes to
 // the given channels and to the other applications' channels.
-func (s *site) apps(release *harness.Release, channels []string) (all []*harness.SDKApp) {
+func (s *site) apps(channels []string) (all []*harness.SDKApp) {
 	s.t.Helper()
 	var urls []string
 	for _, n := range s.nodes {
 		urls = append(urls, "ws://"+n.edge+"/ws/demo")
 	}
-	commands := harness.AppCommands(s.t, release)
+	commands := harness.AppCommands(s.t)
 	names := slices.Sorted(maps.Keys(commands))
 	for _, name := range names {
 		channels = append(channels, "room."+name)

@@ -105,7 +105,8 @@ func (tr *traffic) dial(n *formedNode, path string, cfg wsclient.Config) *wsclie
 
 // isNotice reports whether a message is one that a client without an SDK may ignore.
 func isNotice(message string) bool {
-	return strings.HasPrefix(message, `{"degraded"`) || strings.HasPrefix(message, `{"move"`)
+	return strings.HasPrefix(message, `{"degraded"`) || strings.HasPrefix(message, `{"move"`) ||
+		harness.IsMoveMark(message)
 }
 
 // ask sends a text message and waits for its response.

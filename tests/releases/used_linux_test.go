@@ -3,7 +3,6 @@
 package releases
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -82,21 +81,6 @@ func TestUsedCluster(t *testing.T) {
 	saved.checkFeeds(published)
 	editors.check(saved.cluster, typed)
 	saved.takeOverOutbox()
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// writeFile returns the path of a new file with the given contents.
-func writeFile(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
 }
 
 // wantSoon waits until a function returns a text that contains want.

@@ -146,7 +146,7 @@ var libraries = []struct {
 			"cluster/fabric/journal", "cluster/fabric/leaf", "cluster/fabric/natstest", "cluster/fabric/snapshots",
 			"cluster/fabric/state", "cluster/fabric/status", "cluster/fabric/streams", "cluster/fabric/core",
 			"cluster/fabric/entry", "cluster/fabric/live", "cluster/fabric/live/catchup", "cluster/fabric/live/republish",
-			"cluster/fabric/ordered", "cluster/fabric/fabrictest", "cluster/fabric/embedded/private",
+			"cluster/fabric/ordered", "cluster/fabric/fabrictest", "cluster/fabric/lagtest", "cluster/fabric/embedded/private",
 			"cluster/fabric/storage", "cluster/fabric/unnumbered", "cluster/fabric/writes",
 		},
 	},

@@ -82,6 +82,8 @@ func checkBenchApp(t *testing.T, products []string, flags ...string) {
 		"app steady/room_p50_ms":                    true,
 		"app steady/lost_count":                     false,
 		"app steady/duplicated_count":               false,
+		"app reconnect/dropped_count":               true,
+		"app reconnect/back_p99_ms":                 true,
 		"app crash/cut_percent":                     true,
 		"app crash/back_p99_ms":                     true,
 		"app crash/member_list_max_ms":              true,

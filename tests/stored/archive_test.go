@@ -9,14 +9,19 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/minio/highwayhash"
+
+	"hawser/tests/harness"
 )
 
 // pack writes the contents of dir to a compressed archive.
@@ -53,6 +58,17 @@ func unpack(t *testing.T, archive string) (dir string) {
 		must(t, err)
 		must(t, os.WriteFile(path, content, 0o600))
 	}
+}
+
+// adoptCounts makes an unpacked countsFile name itself, as the original did. A node would otherwise take the
+// directory for a restored copy, and would not use the counts.
+func adoptCounts(t *testing.T, path string) {
+	t.Helper()
+	info, err := os.Stat(path)
+	must(t, err)
+	own := fmt.Sprintf(`"file":{"inode":%d,"born":%d}`, info.Sys().(*syscall.Stat_t).Ino, birthTime(t, path))
+	text := regexp.MustCompile(`"file":\{.*?\}`).ReplaceAllString(harness.MustRead(t, path), own)
+	must(t, os.WriteFile(path, []byte(text), 0o600))
 }
 
 // advanceMessages adds d to the timestamp of every JetStream message in a data directory. History is

@@ -26,18 +26,26 @@ const (
 	sinceSettings    = 3
 	sinceRevocations = 4
 	sincePowerLoss   = 5
+	sinceCounts      = 6 // also the generated resume secret
 )
+
+// withToleratedSettings is the only release that writes the file tolerated-settings.
+const withToleratedSettings = 6
 
 // The contents of an archive.
 const (
 	dataDir    = "data"
+	plainDir   = "plain" // the data directory of a second node, which has no auth.resume_secret
 	backupFile = "backup"
 	recordFile = "record.json"
 	markerCopy = "marker" // a copy of markerFile, which a node removes when it stops
 )
 
-// markerFile is the path of the power-loss marker in the data directory.
-const markerFile = "nats-standalone/hawser.unsynced"
+// Paths in a data directory.
+const (
+	markerFile = "nats-standalone/hawser.unsynced" // the power-loss marker
+	countsFile = "nats-standalone/hawser.counts"
+)
 
 // record holds the values that a release chose while it wrote a data directory.
 type record struct {
@@ -49,6 +57,7 @@ type record struct {
 	TicketKeys  []string
 	TenantKey   string // API key of the tenant acme
 	TenantSigns string // its signing secret
+	PlainToken  string // a resume token of the node in plainDir
 }
 
 // revokedSecret is a signing secret that the releases since sinceRevocations have revoked.
@@ -107,6 +116,17 @@ func (n *node) start(args ...string) {
 		Config:  n.sharedConfig(true),
 		DataDir: filepath.Join(n.dir, dataDir),
 		Args:    args,
+	})
+}
+
+// startPlain starts the node in plainDir.
+func (n *node) startPlain(extraConfig string) *harness.Process {
+	n.t.Helper()
+	return harness.Start(n.t, harness.Setup{
+		Binary:  n.binary,
+		Config:  "auth: {allow_anonymous: true}\n" + extraConfig,
+		DataDir: filepath.Join(n.dir, plainDir),
+		Args:    []string{"--node.id=plain"},
 	})
 }
 

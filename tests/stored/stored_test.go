@@ -14,6 +14,7 @@ import (
 
 	"hawser/edge/auth"
 	"hawser/edge/client"
+	"hawser/edge/node/resumesecret"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -55,6 +56,10 @@ func TestDataDirectories(t *testing.T) {
 			if i >= sincePowerLoss {
 				t.Run("power loss", func(t *testing.T) { checkPowerLoss(t, i, archive) })
 			}
+			if i >= sinceCounts {
+				t.Run("restored copy", func(t *testing.T) { checkRestoredCopy(t, i, archive) })
+				n.checkPlainNode(r)
+			}
 		})
 	}
 }
@@ -64,15 +69,31 @@ func restoreNode(t *testing.T, release int, archive string) (n *node, r record) 
 	n = newNode(t, release, "", unpack(t, archive))
 	must(t, json.Unmarshal([]byte(harness.MustRead(t, filepath.Join(n.dir, recordFile))), &r))
 	advanceMessages(t, filepath.Join(n.dir, dataDir), time.Since(r.Written))
+	if release >= sinceCounts {
+		adoptCounts(t, filepath.Join(n.dir, dataDir, countsFile))
+	}
 	return n, r
 }
 
 // checkPowerLoss starts a node with the marker that the release leaves behind when its machine loses power.
-// The history must still be readable, but an earlier position must result in a gap.
 func checkPowerLoss(t *testing.T, release int, archive string) {
 	n, r := restoreNode(t, release, archive)
 	copyFile(t, filepath.Join(n.dir, markerCopy), filepath.Join(n.dir, dataDir, markerFile))
 	n.start()
+	n.checkGap(r)
+}
+
+// checkRestoredCopy starts a node with countsFile as the release wrote it, so that the file names another inode.
+func checkRestoredCopy(t *testing.T, release int, archive string) {
+	n, r := restoreNode(t, release, archive)
+	copyFile(t, filepath.Join(unpack(t, archive), dataDir, countsFile), filepath.Join(n.dir, dataDir, countsFile))
+	n.start()
+	n.checkGap(r)
+}
+
+// checkGap checks that the history is still readable, but that an earlier position results in a gap.
+func (n *node) checkGap(r record) {
+	t := n.t
 	for tenant, since := range r.Positions {
 		c, ctx := n.dial(tenant, r), testkit.Context(t)
 		must(t, c.Publish(ctx, "room", []byte("4")))
@@ -138,6 +159,21 @@ func (n *node) checkSession(r record) {
 	}
 	if region, _ := auth.PeekResumeIssuer(r.ResumeToken); region != cfg.Region {
 		n.t.Errorf("the resume token is from region %q, want %q", region, cfg.Region)
+	}
+}
+
+// checkPlainNode checks that the node in plainDir keeps the resume secret that the release has generated.
+func (n *node) checkPlainNode(r record) {
+	c, reply := harness.ConnectRaw(n.t, n.startPlain(""), "")
+	c.Goodbye()
+	secret, err := resumesecret.Read(filepath.Join(n.dir, plainDir))
+	must(n.t, err)
+	for token, now := range map[string]time.Time{r.PlainToken: r.Written, reply.Connected.ResumeToken: time.Now()} {
+		resumer, err := auth.NewResumer(auth.ResumeConfig{Secret: secret}, fixedClock(now))
+		must(n.t, err)
+		if _, err := resumer.Open(token); err != nil {
+			n.t.Errorf("the generated secret does not open the resume token from %v: %v", now, err)
+		}
 	}
 }
 

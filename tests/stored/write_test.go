@@ -58,6 +58,9 @@ func writeArchive(t *testing.T, release int, archive string) {
 		copyFile(t, filepath.Join(n.dir, dataDir, markerFile), filepath.Join(n.dir, markerCopy))
 	}
 	n.Stop()
+	if release >= sinceCounts {
+		n.writePlainNode(&r)
+	}
 
 	r.Written = time.Now()
 	text, err := json.MarshalIndent(r, "", "  ")
@@ -92,9 +95,30 @@ func (n *node) writePowerLoss() {
 	n.start()
 	must(n.t, n.dial("demo", record{}).Publish(testkit.Context(n.t), "other", []byte("0")))
 	testkit.Eventually(n.t, "the node reports the power loss", func() bool {
-		return strings.Contains(n.Log.String(), "a power loss may have taken")
+		log := n.Log.String()
+		return strings.Contains(log, "through a power loss") ||
+			strings.Contains(log, "a power loss may have taken") // as logged by release 0.6.0
 	})
 	n.Stop()
+}
+
+// writePlainNode runs a node that generates its resume secret.
+func (n *node) writePlainNode(r *record) {
+	p := n.startPlain("")
+	c, reply := harness.ConnectRaw(n.t, p, "")
+	r.PlainToken = reply.Connected.ResumeToken
+	c.Goodbye()
+	p.Stop()
+	if n.release != withToleratedSettings {
+		return
+	}
+	// The release tolerates a placeholder if the node's identity says that 0.6.0 has run it last.
+	identity := filepath.Join(n.dir, plainDir, "node.json")
+	earlier := strings.Replace(harness.MustRead(n.t, identity), `"checked_set":6`, `"checked_set":5`, 1)
+	must(n.t, os.WriteFile(identity, []byte(earlier), 0o600))
+	n.startPlain(`pusher: {apps: [{id: shop, key: shop-key, secret: "${APP_SECRET}"}]}`).Stop()
+	_, err := os.Stat(filepath.Join(n.dir, plainDir, "tolerated-settings"))
+	must(n.t, err)
 }
 
 func copyFile(t *testing.T, from, to string) {

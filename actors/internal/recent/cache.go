@@ -41,6 +41,15 @@ func (h *Cache) Expire(before uint32) {
 	}
 }
 
+// Clear evicts all buffers.
+func (h *Cache) Clear() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for h.oldest != nil {
+		h.evict(h.oldest)
+	}
+}
+
 // Remove closes t and permanently removes it from the cache.
 func (h *Cache) Remove(t *Tail) {
 	t.close()
@@ -58,7 +67,7 @@ func (h *Cache) Bytes() int {
 }
 
 func (h *Cache) evict(t *Tail) {
-	t.evict()
+	t.Evict()
 	h.updateSize(t)
 	h.unlink(t)
 }

@@ -187,8 +187,8 @@ func (t *Tail) clear() {
 	t.items, t.bytes, t.from = nil, 0, t.seq
 }
 
-// evict empties the hot buffer but keeps the channel's position.
-func (t *Tail) evict() {
+// Evict empties the hot buffer but keeps the channel's position.
+func (t *Tail) Evict() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clear()

@@ -1,93 +1,133 @@
 package absence
 
 import (
+	"errors"
 	"time"
 
 	"hawser/proto/support/ticks"
 )
 
 const (
-	// MaxHold limits the wait of a delivery or a command. It allows for a link whose two directions recover at different times.
+	// MaxHold limits the wait of a command. It allows for a link whose two directions recover at different times,
+	// and for a client node that must connect to another core node.
 	MaxHold = 10 * time.Second
-	// muteTime is how long no delivery waits after a timeout, unless the node becomes current.
-	muteTime = 30 * time.Second
-	// holdPoll is how often a waiting delivery checks the node's state.
+	// holdPoll is how often a waiting caller checks the node's state.
 	holdPoll = 5 * time.Millisecond
-	// maxCommandPoll is the longest time between two calls of HoldsCommands that belong to the same wait.
-	maxCommandPoll = 3 * time.Second
 )
 
-// HoldMessage blocks until a publication, a state update or a direct message may be delivered. An actor must not call it.
-func (w *Watch) HoldMessage() {
-	if !w.IsCurrent() {
-		w.hold(w.cfg.IsAccepting)
+// ErrBehind is the reason why a node that is behind is not ready.
+var ErrBehind = errors.New(
+	"node: waiting for the removals of users and keys that this node may have missed, " +
+		"which requires contact with a majority of the core nodes",
+)
+
+// A verdict says what a node does with its clients' commands.
+type verdict uint8
+
+const (
+	serving verdict = iota
+	holding
+	refusing
+)
+
+// Serves reports whether the node may serve its clients. It does not block.
+func (w *Watch) Serves() bool { return w.judge() == serving }
+
+// Refuses reports whether the node has not served for so long that logins and commands must fail instead of waiting.
+// It does not block.
+func (w *Watch) Refuses() bool { return w.judge() == refusing }
+
+// HasServed reports whether the node has served since it started, so that it may have sessions.
+func (w *Watch) HasServed() bool { return w.hasServed.Load() }
+
+// AwaitDelivery blocks until a publication, a state update, a presence event or a direct message may be delivered.
+// It returns false if the node has stopped first. An actor must not call it.
+func (w *Watch) AwaitDelivery() bool {
+	for !w.Serves() && w.HasServed() {
+		if w.isStopped.Load() || !ticks.Sleep(w.ctx, holdPoll) {
+			return false
+		}
+	}
+	return true
+}
+
+// AwaitCommand blocks while the node is holding commands. It returns true if the command may run, and false if it
+// must be refused. An actor must not call it.
+func (w *Watch) AwaitCommand() bool {
+	for {
+		if v := w.judge(); v != holding || !ticks.Sleep(w.ctx, holdPoll) {
+			return v == serving
+		}
 	}
 }
 
-// HoldPresence is like HoldMessage for a presence event. A node that is cut off still has such events of its own.
-func (w *Watch) HoldPresence() {
-	if !w.IsCurrent() {
-		w.hold(func() bool { return true })
-	}
-}
-
-// HoldsCommands reports whether the clients' commands must wait. It does not block. While a command is waiting, the
-// caller must ask again at least once a second.
-func (w *Watch) HoldsCommands() bool {
-	if w.IsCurrent() {
-		return false
-	}
-	isAccepting := w.cfg.IsAccepting()
+// Outage returns how long the node has not been serving, including any time that it was stalled.
+func (w *Watch) Outage() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	if now.Sub(w.commandHeldAt) > maxCommandPoll {
-		w.commandDeadline = now.Add(MaxHold)
+	if w.judgeAt(now) == serving {
+		return 0
 	}
-	// Right after a stall, a node hears nobody and seems to be cut off.
-	worksAlone := isAccepting || now.Sub(w.fetchedAt) >= w.term
-	if w.mayContinue(now, w.commandDeadline, worksAlone) {
-		w.commandHeldAt = time.Time{}
-		return false
-	}
-	w.commandHeldAt = now
-	return true
+	return now.Sub(w.servedAt)
 }
 
-// IsCutOff reports whether the node has lost its lease and accepts no publications. It does not block.
-func (w *Watch) IsCutOff() bool {
-	if w.IsCurrent() || w.cfg.IsAccepting() {
+func (w *Watch) judge() verdict {
+	if w.IsCurrent() {
+		return serving
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.judgeAt(time.Now())
+}
+
+// judgeAt returns the verdict, and records its changes. The caller holds mu.
+func (w *Watch) judgeAt(now time.Time) verdict {
+	hasLease := w.checkLease(now)
+	if w.behindSince.IsZero() || w.servesAlone(now) {
+		w.hasServed.Store(true)
+		w.verdict, w.servedAt = serving, now
+		return serving
+	}
+	if w.verdict == serving { // time spent in a stall does not count toward the timeout
+		w.verdict, w.holdingSince = holding, now
+	}
+	limit := w.term
+	if hasLease || w.isClient {
+		limit = MaxHold
+	}
+	if w.verdict == holding && now.Sub(w.holdingSince) >= limit {
+		w.verdict = refusing
+		if w.HasServed() {
+			w.stats.Timeouts++
+		}
+	}
+	return w.verdict
+}
+
+// servesAlone implements rule 3 of the package documentation. The caller holds mu.
+func (w *Watch) servesAlone(now time.Time) bool {
+	isAttached := w.isIntact && w.isHeard(w.contacts[w.cfg.Self.Node], now) && now.Before(w.confirmedUntil)
+	return isAttached && w.hasFetched && !now.Before(w.expectUntil)
+}
+
+// NeedsConfirmation reports whether a node with external NATS should check that NATS is not partitioned.
+func (w *Watch) NeedsConfirmation() bool {
+	if w.IsCurrent() {
 		return false
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !w.checkLease(time.Now()) && !w.isDisabled
+	now := time.Now()
+	return !w.checkLease(now) && w.confirmedUntil.Sub(now) < w.term-w.cfg.Interval
 }
 
-// hold waits until the node is current. If worksAlone returns true, a round without a lease is enough.
-func (w *Watch) hold(worksAlone func() bool) {
-	deadline := time.Now().Add(MaxHold)
-	for !w.mayDeliver(deadline, worksAlone()) && ticks.Sleep(w.ctx, holdPoll) {
-	}
-}
-
-func (w *Watch) mayDeliver(deadline time.Time, worksAlone bool) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.mayContinue(time.Now(), deadline, worksAlone)
-}
-
-// mayContinue reports whether a wait has ended, and records a timeout. The caller holds mu.
-func (w *Watch) mayContinue(now, deadline time.Time, worksAlone bool) bool {
-	w.checkLease(now)
-	isAlone := w.hasFetched && !now.Before(w.expectUntil)
-	switch {
-	case w.behindSince.IsZero(), isAlone && worksAlone, w.hasTimedOut, now.Before(w.mutedUntil), w.isDisabled:
-		return true
-	case now.Before(deadline):
-		return false
-	}
-	w.hasTimedOut, w.mutedUntil = true, now.Add(muteTime)
-	w.stats.Timeouts++
-	return true
+// Confirm records that external NATS was not partitioned at the given time or later.
+func (w *Watch) Confirm(at time.Time) {
+	w.update(func(now time.Time) {
+		if at.Sub(w.confirmedUntil) > w.term && at.Sub(w.behindSince) > w.term {
+			w.expectUntil = now.Add(w.term) // a partition may have ended, and the peers are not heard yet
+		}
+		w.confirmedUntil = at.Add(w.term)
+	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// forever is the length of the lease of a node that has no other core node.
+	// forever is the length of the lease of a node that is a quorum by itself.
 	forever = 100 * 365 * 24 * time.Hour
 	// leaveTerms is for how many terms a process that has announced its exit still counts toward the lease.
 	// It cannot vote for an eviction, and its successor needs time to start.
@@ -31,8 +31,6 @@ type Config struct {
 	Start time.Time
 	// Interval and Timeout are those of the peer heartbeats.
 	Interval, Timeout time.Duration
-	// IsAccepting reports whether the node accepts publications. It must not block.
-	IsAccepting func() bool
 }
 
 // A Watch decides whether a node is behind. It is safe for concurrent use.
@@ -45,26 +43,32 @@ type Watch struct {
 
 	// currentFor is the uptime until which the node is current. It is 0 while the node is behind.
 	currentFor atomic.Int64
+	hasServed  atomic.Bool
+	isStopped  atomic.Bool
 
 	mu          sync.Mutex // guards the remaining fields
 	isEnabled   bool
-	isDisabled  bool
-	isWatching  bool            // the node has had a lease since Enable
 	members     map[string]bool // see peers.Surroundings
+	voters      []string
 	isClient    bool
 	contacts    map[string]*contact // by node, including this one
 	leaseEnd    time.Time
+	graceEnd    time.Time // of the lease that an upgraded process has until it is heard
 	behindSince time.Time // zero while the node is current
 	round       Round
-	hasFetched  bool            // the round has ended without a lease
-	fetchedAt   time.Time       // when the latest round ended
-	hasTimedOut bool            // a delivery has waited for MaxHold in this round
-	mutedUntil  time.Time       // no delivery waits before then
-	noticed     map[string]bool // the senders for which Notice has begun a round
-	expectUntil time.Time       // the peer heartbeat of a noticed sender is awaited until then
+	leaseRound  Round // the first round of the present absence, or the first since the lease has last returned
 	stats       Stats
-	// commandHeldAt is when HoldsCommands last returned true, or zero. That wait times out at commandDeadline.
-	commandHeldAt, commandDeadline time.Time
+
+	verdict      verdict
+	servedAt     time.Time // when the node was last known to serve
+	holdingSince time.Time
+
+	// These fields decide whether the node serves without a lease.
+	hasFetched     bool            // the round has ended without a lease
+	isIntact       bool            // the node has heard itself without a break since it had every removal
+	confirmedUntil time.Time       // see Confirm
+	noticed        map[string]bool // the senders for which Notice has begun a round
+	expectUntil    time.Time       // peer heartbeats that would begin a round are awaited until then
 }
 
 // A contact describes the latest process of a node.
@@ -76,17 +80,27 @@ type contact struct {
 	hearsUntil time.Time
 }
 
-// A Round identifies an attempt to fetch the access lists.
+// A Round identifies an attempt to fetch the removals.
 type Round uint64
+
+// Sources describes the nodes whose removals a round has applied.
+type Sources struct {
+	Nodes      []string
+	HasCurrent bool // one of them was current
+	HasServing bool // one of them was serving
+	HasFailed  bool // another node that is heard has not responded
+}
 
 // Stats holds the counters of a Watch.
 type Stats struct {
 	// Number of times that this node was out of contact for so long that it may have missed the removal of a user.
 	// It then fetches the access lists before it delivers further messages or runs commands.
 	Absences uint64 `metric:"hawser_node_absences_total"`
-	// Number of times that this node resumed its deliveries and commands after an absence without having fetched the
-	// access lists. A user who was removed meanwhile may have received or sent messages.
+	// Number of times that an absence of this node lasted so long that the node began to refuse logins and commands
+	// instead of letting them wait.
 	Timeouts uint64 `metric:"hawser_node_absence_timeouts_total"`
+	// 1 if this node is in contact with a quorum and has applied every removal of a user or a key, and 0 otherwise.
+	IsCurrent bool `metric:"hawser_node_current"`
 }
 
 // New returns a Watch that holds nothing until Enable is called.
@@ -103,16 +117,32 @@ func New(ctx context.Context, cfg Config) *Watch {
 	return w
 }
 
-// Enable starts the watch with the node's first lease. The caller must serve Due from then on.
-func (w *Watch) Enable() { w.update(func(time.Time) { w.isEnabled = true }) }
-
-// Disable ends all holds for good, because nothing serves Due any more.
-func (w *Watch) Disable() { w.update(func(time.Time) { w.isDisabled = true }) }
-
-// Observe records the other core nodes and this node's role.
-func (w *Watch) Observe(s peers.Surroundings) {
+// Enable starts the watch of a node that has just started, and is therefore behind. The caller must read Due from
+// then on.
+func (w *Watch) Enable() {
 	w.update(func(now time.Time) {
-		w.members, w.isClient = s.Members, s.IsClient
+		w.isEnabled, w.servedAt = true, now
+		w.fallBehind(now)
+	})
+}
+
+// EnableUpgraded is like Enable for a process that continues an earlier one. The node cannot be evicted before the
+// given time, because it has announced its pause.
+func (w *Watch) EnableUpgraded(exemptUntil time.Time) {
+	w.update(func(now time.Time) {
+		w.hasServed.Store(true)
+		w.isEnabled, w.graceEnd, w.leaseEnd = true, exemptUntil, exemptUntil
+		w.checkLease(now)
+	})
+}
+
+// Stop releases all waiting deliveries. Call it when nothing reads from Due any more.
+func (w *Watch) Stop() { w.isStopped.Store(true) }
+
+// Observe records the other core nodes, this node's role, and the Raft voters, which may be unknown.
+func (w *Watch) Observe(s peers.Surroundings, voters []string) {
+	w.update(func(now time.Time) {
+		w.members, w.isClient, w.voters = s.Members, s.IsClient, voters
 		for node, c := range w.contacts {
 			if now.Sub(c.heardAt) > forgetAfter {
 				delete(w.contacts, node)
@@ -130,6 +160,7 @@ func (w *Watch) Receive(h peers.Heartbeat) {
 			w.contacts[h.Node] = c
 		}
 		if !w.isHeard(c, now) {
+			w.isIntact = w.isIntact && h.Node != w.cfg.Self.Node
 			w.beginRound()
 		}
 		echo := slices.IndexFunc(h.Hears, func(heard peers.Heard) bool { return heard.ID == w.cfg.Self })
@@ -163,14 +194,6 @@ func (w *Watch) Notice(sender string) {
 	w.beginRound()
 }
 
-// Suspect makes the node count as behind, because it has not been running since the given time.
-func (w *Watch) Suspect(since time.Time) {
-	w.update(func(time.Time) {
-		w.isWatching = true
-		w.fallBehind(since)
-	})
-}
-
 // IsCurrent reports whether the node has taken part in every removal that has succeeded. It takes no lock.
 func (w *Watch) IsCurrent() bool { return int64(time.Since(w.cfg.Start)) < w.currentFor.Load() }
 
@@ -190,7 +213,8 @@ func (w *Watch) Hears(node string) bool {
 	return w.isHeard(w.contacts[node], time.Now())
 }
 
-// Heard returns the other nodes that Hears selects. Those with the most recent echo are first.
+// Heard returns the other nodes that Hears selects. The core nodes are first, because a quorum needs only a few of them.
+// Otherwise, those with the most recent echo are first.
 func (w *Watch) Heard() (nodes []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -201,6 +225,12 @@ func (w *Watch) Heard() (nodes []string) {
 		}
 	}
 	slices.SortFunc(nodes, func(a, b string) int {
+		switch {
+		case w.members[a] && !w.members[b]:
+			return -1
+		case w.members[b] && !w.members[a]:
+			return 1
+		}
 		return cmp.Or(w.contacts[b].hearsUntil.Compare(w.contacts[a].hearsUntil), cmp.Compare(a, b))
 	})
 	return nodes
@@ -209,31 +239,56 @@ func (w *Watch) Heard() (nodes []string) {
 // Due signals that Pending may have a new result.
 func (w *Watch) Due() <-chan struct{} { return w.due }
 
-// Pending returns the round for which the access lists must be fetched, if there is one.
+// Pending returns the round for which the removals must be fetched, if there is one.
 func (w *Watch) Pending() (r Round, isPending bool) {
 	w.update(func(time.Time) { r, isPending = w.round, !w.behindSince.IsZero() && !w.hasFetched })
 	return r, isPending
 }
 
-// Finish records that the lists have been fetched and applied since Pending returned r.
-func (w *Watch) Finish(r Round) {
+// Finish records what has been fetched and applied since Pending returned r. It returns false if that is not enough,
+// so that the caller must try again.
+func (w *Watch) Finish(r Round, from Sources) (isOver bool) {
 	w.update(func(now time.Time) {
-		if r != w.round {
-			return
-		}
-		w.hasFetched, w.fetchedAt = true, now
-		if now.Before(w.leaseEnd) { // the lease has lasted, or a new round would have begun
-			w.behindSince, w.mutedUntil, w.commandHeldAt = time.Time{}, time.Time{}, time.Time{}
+		hasKeptLease := r >= w.leaseRound && now.Before(w.leaseEnd)
+		switch {
+		case hasKeptLease && (from.HasCurrent || w.isQuorum(from.Nodes, now)):
+			w.behindSince, isOver = time.Time{}, true
 			clear(w.noticed)
+		case r != w.round:
+			isOver = true
+		case !now.Before(w.leaseEnd):
+			w.isIntact = w.isIntact || from.HasServing
+			w.hasFetched = w.isIntact && !from.HasFailed
+			isOver = w.hasFetched
 		}
 	})
+	return isOver
+}
+
+// IsQuorum reports whether the given nodes form a quorum together with this node.
+func (w *Watch) IsQuorum(nodes []string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.isQuorum(nodes, time.Now())
+}
+
+func (w *Watch) isQuorum(nodes []string, now time.Time) bool {
+	return now.Before(w.findLeaseEnd(func(node string) bool { return slices.Contains(nodes, node) }))
+}
+
+// IsCatchingUp reports whether the node is behind although it is in contact with a quorum again.
+func (w *Watch) IsCatchingUp() (is bool) {
+	w.update(func(now time.Time) { is = !w.behindSince.IsZero() && now.Before(w.leaseEnd) })
+	return is
 }
 
 // Stats returns the current counters.
 func (w *Watch) Stats() Stats {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.stats
+	stats := w.stats
+	stats.IsCurrent = w.IsCurrent()
+	return stats
 }
 
 // update applies a change. It checks the old lease first, so that a renewal cannot hide an absence.
@@ -243,14 +298,21 @@ func (w *Watch) update(change func(now time.Time)) {
 	now := time.Now()
 	hadLease := w.checkLease(now)
 	change(now)
-	w.leaseEnd = w.findLeaseEnd()
-	if w.checkLease(now) {
-		w.isWatching = w.isWatching || w.isEnabled
-		if !hadLease {
-			w.beginRound()
-		}
+	w.leaseEnd = w.findLeaseEnd(func(string) bool { return true })
+	if now.Before(w.leaseEnd) || !w.behindSince.IsZero() {
+		w.graceEnd = time.Time{}
 	}
-	if w.isWatching && w.behindSince.IsZero() {
+	w.leaseEnd = cmp.Or(w.graceEnd, w.leaseEnd)
+	if w.checkLease(now) && !hadLease {
+		w.beginRound()
+		w.leaseRound = w.round
+	}
+	if !w.isEnabled {
+		return
+	}
+	w.judgeAt(now)
+	if w.behindSince.IsZero() {
+		w.isIntact = true
 		w.currentFor.Store(int64(w.leaseEnd.Sub(w.cfg.Start)))
 	}
 }
@@ -258,36 +320,54 @@ func (w *Watch) update(change func(now time.Time)) {
 // checkLease reports whether the node has a lease, and records the loss of one.
 func (w *Watch) checkLease(now time.Time) bool {
 	hasLease := now.Before(w.leaseEnd)
-	if !hasLease && w.isWatching && w.behindSince.IsZero() {
-		w.fallBehind(cmp.Or(w.leaseEnd, now))
+	if !hasLease && w.isEnabled && w.behindSince.IsZero() {
+		w.servedAt = cmp.Or(w.leaseEnd, now)
+		w.stats.Absences++
+		w.fallBehind(w.servedAt)
 	}
 	return hasLease
 }
 
-// findLeaseEnd returns the time until which a majority of the core nodes hears this node.
-func (w *Watch) findLeaseEnd() time.Time {
-	var ends []time.Time
+// findLeaseEnd returns the time until which a quorum of this node and the selected ones hears this node.
+func (w *Watch) findLeaseEnd(selects func(node string) bool) time.Time {
+	var cores []string
 	for node, isActive := range w.members {
-		if c := w.contacts[node]; isActive && c != nil {
-			ends = append(ends, c.hearsUntil)
-		} else if isActive {
-			ends = append(ends, time.Time{})
+		if isActive {
+			cores = append(cores, node)
 		}
 	}
-	if !w.isClient || len(ends) == 0 {
-		ends = append(ends, w.cfg.Start.Add(forever))
+	if !w.isClient && w.members != nil {
+		cores = append(cores, w.cfg.Self.Node)
+	}
+	byCores := w.findEnd(cores, len(cores)/2+1, selects)
+	if byVoters := w.findEnd(w.voters, (len(w.voters)+1)/2, selects); byVoters.After(byCores) {
+		return byVoters
+	}
+	return byCores
+}
+
+// findEnd returns the time until which at least the given number of the nodes hears this node.
+func (w *Watch) findEnd(nodes []string, needed int, selects func(node string) bool) time.Time {
+	if len(nodes) == 0 {
+		return time.Time{}
+	}
+	ends := make([]time.Time, len(nodes))
+	for i, node := range nodes {
+		if node == w.cfg.Self.Node {
+			ends[i] = w.cfg.Start.Add(forever)
+		} else if c := w.contacts[node]; c != nil && selects(node) {
+			ends[i] = c.hearsUntil
+		}
 	}
 	slices.SortFunc(ends, time.Time.Compare)
-	return ends[(len(ends)-1)/2]
+	return ends[len(ends)-needed]
 }
 
 func (w *Watch) fallBehind(since time.Time) {
-	if w.behindSince.IsZero() {
-		w.behindSince = since
-		w.currentFor.Store(0)
-		w.stats.Absences++
-	}
+	w.behindSince = since
+	w.currentFor.Store(0)
 	w.beginRound()
+	w.leaseRound = w.round
 }
 
 // beginRound does nothing while the node is current.
@@ -296,7 +376,7 @@ func (w *Watch) beginRound() {
 		return
 	}
 	w.round++
-	w.hasFetched, w.hasTimedOut = false, false
+	w.hasFetched = false
 	wakeup.Send(w.due)
 }
 

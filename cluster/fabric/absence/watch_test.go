@@ -1,7 +1,7 @@
 package absence
 
 import (
-	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -14,29 +14,43 @@ import (
 // rig is the node n1 with the default intervals. It must run in a bubble.
 type rig struct {
 	*Watch
-	t           *testing.T
-	isAccepting bool
+	t *testing.T
 }
 
-// withNode runs a test on a current node that has the given other core nodes.
-func withNode(t *testing.T, isClient bool, cores []string, test func(*rig)) {
+// A setup lists the other core nodes and all voters.
+type setup struct {
+	isClient      bool
+	cores, voters []string
+}
+
+var three = setup{cores: []string{"n2", "n3"}, voters: []string{"n1", "n2", "n3"}}
+
+// withProcess runs a test on a node that has not been enabled yet.
+func withProcess(t *testing.T, s setup, test func(*rig)) {
 	testkit.Bubble(t, func(t *testing.T) {
-		r := &rig{t: t, isAccepting: true}
+		r := &rig{t: t}
 		r.Watch = New(t.Context(), Config{
-			Self:        peers.ID{Node: "n1", Process: "p-n1"},
-			Start:       time.Now(),
-			Interval:    time.Second,
-			Timeout:     3 * time.Second,
-			IsAccepting: func() bool { return r.isAccepting },
+			Self:     peers.ID{Node: "n1", Process: "p-n1"},
+			Start:    time.Now(),
+			Interval: time.Second,
+			Timeout:  3 * time.Second,
 		})
 		members := map[string]bool{"evicted": false}
-		for _, node := range cores {
+		for _, node := range s.cores {
 			members[node] = true
 		}
-		r.Observe(peers.Surroundings{Members: members, IsClient: isClient})
+		r.Observe(peers.Surroundings{Members: members, IsClient: s.isClient}, s.voters)
+		test(r)
+	})
+}
+
+// withNode runs a test on a current node.
+func withNode(t *testing.T, s setup, test func(*rig)) {
+	withProcess(t, s, func(r *rig) {
 		r.Enable()
-		r.wantHold("a starting node", 0)
-		r.run(5, cores...)
+		r.run(5, append([]string{"n1"}, s.cores...)...)
+		r.fetch(Sources{Nodes: s.cores})
+		r.want("a healthy node", serving)
 		test(r)
 	})
 }
@@ -61,199 +75,294 @@ func (r *rig) run(seconds int, nodes ...string) {
 	}
 }
 
-func (r *rig) fetch() {
+// fetch ends the pending round, and returns the result of Finish.
+func (r *rig) fetch(from Sources) bool {
 	r.t.Helper()
 	round, isPending := r.Pending()
 	if !isPending {
-		r.t.Fatal("the node does not fetch the lists")
+		r.t.Fatal("the node does not fetch the removals")
 	}
-	r.Finish(round)
+	return r.Finish(round, from)
 }
 
-// isHeld reports whether a delivery would have to wait.
-func (r *rig) isHeld() bool {
-	return !r.IsCurrent() && !r.mayDeliver(time.Now().Add(time.Hour), r.isAccepting)
-}
+var fromCurrent = Sources{Nodes: []string{"n2"}, HasCurrent: true, HasServing: true}
 
-func (r *rig) wantHeld(when string, want bool) {
+func (r *rig) want(when string, want verdict) {
 	r.t.Helper()
-	if got := r.isHeld(); got != want {
-		r.t.Errorf("%s: deliveries wait: %v, want %v", when, got, want)
+	names := [...]string{serving: "serving", holding: "holding", refusing: "refusing"}
+	if got := r.judge(); got != want {
+		r.t.Errorf("%s: the node is %s, want %s", when, names[got], names[want])
 	}
 }
 
-func (r *rig) wantHold(when string, want time.Duration) {
-	r.t.Helper()
-	began := time.Now()
-	r.HoldMessage()
-	if got := time.Since(began); got != want {
-		r.t.Errorf("%s: a delivery waited for %v, want %v", when, got, want)
+// runAttached is like run for a node whose external NATS works.
+func (r *rig) runAttached(seconds int) {
+	for range seconds {
+		r.run(1, "n1")
+		if r.NeedsConfirmation() {
+			r.Confirm(time.Now())
+		}
 	}
 }
 
-func TestMajorityIsEnough(t *testing.T) {
+func TestQuorumIsEnough(t *testing.T) {
+	client := setup{isClient: true, cores: []string{"n2", "n3", "n4"}}
 	for _, test := range []struct {
-		name         string
-		isClient     bool
-		cores, heard []string
-		wantAbsence  bool
+		name string
+		setup
+		heard []string
+		want  verdict
 	}{
-		{name: "single node"},
-		{name: "one of three has failed", cores: []string{"n2", "n3"}, heard: []string{"n2"}},
-		{name: "cut off", cores: []string{"n2", "n3"}, wantAbsence: true},
-		{name: "one of two", cores: []string{"n2"}, wantAbsence: true},
-		{name: "client", isClient: true, cores: []string{"n2", "n3", "n4"}, heard: []string{"n2", "n3"}},
-		{
-			name:        "client of a core node that is cut off",
-			isClient:    true,
-			cores:       []string{"n2", "n3", "n4"},
-			heard:       []string{"n2"},
-			wantAbsence: true,
-		},
+		{"single node", setup{}, nil, serving},
+		{"one of three has failed", three, []string{"n2"}, serving},
+		{"cut off", three, nil, refusing},
+		{"the voter of two nodes", setup{cores: []string{"n2"}, voters: []string{"n1"}}, nil, serving},
+		{"the other of two nodes", setup{cores: []string{"n2"}, voters: []string{"n2"}}, nil, refusing},
+		{"one of two voters", setup{cores: []string{"n2"}, voters: []string{"n1", "n2"}}, nil, serving},
+		{"separate voters have failed", setup{cores: three.cores, voters: []string{"v1", "v2", "v3"}}, three.cores, serving},
+		{"only voters are left", setup{cores: []string{"n2", "n3", "n4", "n5"}, voters: three.voters}, []string{"n2"}, serving},
+		{"client", client, []string{"n2", "n3"}, serving},
+		{"client of a core node that is cut off", client, []string{"n2"}, refusing},
 	} {
-		withNode(t, test.isClient, test.cores, func(r *rig) {
-			r.run(60, test.heard...)
-			r.wantHeld(test.name, test.wantAbsence)
-			if got := r.Stats().Absences; (got > 0) != test.wantAbsence || got > 1 {
+		withNode(t, test.setup, func(r *rig) {
+			r.run(10, test.heard...)
+			r.judge()
+			r.run(10, test.heard...)
+			r.want(test.name, test.want)
+			if got := r.Stats().Absences; (got > 0) != (test.want != serving) || got > 1 {
 				r.t.Errorf("%s: got %d absences", test.name, got)
 			}
 		})
 	}
 }
 
+// TestClientNodeWaitsForItsNextCore checks that a client node holds commands while it replaces a failed core node.
+func TestClientNodeWaitsForItsNextCore(t *testing.T) {
+	withNode(t, setup{isClient: true, cores: []string{"n2", "n3", "n4"}}, func(r *rig) {
+		r.run(2)
+		for range 7 {
+			r.want("during the switch", holding)
+			r.run(1)
+		}
+		r.run(1, "n3", "n4")
+		r.fetch(Sources{Nodes: []string{"n3"}, HasCurrent: true, HasServing: true})
+		r.want("after the switch", serving)
+	})
+}
+
+func TestClientNodeWithoutACoreRefusesCommands(t *testing.T) {
+	withNode(t, setup{isClient: true, cores: []string{"n2", "n3", "n4"}}, func(r *rig) {
+		r.run(2)
+		r.want("at first", holding)
+		r.run(int(MaxHold / time.Second))
+		r.want("after MaxHold", refusing)
+	})
+}
+
 func TestStall(t *testing.T) {
-	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
-		r.run(2) // the peers last heard the node 3 seconds ago
-		r.isAccepting = false
-		r.wantHeld("before any heartbeat", true)
+	withNode(t, three, func(r *rig) {
+		r.run(60)
+		r.want("before any heartbeat", holding)
+		if got := r.Outage(); got != 58*time.Second {
+			r.t.Errorf("got an outage of %v", got)
+		}
 		r.hear("n2", 3*time.Second)
 		early, _ := r.Pending()
 		r.hear("n3", 0)
-		r.Finish(early)
-		r.wantHeld("after a fetch that began before the peers heard the node again", true)
+		r.Finish(early, fromCurrent)
+		r.want("after a fetch that began before the peers heard the node again", holding)
 		if got := r.Heard(); !slices.Equal(got, []string{"n3", "n2"}) {
 			r.t.Errorf("got the nodes %v, want the most recent echo first", got)
 		}
-		r.fetch()
-		if _, isPending := r.Pending(); !r.IsCurrent() || isPending || !r.BehindSince().IsZero() {
+		r.fetch(fromCurrent)
+		if _, isPending := r.Pending(); !r.IsCurrent() || isPending || !r.BehindSince().IsZero() || r.Outage() != 0 {
 			r.t.Error("the node is still behind")
 		}
 	})
 }
 
+// TestReturningPeersDoNotProlongAnAbsence covers the crash of a core node, whose client nodes return one by one.
+func TestReturningPeersDoNotProlongAnAbsence(t *testing.T) {
+	for name, from := range map[string]Sources{"a current node": fromCurrent, "a quorum": {Nodes: []string{"n2"}}} {
+		for losesLease, want := range map[bool]verdict{false: serving, true: holding} {
+			withNode(t, three, func(r *rig) {
+				r.run(4)
+				if r.IsCatchingUp() {
+					r.t.Error("a node without a lease is catching up")
+				}
+				r.hear("n2", time.Second)
+				round, _ := r.Pending()
+				if losesLease {
+					r.run(3)
+					r.hear("n2", time.Second)
+				}
+				r.hear("client", 0)
+				if got := r.Heard(); !slices.Equal(got, []string{"n2", "client"}) || !r.IsCatchingUp() {
+					r.t.Errorf("got the sources %v, want the core node first, and a node that is catching up", got)
+				}
+				if r.IsQuorum([]string{"client"}) || !r.IsQuorum([]string{"n2"}) {
+					r.t.Error("want only the core node to complete a quorum")
+				}
+				r.Finish(round, from)
+				r.want(fmt.Sprintf("after a fetch from %s; the lease was lost meanwhile: %t", name, losesLease), want)
+			})
+		}
+	}
+}
+
 func TestRenewalDoesNotHideAnAbsence(t *testing.T) {
-	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
+	withNode(t, three, func(r *rig) {
 		r.run(4)
 		r.hear("n2", 0)
-		r.wantHeld("after the renewal", true)
+		r.want("after the renewal", holding)
 	})
 }
 
 func TestClockThatStoodStill(t *testing.T) {
-	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
+	withNode(t, three, func(r *rig) {
 		r.Receive(peers.Heartbeat{Status: statusOf("n2")})
 		r.Receive(peers.Heartbeat{Status: statusOf("n3")})
-		r.wantHeld("after heartbeats without an echo", true)
+		r.want("after heartbeats without an echo", holding)
 	})
 }
 
 func TestUpgradeOfTheOnlyPeer(t *testing.T) {
-	withNode(t, false, []string{"n2"}, func(r *rig) {
+	withNode(t, setup{cores: []string{"n2"}}, func(r *rig) {
 		r.Receive(peers.Heartbeat{Status: statusOf("n2"), Leaving: true})
 		r.run(5)
 		r.Receive(peers.Heartbeat{Status: peers.Status{ID: peers.ID{Node: "n2", Process: "next"}}})
 		r.run(1)
-		r.wantHeld("during the pause", false)
+		r.want("during the pause", serving)
 	})
 }
 
-func TestWithoutQuorum(t *testing.T) {
-	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
+func TestCutOffNodeNeverGivesUp(t *testing.T) {
+	withNode(t, three, func(r *rig) {
+		r.run(3)
+		r.fetch(Sources{})
+		began := time.Now()
+		if r.AwaitCommand() || time.Since(began) != r.term {
+			r.t.Errorf("a command has run or has waited for %v, want a refusal after a term", time.Since(began))
+		}
+		delivered := make(chan bool, 1)
+		go func() { delivered <- r.AwaitDelivery() }()
+		r.run(600, "n1")
+		r.run(60, "n1", "n2")
+		r.want("with a lease but without the removals", refusing)
+		if len(delivered) > 0 || r.Stats() != (Stats{Absences: 1, Timeouts: 1}) {
+			r.t.Errorf("got %d deliveries and %+v", len(delivered), r.Stats())
+		}
+		r.fetch(fromCurrent)
+		if r.want("after the fetch", serving); !<-delivered {
+			r.t.Error("the delivery has been dropped")
+		}
+	})
+}
+
+func TestCommandsWaitLongerUnderALease(t *testing.T) {
+	withNode(t, three, func(r *rig) {
+		r.run(60)
+		r.run(10, "n2")
+		r.want("while the fetch is slow", holding)
+		r.run(1, "n2")
+		r.want("after MaxHold", refusing)
+	})
+}
+
+func TestStoppedNodeDeliversNothing(t *testing.T) {
+	withNode(t, three, func(r *rig) {
 		r.run(10)
-		r.fetch()
-		r.wantHold("an accepting node", 0)
+		if r.Stop(); r.AwaitDelivery() || r.Serves() {
+			r.t.Error("a node that is behind serves while it stops")
+		}
+	})
+}
+
+func TestStartingNode(t *testing.T) {
+	withProcess(t, setup{cores: []string{"n2", "n3", "n4", "n5"}}, func(r *rig) {
+		r.Enable()
+		r.runAttached(60)
+		r.fetch(Sources{})
+		r.want("without any other node", refusing)
+		if !r.AwaitDelivery() || r.HasServed() || r.Stats() != (Stats{}) {
+			r.t.Errorf("a node without sessions holds its lanes or counts an absence: %+v", r.Stats())
+		}
+		r.run(1, "n2", "n3")
+		if r.fetch(Sources{Nodes: []string{"n2"}}) || r.Serves() {
+			r.t.Error("a minority of nodes that have just started is enough")
+		}
+		r.fetch(Sources{Nodes: []string{"n2", "n3"}, HasFailed: true})
+		r.want("after a restart of most nodes", serving)
+	})
+}
+
+func TestNodeWithoutRing(t *testing.T) {
+	withProcess(t, setup{}, func(r *rig) {
+		r.Observe(peers.Surroundings{}, nil)
+		r.Enable()
+		r.fetch(Sources{})
+		r.want("before it has joined", holding)
+	})
+}
+
+func TestUpgradedProcess(t *testing.T) {
+	withProcess(t, three, func(r *rig) {
+		r.EnableUpgraded(time.Now().Add(5 * time.Second))
+		r.run(4, "n1")
+		r.want("before its peers hear it", serving)
+		r.run(1, "n1")
+		r.want("if they never do", holding)
+	})
+	withProcess(t, three, func(r *rig) {
+		r.EnableUpgraded(time.Now().Add(5 * time.Second))
+		r.run(60, "n2")
+		r.want("after a short pause", serving)
+	})
+	withProcess(t, three, func(r *rig) {
+		r.run(2, "n2")
+		since := time.Now().Add(-time.Minute)
+		r.EnableUpgraded(since)
+		if r.want("after a long pause", holding); !r.BehindSince().Equal(since) {
+			r.t.Errorf("the node is behind since %v, want %v", r.BehindSince(), since)
+		}
+	})
+}
+
+func TestExternalNATSWithoutQuorum(t *testing.T) {
+	withNode(t, three, func(r *rig) {
+		r.runAttached(3)
+		r.fetch(Sources{})
+		r.runAttached(600)
+		if r.want("while NATS works", serving); r.IsCurrent() || r.Outage() != 0 {
+			r.t.Error("the node claims to be current, or to be out of service")
+		}
 
 		r.Notice("p-n2")
-		r.fetch()
-		r.wantHold("a lane is ahead of the heartbeats", r.term)
+		r.fetch(Sources{})
+		r.want("a lane is ahead of the heartbeats", holding)
+		r.runAttached(3)
 		r.Notice("p-n2")
-		r.wantHold("the same sender again", 0)
+		r.want("the same sender again", serving)
+
+		r.run(10, "n1")
+		r.want("while NATS is partitioned", refusing)
+		r.runAttached(1)
+		r.want("before the peers can be heard again", refusing)
+		r.runAttached(3)
+		r.want("if no peer has returned", serving)
 
 		r.hear("n3", time.Minute)
-		r.wantHeld("a peer has returned", true)
+		r.want("a peer has returned", holding)
 	})
 }
 
-func TestHoldIsBounded(t *testing.T) {
-	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
+func TestExternalNATSAfterStall(t *testing.T) {
+	withNode(t, three, func(r *rig) {
 		r.run(10)
-		r.isAccepting = false
-		r.fetch()
-		r.HoldPresence()
-		r.wantHold("a node that is cut off", MaxHold)
-		r.hear("n2", time.Minute)
-		r.wantHold("right after the timeout", 0)
-		r.run(60)
-		r.hear("n2", time.Minute)
-		r.wantHeld("a peer has returned later", true)
-		if got := r.Stats().Timeouts; got != 1 {
-			r.t.Errorf("got %d timeouts, want 1", got)
-		}
-		r.Disable()
-		r.wantHold("a stopping node", 0)
-	})
-}
-
-func TestLongPause(t *testing.T) {
-	w := New(context.Background(), Config{Start: time.Now()})
-	since := time.Now().Add(-time.Minute)
-	w.Suspect(since)
-	if _, isPending := w.Pending(); w.IsCurrent() || !isPending || !w.BehindSince().Equal(since) {
-		t.Error("the node does not count as behind")
-	}
-}
-
-// wantCommandHold asks as often as the actors do.
-func (r *rig) wantCommandHold(when string, want time.Duration) {
-	r.t.Helper()
-	began := time.Now()
-	for r.HoldsCommands() {
-		r.run(1)
-	}
-	if got := time.Since(began); got != want {
-		r.t.Errorf("%s: a command waited for %v, want %v", when, got, want)
-	}
-}
-
-func TestCommandsOfNodeThatIsCutOff(t *testing.T) {
-	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
-		r.wantCommandHold("a current node", 0)
-		r.run(10)
-		r.isAccepting = false
-		r.fetch()
-		r.wantCommandHold("the heartbeats may still be in the socket", r.term)
-		r.run(60)
-		r.wantCommandHold("a node that serves from memory", 0)
-		if !r.IsCutOff() || r.Stats().Timeouts != 0 {
-			r.t.Errorf("cut off: %v, with %d timeouts", r.IsCutOff(), r.Stats().Timeouts)
-		}
-		r.hear("n2", 0)
-		if !r.HoldsCommands() || r.IsCutOff() {
-			r.t.Error("commands do not wait after the lease has returned")
-		}
-		r.fetch()
-		r.wantCommandHold("after the fetch", 0)
-	})
-}
-
-func TestCommandHoldIsBounded(t *testing.T) {
-	withNode(t, false, []string{"n2", "n3"}, func(r *rig) {
-		r.run(10)
-		r.HoldsCommands()
-		r.run(60) // another stall does not use up the wait
-		r.wantCommandHold("a node that cannot fetch the lists", MaxHold)
-		if got := r.Stats().Timeouts; got != 1 {
-			r.t.Errorf("got %d timeouts, want 1", got)
-		}
+		r.runAttached(10)
+		r.fetch(Sources{})
+		r.want("the others may have removed a user before they failed", refusing)
+		r.fetch(Sources{Nodes: []string{"n4"}, HasServing: true})
+		r.want("with the removals of a node that serves", serving)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/uplink"
 	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 )
 
@@ -68,6 +69,13 @@ func (m *Manager) newUplink() *uplink.Uplink {
 			Process: m.endpoint.Process,
 			Awaited: m.endpoint.Barrier.Awaited,
 		},
+		FilterPrefix: func(core string) string {
+			if core == m.endpoint.Node {
+				return ""
+			}
+			return m.endpoint.Subjects.Live // see connectTunnel
+		},
+		IsLate: m.endpoint.Lateness.IsLate,
 		OnMove: m.cfg.Peers.Observe, // otherwise, the node would refuse publications when the previous core node stops
 	})
 }
@@ -96,6 +104,16 @@ func (m *Manager) CoreInUse() string {
 		return ""
 	}
 	return m.uplink.Core()
+}
+
+// UsesOwnServer reports whether all of this node's NATS connections stay inside its process.
+func (m *Manager) UsesOwnServer() bool {
+	return ServerOf(m) != nil && m.CoreInUse() == "" && !m.IsMoving()
+}
+
+// IsLate reports whether this node or a core node on which it depends is late; see package lateness.
+func (m *Manager) IsLate() bool {
+	return m.endpoint.Lateness.IsLate() || m.cfg.Peers.State().IsCoreLate
 }
 
 // IsMoving reports whether only some of this node's NATS connections have moved to another core node.
@@ -157,7 +175,7 @@ func (m *Manager) Cluster() Cluster {
 
 // IsHearingCore reports whether the node uses the server of another node, and still receives data from it.
 func (m *Manager) IsHearingCore() bool {
-	return m.CoreInUse() != "" && m.uplink.Silence() < m.cfg.Timeout
+	return m.CoreInUse() != "" && m.uplink.Silence() < lateness.Extend(m.cfg.Timeout, m.IsLate())
 }
 
 // IsStranded reports whether the node's core node has announced that it cannot deliver, and the node has
@@ -252,7 +270,7 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	if current != w.core {
 		w.better = "" // the previous core node may have failed, although its last peer heartbeat is still recent
 	}
-	if w.uplink.IsOn(current) && w.cfg.Ready() != nil {
+	if w.uplink.IsOn(current) && (w.cfg.Ready() != nil || w.IsLate() || s.Cores[w.better].IsLate) {
 		w.better = "" // subscribing again would prolong an overload
 	}
 	if current != w.core || !core.Accepting {
@@ -268,6 +286,10 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	if current != w.core || core.Accepting {
 		w.core, w.failingAt = current, time.Time{}
 		w.isStranded.Store(false)
+	}
+	if avoided.node == current && avoided.reason != IsSilent && w.endpoint.Lateness.IsLate() {
+		w.slowSince = time.Time{} // a late node could not finish a move in time, and a reconnect loses messages
+		return
 	}
 	if isSlow {
 		w.leaveSlowCore(ctx, now)
@@ -329,8 +351,12 @@ func (m *Manager) hasFailed(core string) bool {
 
 // recallStrays reconnects the NATS connections that an unfinished move has left on a core node that has failed since. They
 // cannot move back, and may include the connection that receives all peer heartbeats. If the core node in use is
-// silent too, the failover takes care of them.
+// silent too, the failover takes care of them. A late node cannot tell whether a core node has failed, and waits until
+// the connections end by themselves.
 func (m *Manager) recallStrays() {
+	if m.endpoint.Lateness.IsLate() {
+		return
+	}
 	for _, core := range m.uplink.Strays() {
 		if m.hasFailed(core) && (!m.hasFailed(m.uplink.Core()) || !m.isUplinkSilent()) {
 			m.cfg.Logger.Warn("reconnecting the NATS connections that had moved to a core node that has failed",
@@ -341,7 +367,9 @@ func (m *Manager) recallStrays() {
 }
 
 // isUplinkSilent reports whether the core node in use has sent nothing for most of the timeout for peer heartbeats.
-func (m *Manager) isUplinkSilent() bool { return m.uplink.Silence() >= m.cfg.Timeout*2/3 }
+func (m *Manager) isUplinkSilent() bool {
+	return m.uplink.Silence() >= lateness.Extend(m.cfg.Timeout*2/3, m.IsLate())
+}
 
 // patience returns how long a client node stays with a failing core node. An overloaded node can miss peer heartbeats,
 // and subscribing again would only add to the load, so the client node waits longer while data still arrives. It also
@@ -365,10 +393,28 @@ func (w *coreWatch) failoverBackoff(cost time.Duration) time.Duration {
 	return 0
 }
 
+// awaitsEndOfOverload reports whether a late node can explain the failure of the core node in use, and no other core
+// node is known to be better. The core nodes themselves decide whether one of them alone is slow; see Manager.Avoid.
+func (w *coreWatch) awaitsEndOfOverload() bool {
+	if !w.IsLate() || w.isUplinkSilent() || w.isCoreSilent() {
+		return false
+	}
+	if w.endpoint.Lateness.IsLate() { // its knowledge of all core nodes is outdated
+		return true
+	}
+	s := w.cfg.Peers.State()
+	other := w.findOpenCore(s)
+	return other == "" || s.Cores[other].IsLate
+}
+
 // leaveFailingCore switches to another core node if the failure lasts.
 func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now time.Time) {
 	if w.failingAt.IsZero() {
 		w.failingAt = now
+	}
+	if w.awaitsEndOfOverload() {
+		w.failingAt = now
+		return
 	}
 	patience := w.patience(isLinked, w.cfg.Interests.WithoutHistory())
 	if now.Sub(w.failingAt) < patience || now.Before(w.retryAt) || !w.endpoint.Control.IsConnected() {

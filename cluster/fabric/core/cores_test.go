@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/uplink"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 	"hawser/tests/testkit"
 )
 
@@ -182,7 +183,7 @@ func TestClientLeavesSlowCore(t *testing.T) {
 }
 
 func TestClientDoesNotWaitForSilentCore(t *testing.T) {
-	m := &Manager{cfg: Config{Timeout: time.Hour}, uplink: newUplinkOn(t, "a")}
+	m := &Manager{endpoint: new(bus.Endpoint), cfg: Config{Peers: twoCores{}, Timeout: time.Hour}, uplink: newUplinkOn(t, "a")}
 	w := &coreWatch{Manager: m, core: "a"}
 	if got := w.patience(false, 0); got != maxCoreOutage {
 		t.Errorf("while data arrives: got a wait of %v, want %v", got, maxCoreOutage)
@@ -190,5 +191,86 @@ func TestClientDoesNotWaitForSilentCore(t *testing.T) {
 	m.Avoid("a", IsSilent, time.Now().Add(time.Hour))
 	if got := w.patience(false, 0); got != 0 {
 		t.Errorf("if no other core node hears it: got a wait of %v, want none", got)
+	}
+}
+
+// fixedCores is a cluster whose state does not change.
+type fixedCores struct {
+	twoCores
+	state peers.State
+}
+
+func (c fixedCores) State() *peers.State { return &c.state }
+
+func TestClientLeavesLateCoreOnlyForAPromptOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		isLate, isSilent bool
+		other            peers.Core
+		wantsToWait      bool
+	}{
+		"nobody is late":              {false, false, peers.Core{}, false},
+		"the other core node fails":   {true, false, peers.Core{}, true},
+		"the other core node is late": {true, false, peers.Core{Accepting: true, IsLate: true}, true},
+		"the other core node is fine": {true, false, peers.Core{Accepting: true}, false},
+		"no core node hears this one": {true, true, peers.Core{Accepting: true, IsLate: true}, false},
+	} {
+		cores := fixedCores{state: peers.State{IsCoreLate: c.isLate, Cores: map[string]peers.Core{"b": c.other}}}
+		m := &Manager{
+			endpoint: &bus.Endpoint{Node: "self"},
+			cfg:      Config{Peers: cores, Timeout: time.Hour},
+			uplink:   newUplinkOn(t, "a"),
+		}
+		m.cluster.Store(new(Cluster(cores)))
+		if c.isSilent {
+			m.Avoid("a", IsSilent, time.Now().Add(time.Hour))
+		}
+		if got := (&coreWatch{Manager: m, core: "a"}).awaitsEndOfOverload(); got != c.wantsToWait {
+			t.Errorf("%s: the client node waits: got %t, want %t", name, got, c.wantsToWait)
+		}
+	}
+}
+
+// TestLateClientKeepsItsCoreNode verifies that a node that is itself late does not act on what it has heard about the
+// core nodes, because changing to another one would break its NATS connections.
+func TestLateClientKeepsItsCoreNode(t *testing.T) {
+	for _, isSlow := range []bool{false, true} {
+		testkit.Bubble(t, func(t *testing.T) {
+			log, endLog := conditions.Of(nil, slog.New(slog.DiscardHandler))
+			defer endLog()
+			cores := fixedCores{state: peers.State{Cores: map[string]peers.Core{"a": {Accepting: isSlow}, "b": {Accepting: true}}}}
+			m := &Manager{
+				endpoint: &bus.Endpoint{Node: "self", Control: new(bus.Link), Lateness: new(lateness.Meter)},
+				cfg: Config{
+					Peers:     cores,
+					Interests: new(bus.InterestCount),
+					Ready:     func() error { return nil },
+					Timeout:   time.Hour,
+					Logger:    slog.New(slog.DiscardHandler),
+				},
+				uplink: newUplinkOn(t, "a"),
+			}
+			m.cluster.Store(new(Cluster(cores)))
+			if isSlow {
+				m.Avoid("a", IsSlow, time.Now().Add(time.Hour))
+			}
+			w := &coreWatch{Manager: m, failing: log.New(conditions.Kind{Began: "failing"})}
+			// run reports whether the node has left its core node, or has run out of patience with it.
+			run := func(delay time.Duration) (wantsToLeave bool) {
+				for second := range 60 {
+					m.endpoint.Lateness.Record(delay)
+					if second >= 2 {
+						w.check(t.Context(), time.Now())
+					}
+					<-time.After(time.Second)
+				}
+				return m.CoreInUse() != "a" || !w.failingAt.IsZero() && time.Since(w.failingAt) > maxCoreOutage
+			}
+			if run(time.Second) {
+				t.Errorf("the core node is slow: %t; a late node wants to leave it", isSlow)
+			}
+			if !run(0) {
+				t.Errorf("the core node is slow: %t; a prompt node wants to keep it", isSlow)
+			}
+		})
 	}
 }

@@ -9,6 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// deviceFaults are the further errors with which Linux fails any operation on a file. The block layer returns the first
+// five (see blk_errors in block/blk-core.c), a damaged file system the next two, and a FUSE mount without its process the last.
+var deviceFaults = []unix.Errno{
+	unix.ENODATA, unix.ETIMEDOUT, unix.ENOLINK, unix.EREMOTEIO, unix.EBADE, unix.EUCLEAN, unix.EBADMSG, unix.ENOTCONN,
+}
+
 // deviceWrites returns a function that counts the writes that the device under a directory has completed. The second
 // result of that function is false for a file system without a single block device, such as NFS, ZFS or Btrfs.
 func deviceWrites(dir string) func() (uint64, bool) {

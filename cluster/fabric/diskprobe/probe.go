@@ -3,12 +3,14 @@ package diskprobe
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"hawser/proto/support/backoff"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 )
 
@@ -36,14 +38,29 @@ const (
 // affects only some files would restart JetStream continuously.
 var probation = backoff.Policy{First: 500 * time.Millisecond, Max: time.Minute}
 
-// faults are the errors with which a disk or its file system refuses a write. ENXIO and ENODEV mean that the device
-// is gone, ESTALE that a network file system has lost the file, and EPERM that the file is immutable.
+// faults are the errors with which a disk or its file system refuses any operation, such as opening a file. ENXIO and
+// ENODEV mean that the device is gone, ESTALE that a network file system has lost the file, and EPERM that the file
+// is immutable.
 var faults = []error{
 	syscall.EIO, syscall.EROFS, syscall.ENOSPC, syscall.EDQUOT, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE, syscall.EPERM,
 }
 
-// IsFault reports whether an error of a write or a sync is the fault of the disk.
+// writingOps are the values of fs.PathError.Op that write to an open file. A network file system can report a failed
+// write only when the file is closed.
+var writingOps = []string{"write", "sync", "truncate", "close"}
+
+// IsFault reports whether an error is the fault of the disk. That holds for every error that the system returns for a
+// write or a sync. Other operations can also fail because of the process, for example if it has no spare file descriptors.
 func IsFault(err error) bool {
+	switch err := err.(type) {
+	case *fs.PathError:
+		errno, isOfSystem := err.Err.(syscall.Errno)
+		return isOfSystem && (slices.Contains(writingOps, err.Op) || slices.Contains(deviceFaults, errno)) || IsFault(err.Err)
+	case interface{ Unwrap() []error }:
+		return slices.ContainsFunc(err.Unwrap(), IsFault)
+	case interface{ Unwrap() error }:
+		return IsFault(err.Unwrap())
+	}
 	return slices.ContainsFunc(faults, func(fault error) bool { return errors.Is(err, fault) })
 }
 
@@ -73,11 +90,19 @@ type Probe struct {
 	failedAt  time.Time // of the latest failed write
 	probation time.Duration
 	faults    uint64
+	lacksCPU  func() bool // may be nil
 }
 
 // New returns a Probe that calls write for each probe. It assumes that the device has no other work.
 func New(write func() error) *Probe {
 	return &Probe{write: write, close: func() {}, countWrites: func() (uint64, bool) { return 0, true }}
+}
+
+// SetLateness makes the Probe wait longer while isLate returns true. The isLate function must not block.
+func (p *Probe) SetLateness(isLate func() bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lacksCPU = isLate
 }
 
 // Run probes the disk until ctx is done.
@@ -137,11 +162,20 @@ func (p *Probe) State() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	isLate := !p.startedAt.IsZero() && time.Since(p.startedAt) >= lateAfter
-	if isLate && !p.isOverdue && (p.isDeviceIdle() || time.Since(p.startedAt) >= maxWait) {
+	if isLate && !p.isOverdue && p.hasStalled() {
 		p.isOverdue = true
 		p.faults++
 	}
 	return State{Err: p.err, IsLate: isLate, IsSlow: isLate || time.Since(p.lateAt) < slowFor, IsStalled: p.isOverdue}
+}
+
+// hasStalled reports whether a late probe has become overdue. The caller must hold p.mu.
+func (p *Probe) hasStalled() bool {
+	wait, lacksCPU := time.Since(p.startedAt), p.lacksCPU != nil && p.lacksCPU()
+	if lacksCPU && wait < lateness.Factor*(lateAfter+standstill) { // the probe may be waiting for a CPU
+		return false
+	}
+	return p.isDeviceIdle() || wait >= lateness.Extend(maxWait, lacksCPU)
 }
 
 // isDeviceIdle compares the device's counter once per standstill. The caller must hold p.mu.

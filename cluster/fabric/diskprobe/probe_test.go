@@ -3,6 +3,7 @@ package diskprobe
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -56,6 +57,20 @@ func isStalled(s State) bool { return s.IsStalled }
 func hasFailed(s State) bool { return s.Err != nil }
 func works(s State) bool     { return s == State{} }
 
+// TestLateNodeWaitsLonger covers a probe that may be waiting for a CPU instead of the disk.
+func TestLateNodeWaitsLonger(t *testing.T) {
+	for rate, want := range map[int]time.Duration{0: 12 * time.Second, 100: time.Minute} {
+		testkit.Bubble(t, func(t *testing.T) {
+			d := startDisk(t, rate, false)
+			d.SetLateness(func() bool { return true })
+			d.latency.Store(int64(2 * time.Minute))
+			if got := d.timeUntil(90*time.Second, isStalled); got < want || got > want+4*time.Second {
+				t.Errorf("%d other writes per second: the disk stalled after %v, want about %v", rate, got, want)
+			}
+		})
+	}
+}
+
 func TestStall(t *testing.T) {
 	const never = time.Minute
 	for name, c := range map[string]struct {
@@ -86,7 +101,8 @@ func TestStall(t *testing.T) {
 
 func TestFailure(t *testing.T) {
 	for errno, isFault := range map[syscall.Errno]bool{
-		syscall.EIO: true, syscall.EROFS: true, syscall.EDQUOT: true, syscall.ENOSPC: false, syscall.EMFILE: false,
+		syscall.EIO: true, syscall.EROFS: true, syscall.EDQUOT: true, syscall.ETIMEDOUT: true, syscall.EILSEQ: true,
+		syscall.ENOSPC: false,
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
 			d := startDisk(t, 0, false)
@@ -100,6 +116,27 @@ func TestFailure(t *testing.T) {
 				t.Errorf("%v: works again after %v", errno, got)
 			}
 		})
+	}
+}
+
+func TestFaultsDependOnTheOperation(t *testing.T) {
+	failed := func(op string, err error) error { return &fs.PathError{Op: op, Path: fileName, Err: err} }
+	for err, want := range map[error]bool{
+		failed("write", syscall.EFBIG):                                              true,
+		failed("close", syscall.EILSEQ):                                             true,
+		failed("open", syscall.EIO):                                                 true,
+		failed("open", syscall.ETIMEDOUT):                                           true,
+		fmt.Errorf("wrapped: %w", failed("sync", syscall.EINVAL)):                   true,
+		errors.Join(failed("open", syscall.EMFILE), failed("sync", syscall.EILSEQ)): true,
+		failed("open", syscall.EMFILE):                                              false,
+		failed("open", syscall.ENOENT):                                              false,
+		failed("write", fs.ErrClosed):                                               false,
+		os.NewSyscallError("write", syscall.ETIMEDOUT):                              false, // of a socket
+		nil: false,
+	} {
+		if got := IsFault(err); got != want {
+			t.Errorf("%v: got %v, want %v", err, got, want)
+		}
 	}
 }
 

@@ -215,14 +215,12 @@ type storedStream struct {
 
 // readStreams returns the streams in a store, without starting a server.
 func readStreams(store string) (all []storedStream, err error) {
-	// The patterns are well formed, which is all that Glob checks.
-	dirs, _ := filepath.Glob(filepath.Join(escapeGlob(store), server.JetStreamStoreDir, server.DEFAULT_GLOBAL_ACCOUNT, "streams", "[^.]*"))
-	for _, dir := range dirs { // the name of a deleted stream's directory starts with a dot
+	for _, dir := range streamDirs(store) {
 		s := storedStream{dir: dir}
 		if err := readJSON(filepath.Join(dir, server.JetStreamMetaFile), &s.FileStreamInfo); err != nil {
 			return nil, err
 		}
-		files, _ := filepath.Glob(filepath.Join(escapeGlob(dir), "obs", "*", server.JetStreamMetaFile))
+		files, _ := filepath.Glob(filepath.Join(escapeGlob(dir), "obs", "*", server.JetStreamMetaFile)) // the pattern is valid
 		s.consumers = make([]server.FileConsumerInfo, len(files))
 		for i, file := range files {
 			if err := readJSON(file, &s.consumers[i]); err != nil {

@@ -64,15 +64,8 @@ func (now count) hasLostSince(before count, c *server.StreamConfig, between span
 	if c.Discard == server.DiscardOld || c.MaxAge > 0 {
 		explained += max(now.First, before.First) - before.First
 	}
-	if c.AllowMsgTTL { // only the purge of a state channel expires, and it is its subject's only message
+	if c.AllowMsgTTL { // a state stream drops the record of a purge, which is its subject's only message
 		explained += uint64(max(before.Subjects-now.Subjects, 0))
 	}
 	return explained < before.Messages
-}
-
-// hasRegainedChannelsSince reports whether the replica has more channels than the writes since the earlier count can
-// have added. See "Faults of nats-server" in INTERNALS.md. Writes to existing channels can hide such an increase.
-func (now count) hasRegainedChannelsSince(before count) bool {
-	return now.Epoch == before.Epoch && now.Subjects > before.Subjects &&
-		uint64(now.Subjects-before.Subjects)+before.Last > now.Last
 }

@@ -82,7 +82,7 @@ func awaitRepairs(t *testing.T, all []*poweredServer) {
 			if v == nil || !v.IsServing() {
 				return true
 			}
-			return JudgedReplica{v.replica, v}.scrub(func() bool { return false }) != nil // as a table of ends would
+			return scanAll(v) != nil
 		})
 	})
 }

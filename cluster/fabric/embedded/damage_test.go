@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
@@ -156,6 +157,11 @@ func TestDamageOfTheOnlyReplicaEndsEpoch(t *testing.T) {
 	}
 }
 
+// scanAll reads every message of a replica, as a table of ends does.
+func scanAll(v *verdict) error {
+	return JudgedReplica{v.replica, v}.Scan(1, func(string, uint64, int64, int) bool { return true })
+}
+
 // Without a check, nats-server would index every number up to the damaged one.
 func TestStraySequenceNumberEndsEpoch(t *testing.T) {
 	p, c := startBlocked(t, false), blockedConfig(false, 1)
@@ -173,7 +179,7 @@ func TestStraySequenceNumberEndsEpoch(t *testing.T) {
 	p.start()
 	p.awaitTrust()
 	v := p.witness.find(poweredStream)
-	if err := (JudgedReplica{v.replica, v}).scrub(func() bool { return false }); !errors.Is(err, errStraySequence) {
+	if err := scanAll(v); !errors.Is(err, errStraySequence) {
 		t.Fatalf("the scan returns %v, want %v", err, errStraySequence)
 	}
 	if seqs := p.read(); p.epoch() == "" || len(seqs) < blockedMessages/2 || len(seqs) == blockedMessages {
@@ -317,4 +323,20 @@ func TestDamagedIndexIsDeleted(t *testing.T) {
 		_, err := p.js.Stream(t.Context(), name)
 		return err == jetstream.ErrStreamNotFound
 	})
+}
+
+// The test observes a fault of nats-server. See INTERNALS.md.
+func TestUnreadableRecordIsReportedAsAbsent(t *testing.T) {
+	p := startBlocked(t, false)
+	p.stop()
+	p.damage(damages["flipped bit"])
+	p.Server, p.js = startWithClient(t, p.options) // without the loops, which would repair the replica
+	stream := must(p.js.Stream(t.Context(), poweredStream))
+	if _, err := stream.GetMsg(t.Context(), blockedMessages/2-1); err != nil {
+		t.Fatalf("the intact message: %v", err)
+	}
+	subject, request := fmt.Sprintf(server.JSApiMsgGetT, poweredStream), server.JSApiMsgGetRequest{Seq: blockedMessages / 2}
+	if err := callJetStream(t.Context(), p.js.Conn(), subject, request, new(server.JSApiMsgGetResponse)); !server.IsNatsErr(err, server.JSNoMessageFoundErr) {
+		t.Errorf("got %v, want the error for a message that does not exist", err)
+	}
 }

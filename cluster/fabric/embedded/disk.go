@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -97,6 +98,9 @@ type disk struct {
 	api          apiHold
 	hasRestarted atomic.Bool  // true once restartJetStream has been called
 	startedAt    atomic.Int64 // when JetStream last started, in Unix nanoseconds
+
+	// cuts holds the cut that rebuildIndexes has made in a stream, by its name, until the replica has a verdict.
+	cuts sync.Map
 
 	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
 
@@ -251,6 +255,14 @@ func (e *Server) restartJetStream() bool {
 	d := &e.disk
 	d.starting.Store(true)
 	defer d.starting.Store(false)
+	if err := e.rebuildIndexes(); err != nil {
+		if !d.full.Load() && d.backoff < reopenBackoff.Max { // the disk may work at the next attempt
+			d.stuck.Report(err)
+			d.stoppedAt, d.backoff = time.Now(), reopenBackoff.Next(d.backoff)
+			return false
+		}
+		e.log.Error(reindexFailedMessage, "err", err)
+	}
 	d.removed.Store(false)
 	d.mustRestart.Store(false)
 	d.hasRestarted.Store(true)
@@ -296,8 +308,8 @@ func (e *Server) Halted() *status.Error {
 }
 
 // diskLog wraps a serverLog to detect why the server disables JetStream. The cause is
-// either a failed write or the server's removal from the cluster. It also reports the replicas that have been copied or are damaged,
-// and holds back the API during a restart.
+// either a failed write or the server's removal from the cluster. It also reports the replicas that have been copied,
+// are damaged or cannot catch up, and holds back the API during a restart.
 type diskLog struct {
 	*serverLog
 	disk    *disk
@@ -317,6 +329,9 @@ func (l diskLog) Noticef(format string, v ...any) {
 func (l diskLog) Errorf(format string, v ...any) {
 	l.detectFailedWrite(format, v)
 	l.detectDamage(format, v)
+	if name := skippingStream(format, v); name != "" {
+		l.witness.recordSkip(name)
+	}
 	if format == removedLine {
 		l.disk.removed.Store(true)
 	}

@@ -137,30 +137,33 @@ func (r *review) compareLastMessage(ctx context.Context, info *jetstream.StreamI
 // A logEnd is the end of a lagging replica's Raft log, and the time at which it was first seen there.
 type logEnd struct {
 	term, index uint64
+	applied     uint64    // a replica that is still applying its entries is only slow
 	seenAt      time.Time // zero if the replica was not lagging
 }
 
 // update records the present end of the log. It reports whether the log has grown within one term, and for how long
 // it has been unchanged.
-func (e *logEnd) update(term, index uint64, now time.Time) (hasGrown bool, unchangedFor time.Duration) {
+func (e *logEnd) update(term, index, applied uint64, now time.Time) (hasGrown bool, unchangedFor time.Duration) {
 	before := *e
-	if before.seenAt.IsZero() || term != before.term || index != before.index {
-		*e = logEnd{term, index, now}
+	if before.seenAt.IsZero() || term != before.term || index != before.index || applied != before.applied {
+		*e = logEnd{term, index, applied, now}
 	}
 	return !before.seenAt.IsZero() && term == before.term && index > before.index, now.Sub(e.seenAt)
 }
 
 // awaitAcknowledgment returns nil if the replica accepts its leader's Raft entries. A follower that has committed
-// entries that the leader has lost ignores the leader, even if none of those entries is a message.
+// entries that the leader has lost ignores the leader, even if none of those entries is a message. A follower can also
+// have all entries and still lack messages, if the leader's log skips them (see skipped.go).
 func (r *review) awaitAcknowledgment(info *jetstream.StreamInfo) error {
 	group := r.verdict.replica.group()
-	isLagging := func(p *jetstream.PeerInfo) bool { return p.Name == r.server.Name() && p.Lag > 0 }
+	lacksMessages := r.verdict.replica.state().LastSeq < info.State.LastSeq
+	isLagging := func(p *jetstream.PeerInfo) bool { return p.Name == r.server.Name() && (p.Lag > 0 || lacksMessages) }
 	if group == nil || r.isLeader(info) || !slices.ContainsFunc(info.Cluster.Replicas, isLagging) {
 		r.logEnd = logEnd{}
 		return nil
 	}
-	index, _, _ := group.Progress()
-	hasGrown, unchangedFor := r.logEnd.update(group.Term(), index, time.Now())
+	index, _, applied := group.Progress()
+	hasGrown, unchangedFor := r.logEnd.update(group.Term(), index, applied, time.Now())
 	if hasGrown {
 		r.logEnd = logEnd{}
 		return nil

@@ -21,8 +21,11 @@ func TestLogEnd(t *testing.T) {
 		{"no further entry", 1, 2, false, time.Second},
 	} {
 		now = now.Add(time.Second)
-		if hasGrown, unchanged := end.update(step.term, step.index, now); hasGrown != step.hasGrown || unchanged != step.unchanged {
+		if hasGrown, unchanged := end.update(step.term, step.index, 1, now); hasGrown != step.hasGrown || unchanged != step.unchanged {
 			t.Errorf("%s: got %v and %v, want %v and %v", step.name, hasGrown, unchanged, step.hasGrown, step.unchanged)
 		}
+	}
+	if hasGrown, unchanged := end.update(1, 2, 2, now.Add(time.Minute)); hasGrown || unchanged != 0 {
+		t.Errorf("an entry has been applied: got %v and %v, want false and 0", hasGrown, unchanged)
 	}
 }

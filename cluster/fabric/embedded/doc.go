@@ -37,6 +37,7 @@
 //   - diskLoop stops JetStream while the disk is full or has failed, and restarts it after a suspension or
 //     to repair a replica.
 //   - syncLoop writes the changed files of the store to the disk.
+//   - syncRequestLoop does the same for the streams whose writers wait for it.
 //   - cacheLoop limits the memory of the blocks that the server has loaded, and of their lists of subjects.
 //   - witnessLoop runs a replicaLoop for each replica, which reviews the replica and serves its reads.
 //     It also runs announceLoop and forgetLoop, which deal with a power loss, and waits for all of them.
@@ -62,6 +63,9 @@
 // refuses a version of nats-server that has not been reviewed.
 //
 // # Store safety
+//
+// Before JetStream starts, a private server rebuilds the indexes that nats-server would rebuild with a loss of
+// retained messages. See reindex.go.
 //
 // A node that is alone converts its standalone store when it first starts in clustered mode.
 // In all other cases, the server refuses to start if its store was written in the other mode or

@@ -94,9 +94,13 @@ func (e *Server) syncLoop(ctx context.Context) {
 			return err
 		}, isAlways)
 		failing.Report(err)
-		if diskprobe.IsFault(err) && !errors.Is(err, syscall.ENOSPC) { // diskLoop knows whether the disk is full
-			e.disk.recordFailure(err)
-		}
+		e.noteSyncError(err)
+	}
+}
+
+func (e *Server) noteSyncError(err error) {
+	if diskprobe.IsFault(err) && !errors.Is(err, syscall.ENOSPC) { // diskLoop knows whether the disk is full
+		e.disk.recordFailure(err)
 	}
 }
 

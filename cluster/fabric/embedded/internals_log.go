@@ -71,6 +71,18 @@ func damagedStream(format string, values []any) (name string, err error) {
 	return name, err
 }
 
+// skippingStream returns the name of the stream whose Raft entry does not follow its last message, or "" (see
+// monitorStream and errLastSeqMismatch).
+func skippingStream(format string, values []any) (name string) {
+	if !strings.HasPrefix(format, "Error applying stream entries to '%s > %s'") || len(values) != 3 {
+		return ""
+	}
+	if err, ok := values[2].(error); ok && err.Error() == "last sequence mismatch" {
+		name, _ = values[1].(string)
+	}
+	return name
+}
+
 // isAbsent reports whether an error of a store means that a limit has removed the message, or that it is yet to come.
 func isAbsent(err error) bool {
 	return errors.Is(err, server.ErrStoreMsgNotFound) || errors.Is(err, server.ErrStoreEOF) ||

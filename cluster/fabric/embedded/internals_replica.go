@@ -31,6 +31,12 @@ func ReplicasOf(s *server.Server, live string) map[string]Replica {
 	return all
 }
 
+// InspectReplica returns the store and the Raft group of a server's replica, which must exist. Only tests may call it.
+func InspectReplica(s *server.Server, stream string) (server.StreamStore, server.RaftNode) {
+	r := listReplicas(s)[stream]
+	return r.store, r.group()
+}
+
 func listReplicas(s *server.Server) map[string]Replica {
 	all, account := map[string]Replica{}, s.GlobalAccount()
 	for name, stream := range listStreams(account) {

@@ -88,17 +88,18 @@ func chooseSuccessor(peers []streams.Witness) string {
 }
 
 // mayDiscard reports whether a damaged follower can be removed and copied again.
-func mayDiscard(self string, peers []streams.Witness) bool {
+func mayDiscard(self streams.Witness, peers []streams.Witness) bool {
 	isSource := func(w streams.Witness) bool { return w.IsLeader && w.IsTrusted() }
 	return slices.ContainsFunc(peers, isSource) && hasQuorumWithout(self, peers)
 }
 
 // hasQuorumWithout reports whether a stream can elect a leader after one replica has lost its log. Damaged replicas
-// take turns by name.
-func hasQuorumWithout(self string, peers []streams.Witness) bool {
+// take turns by name. A replica that is out of contact with the leader goes first, because the others cannot count on it.
+func hasQuorumWithout(self streams.Witness, peers []streams.Witness) bool {
 	staying := 0
 	for _, w := range peers {
-		if w.IsInContact && (w.IsTrusted() || w.Report.Verdict == streams.Damaged && w.Server > self) {
+		isLater := w.Server > self.Server || !self.IsInContact
+		if w.IsInContact && (w.IsTrusted() || w.Report.Verdict == streams.Damaged && isLater) {
 			staying++
 		}
 	}

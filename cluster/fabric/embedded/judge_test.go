@@ -73,8 +73,21 @@ func TestReplacementNeedsTheOthers(t *testing.T) {
 		"it is this one's turn":    {[]streams.Witness{leader, peerWith("n4", streams.Damaged)}, true},
 		"no trusted leader":        {[]streams.Witness{peerWith("n1", streams.Trusted), peerWith("n2", streams.Trusted)}, false},
 	} {
-		if got := mayDiscard("n3", c.peers); got != c.want {
+		if got := mayDiscard(peerWith("n3", streams.Damaged), c.peers); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestExactlyOneOfTwoDamagedReplicasGoesFirst(t *testing.T) {
+	leader := peerWith("n1", streams.Trusted)
+	leader.IsLeader = true
+	for _, ignoring := range []string{"", "n2", "n3"} { // the replica that does not respond to the leader
+		a, b := peerWith("n2", streams.Damaged), peerWith("n3", streams.Damaged)
+		a.IsInContact, b.IsInContact = ignoring != a.Server, ignoring != b.Server
+		first, second := mayDiscard(a, []streams.Witness{leader, b}), mayDiscard(b, []streams.Witness{leader, a})
+		if first == second || second != (ignoring == b.Server) {
+			t.Errorf("%q is out of contact: got %v for n2 and %v for n3", ignoring, first, second)
 		}
 	}
 }

@@ -35,7 +35,7 @@ type marker struct {
 // writes in the kernel's cache, so they are lost only if that cache is gone. A copy lacks the writes that followed it.
 // An unreadable marker counts as a loss.
 func readMarker(s *store) *marker {
-	m := &marker{path: filepath.Join(s.dir, markerFile), cache: cacheID(s.lock), counts: readCounts(s)}
+	m := &marker{path: filepath.Join(s.dir, markerFile), cache: cacheID(s.lock), counts: readCounts(s, identify)}
 	m.isNew = m.counts.isCopy
 	if text, err := os.ReadFile(m.path); !errors.Is(err, fs.ErrNotExist) {
 		cache, loss, _ := strings.Cut(string(text), "\n")

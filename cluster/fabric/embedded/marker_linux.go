@@ -24,6 +24,9 @@ func cacheID(f *os.File) string {
 	return fmt.Sprintf("%s %d %d %d.%09d", bytes.TrimSpace(boot), stat.Dev, stat.Ino, born.Sec, born.Nsec)
 }
 
+// hasUniqueInodes is false, because file systems reuse the inode numbers of deleted files.
+const hasUniqueInodes = false
+
 func identify(f *os.File) fileID {
 	var stat unix.Stat_t
 	_ = unix.Fstat(int(f.Fd()), &stat) // otherwise, the file counts as a copy
@@ -36,4 +39,13 @@ func birthTime(f *os.File) unix.StatxTimestamp {
 	var extended unix.Statx_t
 	_ = unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &extended)
 	return extended.Btime
+}
+
+// changeTime returns the time of the last change to a file or its attributes in Unix nanoseconds, or 0 if it is unknown.
+func changeTime(path string) int64 {
+	var stat unix.Stat_t
+	if unix.Stat(path, &stat) != nil {
+		return 0
+	}
+	return stat.Ctim.Nano()
 }

@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
-	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
 
@@ -29,7 +27,6 @@ type poweredServer struct {
 	options Options
 	js      jetstream.JetStream
 	stop    func()
-	nextLog *conditions.Log // for the next start; if nil, the log is discarded
 }
 
 func startPowered(t *testing.T, options Options) *poweredServer {
@@ -56,7 +53,7 @@ func (p *poweredServer) check(err error) {
 }
 
 func (p *poweredServer) start() {
-	p.Server, p.js = startWithLog(p.t, p.options, cmp.Or(p.nextLog, quietLog))
+	p.Server, p.js = startWithClient(p.t, p.options)
 	p.stop = p.Close
 	p.run(p.witnessLoop)
 	p.run(func(ctx context.Context) { p.diskLoop(ctx, noReader{}) })

@@ -38,10 +38,11 @@ func (r *review) repair(ctx context.Context, info *jetstream.StreamInfo) error {
 	}
 	if !r.isLeader(info) {
 		r.unrelievedFrom = time.Time{}
-		if info.Cluster.RaftGroup == "" || !mayDiscard(r.server.Name(), peers) || !r.canSpareMemory(ctx) {
+		if info.Cluster.RaftGroup == "" || !mayDiscard(streams.WitnessOn(info, r.server.Name()), peers) || !r.canSpareMemory(ctx) {
 			return errNoSource
 		}
 		r.log.Warn("restarting JetStream to copy a damaged replica from the stream's leader", "stream", name)
+		r.requestSnapshot(ctx, info) // an empty replica would not notice that the leader's log skips messages
 		r.verdict.counts.set(name, count{IsDiscarded: true})
 		return r.restartWithout(ctx, r.store.groupDir(info.Cluster.RaftGroup), filepath.Dir(r.store.streamBlocksDir(name)))
 	}
@@ -77,7 +78,8 @@ func (r *review) canSpareMemory(ctx context.Context) bool {
 		if v == r.verdict || v.replica.store.Type() != server.MemoryStorage || v.replica.group() == nil || v.current() != streams.Trusted {
 			continue
 		}
-		if info, err := r.witness.fetchInfo(ctx, name); err != nil || !hasQuorumWithout(r.server.Name(), r.askWitnesses(ctx, info)) {
+		info, err := r.witness.fetchInfo(ctx, name)
+		if err != nil || !hasQuorumWithout(streams.WitnessOn(info, r.server.Name()), r.askWitnesses(ctx, info)) {
 			return false
 		}
 	}

@@ -16,7 +16,9 @@ import (
 const (
 	// maxWaitingReads limits the queries that wait for one replica. A node sends at most 64 per stream.
 	maxWaitingReads = 2048
-	readQueue       = "replicas" // the queue group of the trusted replicas of one stream
+	// maxWaitingLeaderReads limits the queries that wait for a stream's leader. A node sends at most 128 per stream.
+	maxWaitingLeaderReads = 16384
+	readQueue             = "replicas" // the queue group of the trusted replicas of one stream
 )
 
 // replicaLoop reviews a replica until it is trusted, and responds to reads for as long as it stays trusted.
@@ -32,6 +34,11 @@ func (e *Server) replicaLoop(ctx context.Context, v *verdict) {
 	// Subscribing comes first, because a node reads as soon as a report says that the replica is trusted.
 	reads := &replicaReads{Server: e, verdict: v, queries: make(chan *nats.Msg, maxWaitingReads)}
 	defer reads.close()
+	stop, err := reads.serveAsLeader()
+	if err != nil {
+		return // the connection is closed
+	}
+	defer stop()
 	r.beforeTrust = reads.open
 	isDamageLogged := false
 	for pause := time.Duration(0); ctx.Err() == nil; {
@@ -58,7 +65,7 @@ func (e *Server) replicaLoop(ctx context.Context, v *verdict) {
 	}
 }
 
-// replicaReads responds to the queries for one replica. It is owned by replicaLoop.
+// replicaReads responds to the queries for one replica. It is owned by replicaLoop, but respond is safe for concurrent use.
 type replicaReads struct {
 	*Server
 	verdict *verdict
@@ -75,23 +82,31 @@ func (r *replicaReads) open() error {
 // serve returns when the replica is no longer trusted.
 func (r *replicaReads) serve(ctx context.Context) {
 	for r.verdict.IsServing(); r.verdict.current() == streams.Trusted; {
+		r.snapshotIfRequested(r.verdict)
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.verdict.kick:
 		case m := <-r.queries:
-			r.respond(m)
+			r.respond(m, r.verdict.read)
 		}
 	}
 }
 
-func (r *replicaReads) respond(m *nats.Msg) {
+func (r *replicaReads) respond(m *nats.Msg, read func(*streams.Query) (streams.Page, error)) {
 	v := r.verdict
 	var q streams.Query
 	if !bus.IsInbox(m.Reply) || json.Unmarshal(m.Data, &q) != nil {
 		return
 	}
-	page, err := v.read(&q)
+	if _, last, _ := v.replica.Bounds(); last < q.MinLast { // the replica may still have purged messages
+		_ = m.Respond(nil)
+		return
+	}
+	page, err := read(&q)
+	if q.WantsFirst {
+		page.First, _, _ = v.replica.Bounds()
+	}
 	if v.noteError(err) != nil || !v.IsServing() {
 		_ = m.Respond(nil) // without a response, the query is repeated too
 		return

@@ -143,14 +143,19 @@ func (r Replica) verifyFound(filter string, from, end uint64, found int, needsLa
 	if all <= uint64(found)+beyond {
 		return later, nil
 	}
-	first, _, _ := r.Bounds() // a concurrent rollup has the same effect on the counts, so the messages decide
+	return later, r.loadRange(from, end) // a concurrent rollup has the same effect on the counts, so the messages decide
+}
+
+// loadRange returns an error if a message from one sequence number up to, but excluding, another is unreadable.
+func (r Replica) loadRange(from, end uint64) error {
+	first, _, _ := r.Bounds()
 	m := new(server.StoreMsg)
 	for seq := max(from, first, 1); seq < end; seq++ {
 		if err := r.load(seq, m); err != nil && !isAbsent(err) {
-			return 0, r.explain(err)
+			return r.explain(err)
 		}
 	}
-	return later, nil
+	return nil
 }
 
 // load repeats a failed load once, because the server can drop a block's cache in the middle of one.
@@ -215,27 +220,6 @@ func (r Replica) Scan(from uint64, visit func(subject string, seq uint64, nanos 
 	}
 	_, err := r.verifyFound(">", from, next, found, false)
 	return cmp.Or(r.awaitTotals(), err)
-}
-
-// scrub reads every message, which verifies its checksum. It stops early if isCanceled returns true.
-func (r JudgedReplica) scrub(isCanceled func() bool) error {
-	const step = 4 << 20 // bytes; at most one block
-	_, last, _ := r.Bounds()
-	for from, isStopped := uint64(1), true; isStopped && from <= last && !isCanceled(); {
-		size, next := 0, from
-		isStopped = false
-		err := r.Scan(from, func(_ string, seq uint64, _ int64, bytes int) bool {
-			size, next = size+bytes+recordOverhead, seq+1
-			isStopped = size >= step
-			return !isStopped
-		})
-		if err != nil {
-			return err
-		}
-		r.Release(from, next)
-		from = next
-	}
-	return nil
 }
 
 // recordOverhead is the least that a message takes in a block besides its data, in bytes.

@@ -1,13 +1,10 @@
 package embedded
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +12,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
 
@@ -74,7 +70,7 @@ func (s rollupStream) putAlone(name string) (seq uint64) {
 }
 
 // TestRolledUpMessageReturns observes the faults of nats-server by which a removed message returns when the index is
-// rebuilt. If a later version fixes one, correct INTERNALS.md and "Purged data can return" in the manual.
+// rebuilt. If a later version fixes one, correct INTERNALS.md.
 func TestRolledUpMessageReturns(t *testing.T) {
 	keepsEmptiedBlock := server.VERSION == "2.15.3"
 	for _, c := range []struct {
@@ -131,39 +127,6 @@ func TestRolledUpMessageReturns(t *testing.T) {
 			_, js = startWithClient(t, options)
 			if got := isStored(); got != c.returns {
 				t.Errorf("message %d has returned: got %v, want %v", seq, got, c.returns)
-			}
-		})
-	}
-}
-
-func TestReturnedChannelIsLogged(t *testing.T) {
-	for _, isCompacted := range []bool{true, false} { // only the compaction drops the tombstones
-		t.Run(fmt.Sprint("compacted ", isCompacted), func(t *testing.T) {
-			p := startPowered(t, standaloneOptions(t))
-			stream := must(p.js.CreateStream(t.Context(), blockedConfig(true, 1)))
-			s := rollupStream{t, p.Server, p.js}
-			s.put("secret", 0)
-			s.put("quiet", 20_000) // keeps the first block from being compacted
-			s.fillUntil(2)
-			p.check(stream.Purge(t.Context(), jetstream.WithPurgeSubject(poweredStream+".secret")))
-			s.fillUntil(3)
-			if isCompacted {
-				s.compact()
-			}
-			p.awaitTrust()
-			p.check(p.durability.sync((*syncer).syncAll, false))
-			p.crash()
-
-			var text bytes.Buffer
-			p.nextLog = conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil)))
-			p.start()
-			p.awaitTrust()
-			_, err := must(p.js.Stream(t.Context(), poweredStream)).GetLastMsgForSubject(t.Context(), poweredStream+".secret")
-			p.stop()
-			p.nextLog.Close()
-			isLogged := strings.Contains(text.String(), regainedChannelsMessage)
-			if hasReturned := err == nil; hasReturned != isCompacted || isLogged != hasReturned {
-				t.Errorf("the purged channel has returned: %v, and the log says so: %v; want %v", hasReturned, isLogged, isCompacted)
 			}
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -23,8 +24,6 @@ const (
 	reviewPoll = 20 * time.Millisecond
 	// comparisonPatience is how long a comparison waits for the other replicas to start, to catch up and to apply removals.
 	comparisonPatience = 2 * time.Second
-	// parallelScrubs is the number of replicas that are read in full at once.
-	parallelScrubs = 2
 )
 
 var reviewBackoff = backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}
@@ -39,9 +38,6 @@ var (
 
 var errLacking = errors.New("the replica lacks messages that a trusted replica has")
 
-const regainedChannelsMessage = "NATS has restored removed records after a crash, so purged state channels may have " +
-	"their keys again; repeat the purges that must stay in effect"
-
 // A review gathers the evidence for one verdict. It is owned by the verdict's replicaLoop.
 type review struct {
 	*Server
@@ -50,7 +46,6 @@ type review struct {
 	// beforeTrust is called before the replica is trusted, which an error prevents.
 	beforeTrust func() error
 
-	isScrubbed     bool      // every message has been read
 	wasTrusted     bool      // the saved count comes from this replica
 	isRepairing    bool      // a restart of JetStream has been requested
 	unrelievedFrom time.Time // since when the replica has been a damaged leader without a successor
@@ -85,6 +80,9 @@ func (r *review) run(ctx context.Context) error {
 		return errCatchingUp
 	}
 	r.recordStart(info)
+	if r.witness.takeSkip(v.replica.name) {
+		r.requestSnapshot(ctx, info)
+	}
 	if isCopying { // the epoch must not wait for the copy
 		_, err := r.accountForLoss(ctx, info)
 		return cmp.Or(err, errCatchingUp)
@@ -107,7 +105,7 @@ func (r *review) run(ctx context.Context) error {
 	if err := awaitReplica(ctx, streams.CheckTimeout, hasCaughtUp); err != nil {
 		return cmp.Or(r.awaitAcknowledgment(info), err) // it may be ignoring its leader
 	}
-	own, err := r.examineOwn(ctx)
+	own, err := r.examineOwn()
 	if err != nil || !v.advance(generation, own) {
 		return errors.Join(err, errCatchingUp)
 	}
@@ -139,7 +137,7 @@ func (r *review) recordStart(info *jetstream.StreamInfo) {
 	}
 	isAlone := info.Cluster == nil || len(info.Cluster.Replicas) == 0
 	// The saved count lacks the last second. A power loss ends the epoch in any case, and other replicas have those messages.
-	if isAlone && v.hasInvalidRecord && !r.witness.marker.isNew && !r.disk.hasRestarted.Load() {
+	if isAlone && v.cut.isDamage && !r.witness.marker.isNew && !r.disk.hasRestarted.Load() {
 		v.condemn(errUnreadable)
 	}
 	isOld := info.Created.UnixNano() < r.disk.startedAt.Load()
@@ -181,22 +179,13 @@ func (r *review) accountForLoss(ctx context.Context, info *jetstream.StreamInfo)
 }
 
 // examineOwn returns what the replica can show without the others.
-func (r *review) examineOwn(ctx context.Context) (streams.Verdict, error) {
+func (r *review) examineOwn() (streams.Verdict, error) {
 	v := r.verdict
-	isState := v.replica.config().Discard == server.DiscardNew
-	// The leader serves the reads of state itself, whereas each read of history is verified.
-	if !r.isScrubbed && isState {
-		select {
-		case r.witness.scrubs <- struct{}{}:
-		case <-ctx.Done():
-			return "", ctx.Err()
-		}
-		err := JudgedReplica{v.replica, v}.scrub(func() bool { return ctx.Err() != nil })
-		<-r.witness.scrubs
-		if err = errors.Join(err, ctx.Err()); err != nil {
+	// The first read of a state channel can load any block, whereas history is scanned from its start.
+	if v.replica.config().Discard == server.DiscardNew {
+		if err := v.noteError(v.blocks.reach(v.replica, math.MaxUint64)); err != nil {
 			return "", err
 		}
-		r.isScrubbed = true
 	}
 	between := acrossRestart
 	if r.wasTrusted {
@@ -210,11 +199,7 @@ func (r *review) examineOwn(ctx context.Context) (streams.Verdict, error) {
 	if isCopy {
 		v.counts.forgetMessages(v.replica.name)
 	}
-	before, _ := v.counts.get(v.replica.name)
-	now, err := v.compareCount(between)
-	if isState && now.hasRegainedChannelsSince(before) {
-		r.log.Warn(regainedChannelsMessage, "stream", v.replica.name)
-	}
+	_, err := v.compareCount(between)
 	switch {
 	case !v.replica.IsServing():
 		return "", errCatchingUp

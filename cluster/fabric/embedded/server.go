@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/embedded/private"
 	"hawser/cluster/fabric/gate"
@@ -88,6 +89,7 @@ type Options struct {
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
 	e.closedRoutes, e.witness.kick = make(chan struct{}, 1), make(chan struct{}, 1)
+	e.witness.syncRequests = make(chan *nats.Msg, maxSyncRequests)
 	e.disk.probe = cfg.Disk
 	err := private.Check()
 	if err != nil {
@@ -102,6 +104,9 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 			return nil, err
 		}
 		e.openDurability()
+		if err := e.rebuildIndexes(); err != nil {
+			log.Error(reindexFailedMessage, "err", err) // a node must start on a full disk
+		}
 	}
 	if e.clustered {
 		e.servers = NewServers(cfg.NodeID, cfg.PeerTimeout)
@@ -315,6 +320,7 @@ func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader Stream
 	}
 	loops.Go(func() { e.diskLoop(ctx, reader) })
 	loops.Go(func() { e.syncLoop(ctx) })
+	loops.Go(func() { e.syncRequestLoop(ctx, newSyncer(e.store.dir)) })
 	loops.Go(func() { e.cacheLoop(ctx) })
 	loops.Go(func() { e.witnessLoop(ctx) })
 	if e.clustered {

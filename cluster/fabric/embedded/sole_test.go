@@ -29,12 +29,7 @@ func soleOptions(dir string) Options {
 // startWithClient starts a server and connects to its JetStream API.
 func startWithClient(t *testing.T, cfg Options) (*Server, jetstream.JetStream) {
 	t.Helper()
-	return startWithLog(t, cfg, quietLog)
-}
-
-func startWithLog(t *testing.T, cfg Options, log *conditions.Log) (*Server, jetstream.JetStream) {
-	t.Helper()
-	e, err := Start(t.Context(), cfg, log)
+	e, err := Start(t.Context(), cfg, quietLog)
 	if err != nil {
 		t.Fatal(err)
 	}

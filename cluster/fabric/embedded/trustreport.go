@@ -24,7 +24,7 @@ type TrustStats struct {
 	Untrusted int `metric:"hawser_fabric_replicas_untrusted"`
 	// Number of times that this node has replaced or rebuilt a damaged stream replica.
 	Repairs uint64 `metric:"hawser_fabric_replica_repairs_total"`
-	// Number of times that this node dropped reads of its stream replicas because too many were waiting.
+	// Number of times that this node dropped reads or syncs of its stream replicas because too many were waiting.
 	Dropped uint64 `metric:"hawser_fabric_replica_read_overflows_total"`
 }
 

@@ -27,11 +27,11 @@ type verdict struct {
 	counts  *savedCounts
 	disk    *disk
 	blocks  *blockCheck
-	// hasInvalidRecord is true if the server has cut off a file while opening it, and no interrupted write explains that.
-	hasInvalidRecord bool
-	kick             chan struct{} // wakes replicaLoop; capacity 1, never closed
+	cut     cut
+	kick    chan struct{} // wakes replicaLoop; capacity 1, never closed
 
-	hasStarted atomic.Bool // the review has found out whether the replica started without its messages
+	hasStarted          atomic.Bool // the review has found out whether the replica started without its messages
+	isSnapshotRequested atomic.Bool // see streams.ReplicaQuery.NeedsSnapshot
 	// reads is the subscription to the replica's reads, or nil. replicaLoop may be waiting for the disk when it must end.
 	reads  atomic.Pointer[nats.Subscription]
 	locate atomic.Pointer[streams.Locator] // see JudgedReplica.UseTable
@@ -60,7 +60,10 @@ func newVerdict(r Replica, counts *savedCounts, d *disk, blocksDir string) *verd
 	v := &verdict{replica: r, counts: counts, disk: d, kick: make(chan struct{}, 1), state: streams.Unproven, since: time.Now()}
 	v.blocks = &blockCheck{dir: blocksDir}
 	v.reported = r.reportedLosses() // a stale index also reports the files that limits have removed
-	v.hasInvalidRecord = v.reported.isTruncated && !r.mayBeTorn()
+	v.cut = cutOf(r)
+	if earlier, found := d.cuts.LoadAndDelete(r.name); found && !v.cut.isDamage {
+		v.cut = earlier.(cut)
+	}
 	return v
 }
 
@@ -105,7 +108,7 @@ func (v *verdict) compareCount(between span) (count, error) {
 		Limit:    cfg.MaxMsgsPer,
 	}
 	reported := v.replica.reportedLosses()
-	if reported.isTruncated && between == acrossRestart {
+	if (reported.isTruncated || v.cut.isMade) && between == acrossRestart {
 		between = acrossTruncation
 	}
 	before, found := v.counts.get(v.replica.name)

@@ -32,7 +32,8 @@ type witness struct {
 	suspension *suspension   // while it is active, the witness is as silent as that of a failed node
 	openedAt   time.Time     // before the server started
 	kick       chan struct{} // wakes witnessLoop; capacity 1, never closed
-	scrubs     chan struct{} // holds a value for each replica that is being read in full; never closed
+	// syncRequests is read by syncRequestLoop, and never closed.
+	syncRequests chan *nats.Msg
 
 	dropped atomic.Uint64 // see TrustStats
 
@@ -40,6 +41,7 @@ type witness struct {
 	mu       sync.Mutex
 	verdicts map[string]*verdict // by stream name
 	copied   map[string]bool     // the streams that have been copied since verdicts was last replaced
+	skipped  map[string]bool     // see recordSkip
 	// suspects are the streams to which the marker's loss still applies. Until it is set, the loss applies to all.
 	suspects map[string]bool
 	settled  map[string]bool // the streams that were trusted before suspects was set
@@ -52,7 +54,7 @@ func (e *Server) openWitness(s *server.Server) (err error) {
 	}
 	w := &e.witness
 	w.openedAt = time.Unix(0, e.disk.startedAt.Load())
-	w.marker, w.suspension, w.scrubs = e.durability.marker, &e.disk.suspension, make(chan struct{}, parallelScrubs)
+	w.marker, w.suspension = e.durability.marker, &e.disk.suspension
 	w.connection, err = nats.Connect("", nats.Name("hawser "+e.cfg.NodeID+" replicas"), nats.InProcessServer(s),
 		nats.UserInfo(e.cfg.User, e.cfg.Password), nats.Token(e.cfg.Token), nats.Timeout(startTimeout),
 		nats.MaxReconnects(-1), nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
@@ -66,6 +68,9 @@ func (e *Server) openWitness(s *server.Server) (err error) {
 	}
 	if err == nil {
 		_, err = w.connection.Subscribe(streams.InventorySubject(e.cfg.Prefix, s.Name()), w.handleQuery)
+	}
+	if err == nil {
+		_, err = w.connection.ChanSubscribe(streams.SyncSubject(e.cfg.Prefix, s.Name()), w.syncRequests)
 	}
 	if err == nil {
 		err = w.connection.Flush()
@@ -132,6 +137,10 @@ func (w *witness) report(q *streams.ReplicaQuery) streams.ReplicaReport {
 	if v := w.find(q.Stream); v == nil || !v.replica.isOpen() {
 		wakeup.Send(w.kick)
 	} else {
+		if q.NeedsSnapshot {
+			v.isSnapshotRequested.Store(true)
+			wakeup.Send(v.kick)
+		}
 		var missing *uint64
 		if q.Inventory != nil {
 			missing = v.replica.countMissing(q.Inventory)
@@ -139,7 +148,11 @@ func (w *witness) report(q *streams.ReplicaQuery) streams.ReplicaReport {
 		}
 		r = v.report(q)
 		r.Missing = missing
+		if q.WantsEnd && r.Verdict == streams.Trusted {
+			r.LastSeq = v.replica.state().LastSeq
+		}
 	}
+	r.HasLeaderReads = true
 	w.mu.Lock()
 	isSuspect := w.suspects[q.Stream] || w.suspects == nil && !w.settled[q.Stream]
 	w.mu.Unlock()

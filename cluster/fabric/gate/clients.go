@@ -286,7 +286,7 @@ func checkAccess(t *tenants.Tenant, hash tenants.Secret) error {
 		return errors.New("the user name is not a registered tenant")
 	case !t.NATS.Accepts(hash):
 		return errors.New("the password is not one of the tenant's NATS credentials")
-	case t.Suspended:
+	case t.IsSuspended():
 		return errors.New("the tenant is suspended")
 	}
 	return nil

@@ -50,7 +50,13 @@ func (h *History) mayStoreIn(ctx context.Context, stream, pattern string) bool {
 		return true
 	}
 	for subject := range info.State.Subjects {
-		if channel, isKnown := h.channelOf(subject); !isKnown || names.Match(pattern, channel) {
+		if channel, isKnown := h.channelOf(subject); isKnown && !names.Match(pattern, channel) {
+			continue
+		}
+		if !info.Config.AllowRollup { // see applyState
+			return true
+		}
+		if last, err := h.getFromLeader(ctx, stream, leaderQuery{LastFor: subject}); err != nil || !last.isPurge() {
 			return true
 		}
 	}

@@ -3,11 +3,9 @@ package history
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -99,16 +97,11 @@ func (h *History) purgeCopy(ctx context.Context, stream, rest string, found *Cop
 	if TenantOfStream(stream) != "" {
 		subject = tenantRoot(h.cfg.Prefix) + "*.*." + rest
 	}
-	last, err := h.getFromLeader(ctx, stream, leaderQuery{LastFor: subject})
-	if last.Seq == 0 {
-		return false, err
+	wasFound, err := h.purgeState(ctx, stream, subject)
+	if wasFound {
+		found.Purged++
 	}
-	found.Purged++
-	handle, err := h.api.Stream(ctx, stream)
-	if err != nil {
-		return false, err
-	}
-	return false, handle.Purge(ctx, jetstream.WithPurgeSubject(subject))
+	return false, err
 }
 
 // hasPublications reports whether a subject has anything but the markers of a finished purge. A subject
@@ -123,19 +116,10 @@ func (h *History) hasPublications(ctx context.Context, stream, subject string) (
 	return false, nil
 }
 
-// A leaderQuery is a JSApiMsgGetRequest of nats-server. Unlike a direct get, it reaches only the stream's leader.
-type leaderQuery struct {
-	Seq     uint64 `json:"seq,omitempty"`
-	NextFor string `json:"next_by_subj,omitempty"`
-	LastFor string `json:"last_by_subj,omitempty"`
-}
-
-type storedMessage struct {
-	Seq    uint64    `json:"seq"`
-	Time   time.Time `json:"time"`
-	Header []byte    `json:"hdrs"`
-	Data   []byte    `json:"data"`
-}
+type (
+	leaderQuery   = streams.LeaderQuery
+	storedMessage streams.LeaderMessage
+)
 
 func (m storedMessage) isMarker() bool {
 	return len(m.Data) == 0 && bytes.Contains(m.Header, []byte("\r\n"+HeaderPurge+":"))
@@ -143,22 +127,9 @@ func (m storedMessage) isMarker() bool {
 
 // getFromLeader returns one message. Its sequence number is 0 if the message or the stream does not exist.
 func (h *History) getFromLeader(ctx context.Context, stream string, q leaderQuery) (storedMessage, error) {
-	request, _ := json.Marshal(q) // a leaderQuery can always be encoded
-	reply, err := h.Link.Connection.RequestWithContext(ctx,
-		streams.APIPrefix(h.cfg.JetStreamDomain)+"STREAM.MSG.GET."+stream, request)
-	if err != nil {
-		return storedMessage{}, err
+	m, err := streams.GetFromLeader(ctx, h.Link.Connection, streams.APIPrefix(h.cfg.JetStreamDomain), stream, q)
+	if streams.HasCode(err, jetstream.JSErrCodeStreamNotFound) {
+		err = nil
 	}
-	var response struct {
-		Message storedMessage       `json:"message"`
-		Error   *jetstream.APIError `json:"error"`
-	}
-	if err := json.Unmarshal(reply.Data, &response); err != nil || response.Error == nil {
-		return response.Message, err
-	}
-	switch response.Error.ErrorCode {
-	case jetstream.JSErrCodeMessageNotFound, jetstream.JSErrCodeStreamNotFound:
-		return storedMessage{}, nil
-	}
-	return storedMessage{}, response.Error
+	return storedMessage(m), err
 }

@@ -32,6 +32,7 @@ type FetchRequest struct {
 	// EmptyAt is a sequence number at which the channel had no messages, or 0. A replica that has an earlier message is
 	// behind, so that message does not prove that no later one has been removed.
 	EmptyAt uint64
+	First   uint64 // End.First of the lookup that has found the channel empty, or 0
 	// Splice is the sequence number after which the caller already has all messages. If the
 	// complete result would be too large, the result may end at that sequence number. If
 	// Splice is 0, the result must be complete.
@@ -80,6 +81,7 @@ type fetch struct {
 	epoch     string
 	from      uint64 // starting sequence number of the read
 	target    uint64
+	first     uint64            // streams.Response.First of the first page
 	messages  []streams.Message // messages read so far; at most Config.RecoveryMessages plus one page
 	bytes     int               // total payload size of the messages read so far
 	unlimited bool              // true to read without a byte limit, because the last page contained no new message
@@ -168,10 +170,11 @@ func (f *fetch) reset(seq uint64) {
 // readPage requests the next page, which overlaps the previous page by one message.
 func (f *fetch) readPage() {
 	request := streams.Query{
-		Seq:      max(1, f.nextPageSeq()),
-		NextFor:  f.subject,
-		Batch:    streams.PageMessages,
-		MaxBytes: streams.PageBytes,
+		Seq:        max(1, f.nextPageSeq()),
+		NextFor:    f.subject,
+		Batch:      streams.PageMessages,
+		MaxBytes:   streams.PageBytes,
+		WantsFirst: len(f.messages) == 0,
 	}
 	if f.unlimited {
 		request.MaxBytes = 0
@@ -203,6 +206,9 @@ func (f *fetch) handleResponse(a streams.Response) {
 	if a.Err != nil {
 		f.retryPage(a.Err)
 		return
+	}
+	if len(f.messages) == 0 {
+		f.first = a.First
 	}
 	f.unlimited = len(page) == 0
 	for _, m := range page {
@@ -339,7 +345,7 @@ func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, s
 		q.finish(a)
 		return
 	}
-	f.reader.proveNoGap(f.stream, f.subject, point, a.Messages, len(a.Pubs),
+	f.reader.proveNoGap(f.stream, f.subject, point, max(f.first, q.First), a.Messages, len(a.Pubs),
 		func(proven bool, unread uint64, err *status.Error) {
 			if unread > 0 && !q.repeated {
 				q.Target, q.repeated = max(q.Target, unread), true

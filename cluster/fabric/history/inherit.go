@@ -39,6 +39,7 @@ type inheritance struct {
 	mirroring bool      // the stream must be or remain a mirror
 	newest    int64     // see metadataShared
 	lookedAt  time.Time // when newest was read
+	first     uint64    // the sequence number at which a new mirror starts
 	bytes     int64     // the reservation during mirroring, and the contents afterward
 }
 
@@ -64,7 +65,7 @@ func (s *Stream) applyInheritance(have, want jetstream.StreamConfig) jetstream.S
 		if have.Mirror == nil {
 			from := s.shared.sharedSubjects(o.tenant)
 			want.MaxBytes, want.Mirror = o.bytes, &jetstream.StreamSource{Name: s.shared.Name, FilterSubject: from,
-				External: &jetstream.ExternalStream{APIPrefix: o.history.mirrorAPI()}}
+				OptStartSeq: o.first, External: &jetstream.ExternalStream{APIPrefix: o.history.mirrorAPI()}}
 			if s.Class().IsState() {
 				want.Mirror.FilterSubject = ""
 				want.Mirror.SubjectTransforms = []jetstream.SubjectTransformConfig{{
@@ -170,7 +171,16 @@ func (s *Stream) createMirror(ctx context.Context) error {
 	o, limit := s.own, s.limit.Load()
 	if s.Class().IsState() {
 		limit = s.Class().MaxBytes() // a full state stream would refuse the remaining records
+		if err := o.history.removeRestored(ctx, s.shared, shared, o.tenant); err != nil {
+			return err
+		}
 	}
+	// A replicated mirror must begin with a message. If it begins with a gap, its followers fail with a write error.
+	first, err := o.history.getFromLeader(ctx, s.shared.Name, leaderQuery{Seq: 1, NextFor: s.shared.sharedSubjects(o.tenant)})
+	if err != nil || first.Seq == 0 {
+		return err
+	}
+	o.first = first.Seq
 	o.mirroring, o.bytes = true, min(limit, firstReservation+2*int64(shared.CachedInfo().State.Bytes))
 	defer func() { o.mirroring = false }()
 	_, err = s.keeper.Reconcile(ctx, s.now())
@@ -212,9 +222,6 @@ func (h *History) purgeSharedState(ctx context.Context, shared *Stream, tenant s
 	if !shared.Class().IsState() {
 		return nil
 	}
-	stream, err := h.api.Stream(ctx, shared.Name)
-	if err != nil {
-		return err
-	}
-	return stream.Purge(ctx, jetstream.WithPurgeSubject(shared.sharedSubjects(tenant)))
+	_, err := h.purgeState(ctx, shared.Name, shared.sharedSubjects(tenant))
+	return err
 }

@@ -119,7 +119,7 @@ func (m *Manual) stepChecker(l *manualChecker) time.Time {
 	l.number++
 	number, renew := l.number, ""
 	l.stream.mu.Lock()
-	if l.stream.rewound {
+	if l.stream.lostEpoch == l.stream.epoch {
 		renew = l.stream.epoch
 	}
 	l.stream.mu.Unlock()
@@ -132,9 +132,6 @@ func (m *Manual) stepChecker(l *manualChecker) time.Time {
 		case !ok:
 			m.finishCheck(l, CheckResult{}, status.ErrNoStream)
 		default:
-			l.stream.mu.Lock()
-			l.stream.rewound = l.stream.rewound && renew == ""
-			l.stream.mu.Unlock()
 			m.finishCheck(l, CheckResult{epoch: s.Epoch, created: s.Created, maxAge: s.MaxAge, maxMessages: s.MaxMessages,
 				State: jetstream.StreamState{FirstSeq: s.FirstSeq, LastSeq: s.LastSeq}}, nil)
 		}

@@ -57,7 +57,7 @@ func (r *Reader) skipMarkers(s *Stream, subject string, m streams.Message, withi
 // responding replica has none. The callback may run on any goroutine and must not block.
 func (r *Reader) Oldest(s *Stream, subject string, done func(seq uint64, err *status.Error)) {
 	asked := r.Do(func() {
-		r.queueGet(s, streams.Query{Seq: 1, NextFor: subject, Batch: 1}, func(a streams.Response) {
+		r.getStored(s, streams.Query{Seq: 1, NextFor: subject, Batch: 1}, nil, func(a streams.Response) {
 			if len(a.Messages) == 0 {
 				done(0, a.Err)
 				return
@@ -68,6 +68,17 @@ func (r *Reader) Oldest(s *Stream, subject string, done func(seq uint64, err *st
 	if !asked {
 		done(0, status.ErrStopping)
 	}
+}
+
+// MayHaveEvicted calls done with true if the byte limit may have recently removed messages of a channel whose oldest
+// message is now the given marker. A crash could restore them. The callback may run on any goroutine and must not block.
+func (r *Reader) MayHaveEvicted(s *Stream, subject string, marker uint64, done func(bool)) {
+	if isFull, _ := s.isFullAt(0); !isFull {
+		done(false)
+		return
+	}
+	next := []streams.Message{{Seq: marker}}
+	r.proveNoGap(s, subject, 0, 0, next, len(next), func(isUnused bool, _ uint64, _ *status.Error) { done(!isUnused) })
 }
 
 // MessageLimit returns the number of messages that the stream retains per channel.

@@ -193,10 +193,11 @@ func (p *page) readFrom(seq, anchor uint64) {
 
 func (p *page) read() {
 	request := streams.Query{
-		Seq:      max(1, p.cursor),
-		NextFor:  p.query.subject,
-		Batch:    streams.PageMessages,
-		MaxBytes: 2 * pageBytes,
+		Seq:        max(1, p.cursor),
+		NextFor:    p.query.subject,
+		Batch:      streams.PageMessages,
+		MaxBytes:   2 * pageBytes,
+		WantsFirst: p.first && p.query.after,
 	}
 	if p.unlimited {
 		request.Batch, request.MaxBytes = 2, 0
@@ -235,7 +236,7 @@ func (p *page) handleResponse(a streams.Response) {
 // lagging replica briefly looks like a stream that has lost its latest messages.
 func (p *page) proveNoGap(a streams.Response) {
 	count := len(a.Messages) + int(a.Pending)
-	p.reader.proveNoGap(p.stream, p.query.subject, p.query.since, a.Messages, count,
+	p.reader.proveNoGap(p.stream, p.query.subject, p.query.since, a.First, a.Messages, count,
 		func(proven bool, _ uint64, err *status.Error) {
 			switch {
 			case err == status.ErrStopping:
@@ -265,7 +266,7 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 		p.read()
 		return
 	}
-	for _, m := range messages {
+	for _, m := range skipPurged(messages) {
 		fits := m.Marker || p.hasRoomFor(m)
 		if !fits || p.isPastBound(m.Seq) {
 			p.more = true

@@ -23,6 +23,7 @@ type proof struct {
 	stream   *Stream
 	subject  string
 	position uint64
+	first    uint64          // the first sequence number of the replica that was read; 0 if it is unknown
 	next     streams.Message // the first message after the position; zero if the read found none
 	count    int             // number of messages in the channel after the position
 	// done is called on readLoop, unless the error is ErrStopping. If unread is not 0, the proof has
@@ -34,16 +35,17 @@ type proof struct {
 	retries int
 }
 
-// proveNoGap starts a proof. The messages are the first of the count messages after the position.
+// proveNoGap starts a proof. The messages are the first of the count messages after the position. They
+// come from a replica that starts at the sequence number first, which is 0 if it is unknown.
 func (r *Reader) proveNoGap(
 	s *Stream,
 	subject string,
-	position uint64,
+	position, first uint64,
 	messages []streams.Message,
 	count int,
 	done func(bool, uint64, *status.Error),
 ) {
-	p := &proof{reader: r, stream: s, subject: subject, position: position, count: count, done: done}
+	p := &proof{reader: r, stream: s, subject: subject, position: position, first: first, count: count, done: done}
 	if len(messages) > 0 {
 		p.next = messages[0]
 	}
@@ -56,10 +58,17 @@ func (r *Reader) proveNoGap(
 
 // evaluate rules out the channel's own message limit, and then the limits of the whole stream.
 func (p *proof) evaluate(v CheckResult, err *status.Error) {
+	// If a follower is ahead of its leader, retention may already have removed messages there that the leader still has.
+	v.State.FirstSeq = max(v.State.FirstSeq, p.first)
+	mayHaveRemovedMore := p.first == 0 && p.next.Seq > v.State.LastSeq && !streams.HasRoom(v.State.Bytes, v.maxBytes)
 	p.check, p.isFull = v, int64(p.count) >= v.limitAt(storedAt(p.next.Time))
 	switch {
-	case err != nil, v.State.LastSeq < p.position, p.isFull && p.next.Seq == 0:
+	case err == nil && v.State.LastSeq < p.position:
+		p.reader.explainShortfall(p.stream, v, p.position, func(err *status.Error) { p.done(false, 0, err) })
+	case err != nil, p.isFull && p.next.Seq == 0:
 		p.done(false, 0, err)
+	case mayHaveRemovedMore:
+		p.done(false, 0, status.ErrUnusable)
 	case !p.isFull:
 		p.requireRetained(p.position, p.consultIndex)
 	case p.next.Seq == p.position+1:
@@ -117,7 +126,7 @@ func (p *proof) consultIndex() {
 // retained message. The stream must still retain the part of that range that the index does not cover.
 // That does not rule out the channel's own limit, so the index must cover the whole range for a full channel.
 func (p *proof) evaluateIndex(e indexEntry, err *status.Error) {
-	v, end := p.check, p.check.State.LastSeq
+	v, end := p.check, max(p.check.State.LastSeq+1, p.first)-1
 	if p.next.Seq > 0 {
 		end = p.next.Seq - 1
 	}
@@ -152,10 +161,12 @@ func (p *proof) awaitIndex() {
 		return
 	}
 	p.reader.requestIndexUpdate(p.stream, func(err *status.Error) {
-		switch err {
-		case nil, status.ErrReadTimeout: // a slow update continues, and the next request waits for it
+		// A slow update continues, and the next request waits for it. A delay does not show that anything is missing.
+		mayWait := err == status.ErrReadTimeout && p.retries < maxIndexRetries
+		switch {
+		case err == nil, mayWait:
 			p.consultIndex()
-		case status.ErrNoStream: // no node maintains the index at present
+		case err == status.ErrNoStream: // no node maintains the index at present
 			p.done(false, 0, nil)
 		default:
 			p.fail(err)
@@ -175,7 +186,7 @@ func (p *proof) fail(err *status.Error) {
 // FetchEmpty is like Fetch for a channel that had no messages at some time after the position, and whose
 // later messages the caller receives live. It reads the channel only if it cannot prove that nothing was missed.
 func (r *Reader) FetchEmpty(q *FetchRequest) {
-	r.proveNoGap(q.Stream, q.Subject, q.Since, nil, 0, func(proven bool, _ uint64, err *status.Error) {
+	r.proveNoGap(q.Stream, q.Subject, q.Since, q.First, nil, 0, func(proven bool, _ uint64, err *status.Error) {
 		switch epoch, _ := q.Stream.Current(); {
 		case err != nil:
 			q.finish(FetchResult{Err: err})

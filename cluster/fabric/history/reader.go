@@ -272,6 +272,20 @@ func (r *Reader) getWithParser(
 	headers func(nats.Header, *streams.Message),
 	done func(streams.Response),
 ) {
+	if hasFloor(&request) {
+		r.getAboveFloor(s, request, headers, done)
+		return
+	}
+	r.getStored(s, request, headers, done)
+}
+
+// getStored is like getWithParser, but ignores the channel's floor.
+func (r *Reader) getStored(
+	s *Stream,
+	request streams.Query,
+	headers func(nats.Header, *streams.Message),
+	done func(streams.Response),
+) {
 	r.paceOf(s).add(&get{
 		stream:  s,
 		request: request,

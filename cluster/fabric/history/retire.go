@@ -113,6 +113,9 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	}
 	// The subject transform remains, because a replica that is behind still has to apply it to earlier messages.
 	config.Subjects, config.RePublish = []string{RetiredSubject(r.prefix, name)}, nil
+	if class.IsState() {
+		config = withRetiredFloors(config, r.prefix)
+	}
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
@@ -169,7 +172,7 @@ func canShrink(info *jetstream.StreamInfo) bool {
 		!slices.ContainsFunc(info.Cluster.Replicas, isBehind)
 }
 
-// RetiredSubject returns the only subject of a retired stream. Nothing is published on it.
+// RetiredSubject returns the subject that marks a retired stream. Nothing is published on it.
 func RetiredSubject(prefix, stream string) string { return "_" + prefix + ".retired." + stream }
 
 // withNewEpoch returns a copy of c that starts a new epoch when it is applied.

@@ -78,8 +78,8 @@ func (s *Stream) applyState(have jetstream.StreamConfig) jetstream.StreamConfig 
 	if s.Class().IsInMemory() {
 		want.Storage = jetstream.MemoryStorage
 	}
-	want.AllowDirect, want.AllowRollup, want.AllowMsgTTL = true, true, true
-	want.DenyDelete = true // DenyPurge would forbid rollups
+	want.AllowDirect, want.AllowRollup, want.AllowMsgTTL = true, true, true // release 0.7.0 gives its purges a TTL
+	want.DenyDelete = true                                                  // DenyPurge would forbid rollups
 	return want
 }
 
@@ -180,7 +180,12 @@ func (s *Stream) maxStateChannels() int64 { return s.limit.Load() / stateChannel
 func (s *Stream) ChannelsUsed() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return float64(s.info.NumSubjects) / float64(s.maxStateChannels())
+	return s.channelsUsed()
+}
+
+// channelsUsed implements ChannelsUsed. The caller must hold mu.
+func (s *Stream) channelsUsed() float64 {
+	return float64(s.info.NumSubjects-min(s.info.NumSubjects, s.floors.Load())) / float64(s.maxStateChannels())
 }
 
 // StateUsage returns the share of its bytes or its channels, whichever is higher, that a
@@ -188,5 +193,5 @@ func (s *Stream) ChannelsUsed() float64 {
 func (s *Stream) StateUsage() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(float64(s.info.Bytes)/float64(s.softLimit()), float64(s.info.NumSubjects)/float64(s.maxStateChannels()))
+	return max(float64(s.info.Bytes)/float64(s.softLimit()), s.channelsUsed())
 }

@@ -65,7 +65,8 @@ type Stream struct {
 	applied atomic.Pointer[rule]
 	removed atomic.Bool // no class uses the shared stream any longer
 
-	isUnreadable atomic.Bool // see Reader.Repeat
+	isUnreadable atomic.Bool   // see Reader.Repeat
+	floors       atomic.Uint64 // see SetFloorCount
 
 	term streams.Term
 
@@ -84,6 +85,8 @@ type Stream struct {
 	leadership  streams.Leadership    // as of the last successful check
 	maxMessages int64                 // message limit per channel, as of the last successful check
 	hasRoom     bool                  // see streams.HasRoom; as of the last successful check
+	raises      raises                // as of the last successful check
+	readFloors  floors
 	// The last sequence number when a check last found the stream at its byte limit, or 0.
 	fullAt       uint64
 	problem      error     // error from the last check, or nil
@@ -93,7 +96,7 @@ type Stream struct {
 	uncounted    uint64    // number of client publications that s.info may not include yet
 	recountedAt  time.Time // when recountIfFilling last triggered a check
 	writes       stateWrites
-	rewound      bool // true if sequence numbers were reused, which requires a new epoch
+	lostEpoch    string // the epoch that the next check must end, if any; see ReportLoss
 	closed       bool
 	refusal      *status.Error // see Refusal
 }
@@ -103,7 +106,7 @@ type CheckResult struct {
 	epoch       string
 	created     time.Time
 	State       jetstream.StreamState
-	replicas    streams.ReplicaSet
+	Replicas    streams.ReplicaSet
 	leadership  streams.Leadership
 	maxAge      time.Duration
 	maxBytes    int64
@@ -111,6 +114,7 @@ type CheckResult struct {
 	endedWrites int64 // stateWrites.ended when the check started
 	maxMessages int64 // maximum number of messages retained per channel
 	raised      raisedLimit
+	raises      raises
 	applied     *rule // nil unless the stream has the configuration of its class
 }
 
@@ -299,17 +303,6 @@ func (s *Stream) isBehind(upTo uint64) bool {
 	return upTo < s.info.LastSeq && s.now().Sub(s.checkedAt) > maxReplicaLag
 }
 
-// MarkRewound records that the stream has reused a sequence number. Reuse indicates that
-// the stream lost its latest messages, for example in a power failure. The next check
-// starts a new epoch, unless the epoch has already changed. Positions in the old epoch are
-// then rejected.
-func (s *Stream) MarkRewound() {
-	s.mu.Lock()
-	s.rewound, s.verified = true, false
-	s.mu.Unlock()
-	s.wake()
-}
-
 func (s *Stream) wake() {
 	wakeup.Send(s.kick)
 }
@@ -404,10 +397,10 @@ func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Du
 		if s.isSwitching() {
 			return switchCheck
 		}
-		if s.own != nil && view.replicas.HasAbsent() {
+		if s.own != nil && view.Replicas.HasAbsent() {
 			return streams.CheckEvery // there may be hundreds, and States notices when the server returns
 		}
-		return view.replicas.NextCheck()
+		return view.Replicas.NextCheck()
 	}
 	wait := s.retry
 	s.retry = checkBackoff.Next(s.retry)
@@ -419,12 +412,18 @@ func (s *Stream) recordSuccess(v CheckResult) {
 	s.mu.Lock()
 	before := s.epoch
 	s.recordSize(v)
+	if s.raises = v.raises; before != v.epoch {
+		s.readFloors = floors{}
+	}
+	if !s.verified { // the node may have missed a purge
+		s.readFloors.minLast = v.State.LastSeq
+	}
 	// The difference wraps around if the stream was recreated.
 	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq)
 	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
 	s.hasRoom = streams.HasRoom(v.State.Bytes, v.maxBytes)
 	s.verified, s.problem, s.checkedAt = true, nil, s.now()
-	s.replicas, s.leadership, s.writes.checked = v.replicas, v.leadership, v.endedWrites
+	s.replicas, s.leadership, s.writes.checked = v.Replicas, v.leadership, v.endedWrites
 	if s.own != nil {
 		if v.maxBytes > s.own.reserved && s.own.reserved > 0 {
 			s.own.stuckAt = time.Time{}
@@ -529,7 +528,7 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 		epoch:       Epoch(info),
 		created:     streams.Created(info),
 		State:       info.State,
-		replicas:    s.keeper.ReplicaSetAt(info, s.now()),
+		Replicas:    s.keeper.ReplicaSetAt(info, s.now()),
 		leadership:  streams.LeadershipOf(info),
 		maxAge:      info.Config.MaxAge,
 		maxMessages: info.Config.MaxMsgsPerSubject,
@@ -537,6 +536,7 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 		maxBytes:    info.Config.MaxBytes,
 		separated:   s.own == nil && info.Config.Metadata[metadataTenants] != "",
 		raised:      raisedLimitOf(info.Config),
+		raises:      raisesOf(info.Config),
 		applied:     r,
 	}, nil
 }
@@ -546,31 +546,6 @@ func (s *Stream) reconcile(ctx context.Context) (*jetstream.StreamInfo, error) {
 		return s.reconcileTenant(ctx)
 	}
 	return s.keeper.Reconcile(ctx, s.now())
-}
-
-// renewEpoch starts a new epoch if the stream has reused sequence numbers, unless the epoch
-// has already changed.
-func (s *Stream) renewEpoch(ctx context.Context, info *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
-	s.mu.Lock()
-	lost, before := s.rewound, s.epoch
-	s.mu.Unlock()
-	if !lost {
-		return info, nil
-	}
-	if before == Epoch(info) {
-		changed, err := s.keeper.Update(ctx, withNewEpoch(info.Config))
-		if err != nil {
-			return nil, err
-		}
-		info = changed
-		s.log.Error(s.Class().contents()+
-			" stream lost its latest messages and reused sequence numbers; a NATS server may have lost power",
-			"stream", s.Name)
-	}
-	s.mu.Lock()
-	s.rewound = false
-	s.mu.Unlock()
-	return info, nil
 }
 
 // Epoch returns the epoch of a stream. The epoch changes when the stream is recreated or

@@ -103,7 +103,8 @@ func (w *sweep) readFrom(i int) {
 // If that message still exists, the stream's age and size limits cannot have removed any
 // later message.
 func (w *sweep) readPage() {
-	request := streams.Query{Seq: max(1, w.cursor), Batch: sweepPage, MaxBytes: streams.PageBytes}
+	request := streams.Query{Seq: max(1, w.cursor), Batch: sweepPage, MaxBytes: streams.PageBytes, MinLast: w.stream.minLast()}
+	request.WantsFirst = !w.started
 	w.reader.queueGet(w.stream, request, w.handleResponse)
 }
 
@@ -124,6 +125,11 @@ func (w *sweep) handleResponse(a streams.Response) {
 	case len(page) == 0 && a.Pending > 0:
 		w.readIndividually() // a message is larger than a page
 	default:
+		if !w.started {
+			for _, f := range w.members {
+				f.first = a.First
+			}
+		}
 		w.distributePage(page)
 		w.advance(a.Pending > 0)
 	}
@@ -210,5 +216,5 @@ func (w *sweep) end() {
 func (f *fetch) isCompleteAfterSweep() bool {
 	n, limit := len(f.messages), f.limit
 	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes &&
-		f.nextPageSeq() >= f.target
+		f.nextPageSeq() >= f.target && !f.stream.mayBeRestored(f.messages, n)
 }

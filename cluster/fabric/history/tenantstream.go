@@ -85,13 +85,13 @@ func (s *Stream) applyTenant(have jetstream.StreamConfig) jetstream.StreamConfig
 		want = s.applyState(have)
 		limit = want.MaxBytes
 	} else {
-		want = withRaisedLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, s.intake)))
+		want = s.applyExcluded(s.Class().applyTo(have, s.prefix, s.intake))
 	}
 	want.MaxBytes = min(limit, firstReservation)
 	if have.MaxBytes > 0 {
 		want.MaxBytes = min(limit, have.MaxBytes)
 	}
-	want = withMetadata(want, metadataTenant, s.own.tenant)
+	want = withMetadata(withRaise(have, want, s.keeper.Found), metadataTenant, s.own.tenant)
 	want = withMetadata(want, metadataTenantCreated, strconv.FormatInt(s.own.created, 10))
 	return s.applyInheritance(have, want)
 }
@@ -105,7 +105,7 @@ func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig
 	} else if s.wantsIndirect(have) {
 		intake = s.intake
 	}
-	want := withRaisedLimit(have, withSizeLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, intake))))
+	want := withRaise(have, withSizeLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, intake))), s.keeper.Found)
 	if separate {
 		want = withMetadata(want, metadataTenants, "1")
 		// A replica that is behind still has messages for the earlier intake.

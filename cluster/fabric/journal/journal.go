@@ -152,6 +152,8 @@ type Journal struct {
 	states      *stateChanges              // unwritten changes of state channels, or nil
 	opens       int                        // number of new connections whose records have not been written yet
 	inFlight    int                        // number of records in the batch being written
+	// When RecordOpen last found another open record unwritten; see overlapMemory.
+	overlappedAt time.Time
 	// Connections that may still be waiting for their records to be written, oldest first.
 	waiting    []waiter
 	skipWait   bool               // set while the stream is failing, unless Config.Require is set
@@ -320,7 +322,9 @@ func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Tick
 		return nil
 	}
 	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r})
-	j.opens++
+	if j.opens++; j.opens > 1 {
+		j.overlappedAt = time.Now()
+	}
 	futile := j.skipWait
 	if futile {
 		t.done = nil

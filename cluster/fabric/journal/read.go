@@ -40,9 +40,6 @@ type storedBatch struct {
 	batch *clusterv1.JournalBatch
 }
 
-// apiNoMessage is the JetStream API error code for "no message found".
-const apiNoMessage = 10037
-
 // lastBatch reads the last batch on a subject from the stream's leader. It returns nil if
 // there is none.
 func (j *Journal) lastBatch(ctx context.Context, subject string) (*storedBatch, error) {
@@ -58,35 +55,13 @@ func (j *Journal) lastBatch(ctx context.Context, subject string) (*storedBatch, 
 func (j *Journal) lastMessage(ctx context.Context, stream, subject string) (data []byte, seq uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	question, err := json.Marshal(map[string]string{"last_by_subj": subject})
-	if err != nil {
-		return nil, 0, err
-	}
 	// JetStream's direct get API is unsuitable here, because a lagging replica could
 	// respond.
-	m, err := j.link.Connection.RequestWithContext(ctx, j.prefix+"STREAM.MSG.GET."+stream, question)
+	m, err := streams.GetFromLeader(ctx, j.link.Connection, j.prefix, stream, streams.LeaderQuery{LastFor: subject})
 	if err != nil {
-		return nil, 0, fmt.Errorf("journal: %w", streams.ExplainError(err))
+		return nil, 0, fmt.Errorf("journal: stream %s: %w", stream, streams.ExplainError(err))
 	}
-	var answer struct {
-		Message struct {
-			Seq  uint64 `json:"seq"`
-			Data []byte `json:"data"`
-		} `json:"message"`
-		Error *struct {
-			Code        int    `json:"err_code"`
-			Description string `json:"description"`
-		} `json:"error"`
-	}
-	switch err := json.Unmarshal(m.Data, &answer); {
-	case err != nil:
-		return nil, 0, fmt.Errorf("journal: %w", err)
-	case answer.Error != nil && answer.Error.Code == apiNoMessage:
-		return nil, 0, nil
-	case answer.Error != nil:
-		return nil, 0, fmt.Errorf("journal: stream %s: %s", stream, answer.Error.Description)
-	}
-	return answer.Message.Data, answer.Message.Seq, nil
+	return m.Data, m.Seq, nil
 }
 
 func decodeBatch(seq uint64, data []byte) (*storedBatch, error) {

@@ -34,8 +34,7 @@ const (
 )
 
 // sealTries is the maximum number of attempts to seal a journal segment while other nodes
-// are writing to it. Until the segment is locked, its owner can write once every
-// batchLull.
+// are writing to it. Until the segment is locked, its owner can keep writing.
 const sealTries = 20
 
 // sealCache remembers which journal segments are sealed. A sealed segment stays sealed, so

@@ -28,6 +28,10 @@ const (
 	// period is written immediately.
 	batchInterval = 25 * time.Millisecond
 	batchLull     = 10 * time.Millisecond
+	// Waiting for further records pays only while clients connect concurrently. A new connection therefore waits
+	// only if two open records have been unwritten at the same time within the last overlapMemory. PostgreSQL
+	// restricts its commit_delay in a similar way, with commit_siblings.
+	overlapMemory = 250 * time.Millisecond
 	// journalTimeout is the timeout for one attempt to append a batch.
 	journalTimeout = 2 * time.Second
 )
@@ -68,7 +72,7 @@ func (j *Journal) waitForBatch() bool {
 	defer pace.Stop()
 	for known := 0; j.ctx.Err() == nil; {
 		ready := j.countWritable()
-		if ready >= journalBatch {
+		if ready >= journalBatch || ready > 0 && j.hasLoneOpen() {
 			return true
 		}
 		if ready > known {
@@ -86,6 +90,13 @@ func (j *Journal) waitForBatch() bool {
 		}
 	}
 	return false
+}
+
+// hasLoneOpen reports whether a new connection waits for its record while no other clients are connecting.
+func (j *Journal) hasLoneOpen() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.opens == 1 && time.Since(j.overlappedAt) >= overlapMemory
 }
 
 // waitForFirstRecord waits for the first record after an idle period.

@@ -2,10 +2,12 @@ package journal
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/wakeup"
 	"hawser/tests/testkit"
 )
@@ -39,7 +41,7 @@ func TestBatchPace(t *testing.T) {
 	}
 }
 
-// TestLullEndsBatch covers a client that opens one connection after another.
+// TestLullEndsBatch covers a record that follows the previous batch closely, but is the last one.
 func TestLullEndsBatch(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		batches, delay := paceRecords(t, DefaultWait, func(queue func()) {
@@ -50,6 +52,84 @@ func TestLullEndsBatch(t *testing.T) {
 			t.Errorf("got %d batches and a delay of %v, want 1 and %v", batches, delay, batchLull)
 		}
 	})
+}
+
+// TestLoneConnectDoesNotWait covers a client that reconnects again and again, also after a crowd has connected.
+func TestLoneConnectDoesNotWait(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		paceConnects(t, func(j *Journal) {
+			var crowd sync.WaitGroup
+			for range 10 {
+				crowd.Go(func() { awaitOpen(j) })
+			}
+			crowd.Wait()
+			<-time.After(overlapMemory)
+			for i := range 100 {
+				began := time.Now()
+				ticket := awaitOpen(j)
+				if took := time.Since(began); took > 2*simulatedWrite { // the close record may be ahead
+					t.Fatalf("connect %d took %v, want at most %v", i, took, 2*simulatedWrite)
+				}
+				j.RecordClose(ticket, new(clusterv1.JournalRecord))
+				<-time.After(time.Duration(i%20) * time.Millisecond)
+			}
+		})
+	})
+}
+
+// TestConcurrentConnectsShareBatches lets 200 independent clients per second connect, for ten seconds.
+func TestConcurrentConnectsShareBatches(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		began, random := time.Now(), rand.New(rand.NewPCG(1, 1))
+		batches := paceConnects(t, func(j *Journal) {
+			var clients sync.WaitGroup
+			for range 2000 {
+				<-time.After(time.Duration(random.ExpFloat64() * float64(5*time.Millisecond)))
+				clients.Go(func() { awaitOpen(j) })
+			}
+			clients.Wait()
+		})
+		if most := int(time.Since(began)/batchInterval) * 5 / 4; batches > most { // a lull ends some batches early
+			t.Errorf("got %d batches, want at most %d", batches, most)
+		}
+	})
+}
+
+// simulatedWrite is how long paceConnects takes to store a batch.
+const simulatedWrite = time.Millisecond
+
+// paceConnects returns the number of batches that a journal without a stream writes during the call of connect.
+func paceConnects(t *testing.T, connect func(*Journal)) (batches int) {
+	ctx, cancel := context.WithCancel(t.Context())
+	j := &Journal{
+		cfg:     Config{Wait: DefaultWait, Queue: DefaultQueue},
+		ctx:     ctx,
+		kick:    make(chan struct{}, 1),
+		current: new(segmentState),
+	}
+	var loop sync.WaitGroup
+	loop.Go(func() {
+		for j.waitForBatch() {
+			b := j.nextBatch()
+			<-time.After(simulatedWrite)
+			j.finishBatch(b)
+			batches++
+		}
+	})
+	func() {
+		defer loop.Wait()
+		defer cancel()
+		connect(j)
+	}()
+	return batches
+}
+
+// awaitOpen records a new connection, and waits until it may proceed.
+func awaitOpen(j *Journal) *Ticket {
+	written := make(chan struct{})
+	ticket := j.RecordOpen(new(clusterv1.JournalRecord), func(error) { close(written) })
+	<-written
+	return ticket
 }
 
 // paceRecords returns the number of batches for the records that produce queues, and the longest wait of a record.

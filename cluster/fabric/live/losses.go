@@ -27,7 +27,6 @@ type losses struct {
 	affectsAll    bool      // guarded by mu
 	hasDirects    bool      // guarded by mu
 	last          time.Time // when messages were last lost or late; guarded by mu
-	lackedAt      time.Time // when a lane was last waiting for messages; guarded by mu
 	reportedUntil time.Time // the end of the latest risk that AtRisk has returned; guarded by mu
 }
 
@@ -43,14 +42,11 @@ func (l *losses) record(name channelName) {
 	}
 }
 
-// recordWait records that a lane is waiting for messages that it may yet receive.
-func (l *losses) recordWait(isLate bool) {
+// recordDelay records that a lane has been waiting for messages for more than a moment.
+func (l *losses) recordDelay() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lackedAt = time.Now()
-	if isLate {
-		l.last = l.lackedAt
-	}
+	l.last = time.Now()
 }
 
 func (l *losses) recordDirects() {
@@ -158,14 +154,6 @@ func (d *Delivery) TakeLosses() (isAffected func(tenant, channel string) bool) {
 	}
 }
 
-// HasLosses reports whether TakeLosses would return a function.
-func (d *Delivery) HasLosses() bool {
-	l := &d.losses
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.affectsAll || len(l.channels)+len(l.filters)+len(l.imports) > 0
-}
-
 // TakeDirectLosses reports whether direct messages have failed to reach this node since the last call, and
 // could not be fetched.
 func (d *Delivery) TakeDirectLosses() bool {
@@ -175,14 +163,4 @@ func (d *Delivery) TakeDirectLosses() bool {
 	hasDirects := l.hasDirects
 	l.hasDirects = false
 	return hasDirects
-}
-
-// MayLack reports whether the node may lack confirmed messages that it has neither fetched nor reported as lost.
-func (d *Delivery) MayLack() bool {
-	l, state := &d.losses, d.cfg.Peers.State()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	isRecent := func(at time.Time) bool { return time.Since(at) < d.cfg.Timeout }
-	return d.cfg.Peers.Err() != nil || time.Until(state.AtRiskUntil) > 0 || isRecent(state.BrokeAt) ||
-		isRecent(l.lackedAt)
 }

@@ -14,7 +14,7 @@ import (
 	"hawser/tests/testkit"
 )
 
-// healthyPeers reports no fault, so that only a lane can make MayLack true.
+// healthyPeers reports no fault, so that only a lane can make AtRisk true.
 type healthyPeers struct{ Peers }
 
 func (healthyPeers) State() *peers.State { return new(peers.State) }
@@ -72,33 +72,31 @@ func (r *laneRig) receiveDirect(number, previous uint64) bool {
 	return isNext
 }
 
-// A lane that is waiting for a message has not lost it yet. Only MayLack tells a moving client of that risk.
-func TestMayLackWhileALaneIsWaiting(t *testing.T) {
+// A lane that is waiting for a message has not lost it yet. Only AtRisk tells the subscribers of the delay.
+func TestAtRiskWhileALaneIsWaiting(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		r := newLaneRig(t)
-		mayLackAfterMark := func() bool {
+		isAtRiskAfterMark := func() bool {
 			r.receiveMark()
-			return r.MayLack()
+			return r.AtRisk()
 		}
 		if !r.receiveDirect(1, 0) {
 			t.Fatal("the lane has not delivered message 1")
 		}
-		if mayLackAfterMark() {
-			t.Fatal("before a message is missing: got MayLack true, want false")
+		if isAtRiskAfterMark() {
+			t.Fatal("before a message is missing: got AtRisk true, want false")
 		}
 
 		if r.receiveDirect(3, 2) {
 			t.Fatal("the lane has delivered message 3 before message 2")
 		}
-		if !mayLackAfterMark() {
-			t.Fatal("while the lane is waiting for message 2: got MayLack false, want true")
-		}
+		testkit.Eventually(t, "AtRisk is true while the lane is waiting for message 2", isAtRiskAfterMark)
 
 		if !r.receiveDirect(2, 1) || !r.receiveDirect(3, 2) {
 			t.Fatal("the lane has not delivered the missing messages")
 		}
-		testkit.Eventually(t, "MayLack is false again", func() bool { return !mayLackAfterMark() })
-		if r.HasLosses() || r.TakeDirectLosses() {
+		testkit.Eventually(t, "AtRisk is false again", func() bool { return !isAtRiskAfterMark() })
+		if r.TakeLosses() != nil || r.TakeDirectLosses() {
 			t.Error("got a loss, although all messages have arrived")
 		}
 	})

@@ -141,8 +141,8 @@ func (l *lane) Unheard(process string) time.Duration {
 	return l.delivery.cfg.Peers.State().Unheard[process]
 }
 
-// Lacks implements catchup.Lane.
-func (l *lane) Lacks(isLate bool) { l.delivery.losses.recordWait(isLate) }
+// Late implements catchup.Lane.
+func (l *lane) Late() { l.delivery.losses.recordDelay() }
 
 // Lost implements catchup.Lane.
 func (l *lane) Lost(key string) { l.delivery.RecordLoss(key) }

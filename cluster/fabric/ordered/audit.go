@@ -235,7 +235,7 @@ func (a *audit) apply(run auditRun, d *history.Digest) {
 		case c.state == stateStarting: // its first check follows
 		case isCovered && c.chain.last > d.To.Seq && !c.verifiedAt.Before(run.startedAt):
 		case agrees && !c.isInDoubt:
-			c.chain.through = max(c.chain.through, d.To.Seq)
+			a.tracker.advanceThrough(c, d.To.Seq)
 			if run.startedAt.After(c.verifiedAt) {
 				c.verifiedAt = run.startedAt
 			}

@@ -23,6 +23,8 @@ type chain struct {
 	// emptyUpTo is a sequence number up to which the stream retains no message of the channel after c.through. It
 	// becomes c.through when a repair has proved that the stream has not removed any either.
 	emptyUpTo uint64
+	// first is history.End.First of the last lookup that found the channel empty. Its replica may be ahead of the leader.
+	first uint64
 }
 
 // An action specifies how to handle a live message.
@@ -40,10 +42,9 @@ const (
 // classify returns the action to take for a live message.
 func (c *chain) classify(p *streams.Message) action {
 	switch {
+	case c.isReusedBy(p):
+		return actionVerify
 	case p.Seq <= c.last:
-		if isLater(p.Time, c.lastTime) {
-			return actionVerify // the sequence number was reused
-		}
 		return actionDrop
 	case p.Seq <= c.through:
 		return actionVerify // this message was not in the stream when the channel was verified
@@ -55,6 +56,11 @@ func (c *chain) classify(p *streams.Message) action {
 	// Prev is 0 if all earlier messages of the channel have been removed, usually because
 	// they expired. This node may have missed one of the removed messages.
 	return actionRepair
+}
+
+// isReusedBy reports whether a live message is newer than the last one, although its sequence number is not.
+func (c *chain) isReusedBy(p *streams.Message) bool {
+	return p.Seq <= c.last && isLater(p.Time, c.lastTime)
 }
 
 // advance records the delivery of a message.

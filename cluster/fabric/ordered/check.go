@@ -65,7 +65,7 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 	case a.UpTo > 0 && a.UpTo < asked:
 		l.verifyStream(c) // the stream was rewound, or the replica is lagging
 	case a.Seq == known && a.Time != c.chain.lastTime, a.Seq > 0 && a.Seq < known && a.UpTo >= known:
-		l.handleRewind(c) // the stream was rewound, because retention would have removed older messages first
+		l.reportLoss(c) // the stream was rewound, because retention would have removed older messages first
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
 		c.isInDoubt = true // the replica is lagging and may not have the missing messages yet
 		l.checkLater(c)
@@ -78,8 +78,15 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 
 // markVerified records that the channel has had no further message up to a sequence number.
 func (l *tracker) markVerified(c *channel, through, breaks uint64) {
-	c.chain.through = max(c.chain.through, through)
+	l.advanceThrough(c, through)
 	c.verifiedAt, c.breaksAtVerify = l.now, max(c.breaksAtVerify, breaks)
+}
+
+// advanceThrough raises chain.through to a sequence number that some replica has reached.
+func (l *tracker) advanceThrough(c *channel, seq uint64) {
+	if seq > c.chain.through {
+		c.chain.through, c.throughAt = seq, l.reader.Now()
+	}
 }
 
 // checkLater schedules a check of the channel after firstCheckDelay.

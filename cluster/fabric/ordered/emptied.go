@@ -43,7 +43,7 @@ func (l *tracker) proveEmpty(c *channel, found history.End, breaks uint64) {
 		case proven:
 			l.markVerified(c, found.UpTo, breaks)
 		default:
-			c.chain.emptyUpTo = found.UpTo
+			c.chain.emptyUpTo, c.chain.first = found.UpTo, max(c.chain.first, found.First)
 			l.continueRepair(c)
 		}
 	})
@@ -58,7 +58,7 @@ func (l *tracker) proveFirst(c *channel, seq uint64, attempt int) {
 			l.fetchMissing(c, seq)
 			return
 		}
-		c.chain.through = max(c.chain.through, seq-1)
+		l.advanceThrough(c, seq-1)
 		l.resumeDelivery(c)
 	}
 	if !l.reader.IsEmbedded() {

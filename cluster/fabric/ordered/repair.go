@@ -2,9 +2,11 @@ package ordered
 
 import (
 	"cmp"
+	"slices"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
 )
 
 // farBehind is the number of other messages from which a channel's last message is unlikely to be in memory.
@@ -24,14 +26,17 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 	if skipsLast {
 		since, sinceTime = c.chain.through, ""
 	}
+	isReached := c.stream.End() >= c.chain.through // a proof fails while the leader is behind the position
 	q := &history.FetchRequest{
 		Stream: c.stream, Subject: c.storedSubject, Channel: c.name, Epoch: c.epoch,
 		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.target, Splice: c.splicePoint(),
-		EmptyAt: c.chain.emptyUpTo,
+		EmptyAt: c.chain.emptyUpTo, First: c.chain.first,
 		Done: func(a history.FetchResult) {
 			l.lane.Post(func() {
 				switch {
 				case c.request != request:
+				case !isReached && a.Err == nil && !a.Recovered && !a.Rewound:
+					l.awaitLeader(c)
 				case skipsLast && a.Err == nil && !a.Recovered:
 					l.continueRepair(c) // the last message may provide the proof
 				default:
@@ -41,6 +46,15 @@ func (l *tracker) fetchMissing(c *channel, target uint64) {
 		},
 	}
 	l.reader.Do(func() { l.reader.Fetch(q) })
+}
+
+// awaitLeader repeats a repair whose proof may have failed only because the stream's leader was lagging.
+func (l *tracker) awaitLeader(c *channel) {
+	if c.stream.End() >= c.chain.through {
+		l.continueRepair(c)
+		return
+	}
+	l.verifyLater(c)
 }
 
 // splicePoint returns the sequence number at which a gap repair can stop reading and switch
@@ -62,12 +76,11 @@ func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	case a.Err != nil:
 		l.retryFailed(c, l.continueRepair)
 	case a.Rewound:
-		l.handleRewind(c)
+		l.reportLoss(c)
 	case a.Trimmed && !a.Short && len(a.Pubs) > 0 && a.Pubs[0].Seq <= c.clientSeq:
 		l.skipTrimmed(c, a)
-	case staysShort:
-		l.forgetBuffered(c) // they would start the same repair again
-		l.skipGap(c)
+	case staysShort, a.Short && !a.Recovered:
+		l.explainShortRead(c)
 	case !a.Recovered:
 		l.skipGap(c)
 	case a.Short: // the replica lags far behind, for example after a restart
@@ -77,7 +90,7 @@ func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 	default:
 		c.shortReads = 0
 		l.deliverMissing(c, a)
-		c.chain.through = max(c.chain.through, c.chain.emptyUpTo)
+		l.advanceThrough(c, c.chain.emptyUpTo)
 		l.resumeDelivery(c)
 	}
 }
@@ -115,11 +128,16 @@ func (l *tracker) skipGap(c *channel) {
 	l.requestPosition(c)
 }
 
-// handleRewind records that the stream has reused sequence numbers. The channel then waits
+// reportLoss is called with evidence that the stream has lost messages. The channel then waits
 // for the stream's new epoch, which triggers handleEpochChange.
-func (l *tracker) handleRewind(c *channel) {
+func (l *tracker) reportLoss(c *channel) {
+	c.stream.ReportLoss(c.epoch)
+	l.verifyLater(c)
+}
+
+// verifyLater pauses the channel, and calls verifyStream after repairRetry.
+func (l *tracker) verifyLater(c *channel) {
 	c.state = stateVerifying
-	c.stream.MarkRewound()
 	l.retryAfter(c, repairRetry, l.verifyStream)
 }
 
@@ -140,14 +158,11 @@ func (l *tracker) verifyStream(c *channel) {
 // handleVerification processes the result of verifyStream. If the epoch has changed,
 // handleEpochChange is called instead.
 func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *status.Error) {
-	wasAhead := c.isAhead
-	c.isAhead = err == nil && v.State.LastSeq < c.chain.last
 	switch {
-	case err != nil, c.isAhead && !wasAhead:
-		// One response may come from a leader that is about to learn of its successor.
-		l.retryAfter(c, repairRetry, l.verifyStream)
-	case c.isAhead:
-		l.handleRewind(c)
+	case err == nil && c.isLostBy(v):
+		l.reportLoss(c)
+	case err != nil, v.State.LastSeq < c.position().GetSeq():
+		l.verifyLater(c) // the position may come from a follower that is ahead of its leader
 	default:
 		// The stream may have been rewound and then grown past this node's position. The
 		// repair detects this by comparing the timestamp of the last known message.
@@ -159,6 +174,14 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 		}
 		l.continueRepair(c)
 	}
+}
+
+// isLostBy reports whether a check shows that the stream has lost a part of the channel's chain.
+func (c *channel) isLostBy(v history.CheckResult) bool {
+	isReused := func(p streams.Message) bool { return c.chain.isReusedBy(&p) }
+	return v.HasLost(c.chain.last, c.chain.lastTime) ||
+		c.chain.through > c.chain.last && v.HasLostUpTo(c.chain.through, c.throughAt) ||
+		v.State.LastSeq < c.chain.last && slices.ContainsFunc(c.held.list, isReused)
 }
 
 // handleEpochChange is called when the epoch of a stream changes. It requests a new
@@ -194,7 +217,7 @@ func (l *tracker) fetch(subject string, q *history.FetchRequest) {
 		if c.state == stateLive && c.chain.last == 0 && q.Since <= c.chain.through {
 			read = l.reader.FetchEmpty
 		}
-		q.Target, q.EmptyAt = c.chain.last, c.chain.emptyUpTo
+		q.Target, q.EmptyAt, q.First = c.chain.last, c.chain.emptyUpTo, c.chain.first
 		if c.chain.last == 0 {
 			q.EmptyAt = max(q.EmptyAt, c.chain.through)
 		}

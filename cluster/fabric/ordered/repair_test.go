@@ -110,31 +110,69 @@ func TestEmptyChannelIsToldLostWhereItGoesOn(t *testing.T) {
 	natstest.Eventually(t, "it goes on", func() bool { return slices.Equal(r.snapshot("h.room").texts, []string{"4"}) })
 }
 
-// TestOneOutdatedCheckIsNoRewind covers a node that returns from a partition. Its own replica lags,
-// and its server may respond once more as the leader.
-func TestOneOutdatedCheckIsNoRewind(t *testing.T) {
+// TestOutdatedChecksAreNoLoss covers a leader that lags, and a former leader that still responds.
+func TestOutdatedChecksAreNoLoss(t *testing.T) {
 	r := newRig(t, nil)
 	r.follow("h.room")
 	r.say("h.room", numbers(1, 3)...)
 	r.wait("h.room", numbers(1, 3)...)
 	r.onChannel("h.room", func(l *tracker, c *channel) {
 		c.state, c.shortReads = stateVerifying, 1
-		l.handleVerification(c, history.CheckResult{State: jetstream.StreamState{LastSeq: 1}}, nil)
+		for range 3 {
+			l.handleVerification(c, replicatedCheck(1), nil)
+		}
 	})
 	r.say("h.room", "4")
-	natstest.Eventually(t, "delivery continues", func() bool {
-		got := r.snapshot("h.room")
-		return got.lost > 0 || len(got.texts) == 4
-	})
+	r.wait("h.room", numbers(1, 4)...)
 	if n := r.snapshot("h.room").lost; n != 0 {
 		t.Errorf("got %d losses, want none", n)
+	}
+}
+
+// replicatedCheck returns the response of a leader that does not report its election.
+func replicatedCheck(end uint64) history.CheckResult {
+	return history.CheckResult{State: jetstream.StreamState{LastSeq: end}, Replicas: streams.ReplicaSet{Want: 3}}
+}
+
+func TestReusedNumberShowsThatAShortLeaderHasLostMessages(t *testing.T) {
+	r := newRig(t, nil)
+	before := r.follow("h.room")
+	r.say("h.room", numbers(1, 3)...)
+	r.wait("h.room", numbers(1, 3)...)
+	r.onChannel("h.room", func(l *tracker, c *channel) {
+		l.bufferMessage(c, streams.Message{Seq: 2, Prev: 1, Time: time.Now().Format(time.RFC3339Nano)})
+		l.handleVerification(c, replicatedCheck(2), nil)
+	})
+	natstest.Eventually(t, "the loss is told", func() bool { return r.snapshot("h.room").lost > 0 })
+	if at := r.snapshot("h.room").at; at.Incarnation == before.Incarnation {
+		t.Errorf("got %v, want a position in a new epoch", at)
+	}
+}
+
+// The short reads come from a replica that lags, while another one has the message.
+func TestShortReadsOfARetainedMessageAreNoLoss(t *testing.T) {
+	for name, read := range map[string]history.FetchResult{
+		"proven":   {Short: true, Recovered: true},
+		"unproven": {Short: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := unchecked(t)
+			r.say("h.room", "1")
+			r.wait("h.room", "1")
+			r.miss("2")
+			r.onChannel("h.room", func(l *tracker, c *channel) {
+				c.state, c.target, c.shortReads = stateRepairing, 2, maxShortReads
+				l.handleMissing(c, read)
+			})
+			r.wait("h.room", "1", "2")
+		})
 	}
 }
 
 // A power loss ends the epoch but keeps the stream, so its creation time does not identify the lost messages.
 func TestBufferedMessageThatTheStreamLacksIsOneLoss(t *testing.T) {
 	for name, giveUp := range map[string]func(*tracker, *channel){
-		"the epoch ends": func(_ *tracker, c *channel) { c.stream.MarkRewound() },
+		"the epoch ends": func(_ *tracker, c *channel) { c.stream.ReportLoss(c.epoch) },
 		"a lookup finds another epoch": func(l *tracker, c *channel) {
 			c.epoch = "earlier"
 			l.skipGap(c)

@@ -24,7 +24,7 @@ const (
 	checkGrace        = 250 * time.Millisecond // how long to wait for a stored message to be delivered live
 	minCheckGrace     = checkGrace / 10        // see graceFor
 	repairRetry       = time.Second            // pause after an inconclusive stream read
-	maxShortReads     = 5                      // incomplete reads allowed before messages are reported as lost
+	maxShortReads     = 5                      // incomplete reads allowed before explainShortRead looks for the cause
 	maxEmptyResponses = 5                      // empty responses required before the channel is considered empty
 	// How long a channel's verified position is trusted; twice idleCheckInterval.
 	freshFor = time.Minute
@@ -90,12 +90,12 @@ type channel struct {
 	isInDoubt       bool              // true from the start of a check until a check has had a result
 	failures        uint8             // consecutive failed reads
 	retry           func(*channel)    // repeats the last of them; nil unless the channel is waiting to do so
-	isAhead         bool              // true if the last stream check ended before this node's position
 	target          uint64            // newest sequence number known to be in the stream
 	clientSeq       uint64            // highest position that a client reached through recovery
 	shortReads      int               // consecutive reads that ended too early
 	// Consecutive responses whose position was behind this node's position.
 	stalePositions int
+	throughAt      time.Time // when chain.through was last raised above chain.last
 	verifiedAt     time.Time // when the channel's position was last verified
 	breaksAtVerify uint64    // value of Link.Breaks when the channel's position was last verified
 }
@@ -329,7 +329,7 @@ func (l *tracker) verifyLastMessage(c *channel) {
 				case err != nil:
 					l.retryFailed(c, l.verifyLastMessage)
 				case !same:
-					l.handleRewind(c)
+					l.reportLoss(c)
 				default:
 					l.resumeDelivery(c)
 				}
@@ -379,7 +379,7 @@ func (l *tracker) handlePosition(c *channel, a history.End, err *status.Error) {
 		l.retryStalePosition(c)
 	case a.Seq > 0 && a.Seq < c.chain.last: // the stream was rewound; see handleCheck
 		l.notifyJoins(c)
-		l.handleRewind(c)
+		l.reportLoss(c)
 	default:
 		l.startAt(c, a)
 	}
@@ -403,11 +403,12 @@ func (l *tracker) resetChain(c *channel, a history.End) {
 		}
 	}
 	c.chain = chain{last: a.Seq, lastTime: a.Time, through: max(a.Seq, a.UpTo)}
-	c.epoch, c.stalePositions, c.isAhead = a.Epoch, 0, false
+	c.epoch, c.stalePositions, c.throughAt = a.Epoch, 0, l.reader.Now()
 	c.chain.start = c.position().GetSeq()
 	if a.Seq == 0 && a.First > 0 {
 		// A later message would still be stored, or would have been displaced by one that is.
 		c.chain.start = a.First - 1
+		c.chain.first = a.First
 	}
 	if c.hasPosition {
 		l.count.Lost.Add(1)

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"hawser/proto/support/lateness"
 )
 
 var errNoCore = errors.New("this node is not connected to a core node")
@@ -49,30 +51,27 @@ func (t *Table) checkCore() error {
 	return nil
 }
 
-// IsOverloadShared reports whether an overload appears to affect much of the cluster. At least two peers, and
-// at least a quarter of those with recent heartbeats, must be rejecting publications. This node's core node must
-// still accept them, which rules out a minority partition. The result is always false on a core node.
-func (t *Table) IsOverloadShared() bool {
-	heard, degraded, isCoreAccepting := 0, 0, false
+// isCoreLate returns the value of State.IsCoreLate.
+func (t *Table) isCoreLate(now time.Time) bool {
+	if t.around.Core == "" {
+		return slices.ContainsFunc(t.peers, func(p *peer) bool {
+			return t.cfg.Clustered && t.isFellowCore(p) && p.last.IsLate && !p.last.Leaving && now.Sub(p.heardAt) <= lateness.Factor*t.cfg.Timeout
+		})
+	}
+	var newest *peer
 	for _, p := range t.peers {
-		if !p.heard {
-			continue
-		}
-		heard++
-		if !p.last.Accepting {
-			degraded++
-		} else if p.id.Node == t.around.Core {
-			isCoreAccepting = true
+		if p.id.Node == t.around.Core && (newest == nil || p.heardAt.After(newest.heardAt)) {
+			newest = p
 		}
 	}
-	return isCoreAccepting && degraded >= 2 && 4*degraded >= heard
+	return newest != nil && newest.last.IsLate
 }
 
 // findCores returns the value of State.Cores. It allocates only if that value has changed.
 func (t *Table) findCores() map[string]Core {
 	each := func(yield func(string, Core) bool) {
 		for _, p := range t.peers {
-			core := Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway, HasNoStreams: p.hasNoStreams()}
+			core := Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway, HasNoStreams: p.hasNoStreams(), IsLate: p.last.IsLate}
 			if p.linked && !p.last.IsClient && !yield(p.id.Node, core) {
 				return
 			}

@@ -1,10 +1,11 @@
 package peers
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"hawser/proto/support/lateness"
 )
 
 // newCoreMesh returns the core nodes n1 to n3, and one client node for each: n4, n5 and n6.
@@ -122,57 +123,20 @@ func TestOverloadedClientCanCatchUp(t *testing.T) {
 	m.wantUnheard()
 }
 
-// TestOverloadIsShared covers a client node whose peers report that they are not accepting.
-func TestOverloadIsShared(t *testing.T) {
-	for _, c := range []struct {
-		name     string
-		size     int
-		degraded []string
-		want     bool
-	}{
-		{"no other node", 6, nil, false},
-		{"one other node", 5, []string{"n5"}, false},
-		{"two of five others", 6, []string{"n5", "n6"}, true},
-		{"two of nine others", 10, []string{"n5", "n6"}, false},
-		{"three of nine others", 10, []string{"n5", "n6", "n7"}, true},
-		{"its own core node", 6, []string{"n1", "n5", "n6"}, false},
-	} {
-		m := newMesh(t, c.size, func(m *mesh) {
-			m.coreOf = map[string]string{}
-			for i := 4; i <= c.size; i++ {
-				m.coreOf[fmt.Sprint("n", i)] = "n1"
-			}
-		})
-		client := m.tables["n4"]
-		for _, name := range c.degraded {
-			h := m.tables[name].NextHeartbeat(m.now)
-			h.Accepting = false
-			client.Receive(h, m.now)
-		}
-		if got := client.IsOverloadShared(); got != c.want {
-			t.Errorf("%s: IsOverloadShared() = %v, want %v", c.name, got, c.want)
-		}
-	}
-}
-
-// TestFailureIsNoSharedOverload verifies that neither dead nodes nor a partition postpone an evacuation.
-func TestFailureIsNoSharedOverload(t *testing.T) {
+// TestClientRemembersThatItsCoreNodeIsLate covers a core node whose heartbeats then arrive too late as well.
+func TestClientRemembersThatItsCoreNodeIsLate(t *testing.T) {
 	m := newCoreMesh(t)
-	m.kill("n5")
-	m.kill("n6")
+	isCoreLate := func(s State) bool { return s.IsCoreLate }
+	m.late = []string{"n1"}
+	m.run(2 * interval)
+	m.muted = "n1"
 	m.run(2 * timeout)
-	if m.tables["n4"].IsOverloadShared() {
-		t.Error("dead nodes count as overloaded")
-	}
-
-	m = newCoreMesh(t)
-	m.coreOf["n5"], m.coreOf["n6"] = "n1", "n1"
-	m.run(interval)
-	m.cut[pair("n1", "n2")], m.cut[pair("n1", "n3")] = true, true
-	m.run(2 * timeout)
-	if m.tables["n4"].IsOverloadShared() {
-		t.Error("the nodes of a minority count as overloaded")
-	}
+	m.want("nodes that depend on a late core node", m.where(isCoreLate), "n2", "n3", "n4")
+	m.run(lateness.Factor * timeout)
+	m.want("clients of a late core node", m.where(isCoreLate), "n4")
+	m.muted, m.late = "", nil
+	m.run(2 * interval)
+	m.want("clients of a late core node", m.where(isCoreLate))
 }
 
 func TestClientLearnsOfAResetRoute(t *testing.T) {

@@ -30,8 +30,7 @@ type Status struct {
 	// until the others know that this has ended.
 	IsQuiet bool `json:"quiet,omitempty"`
 	// Links is the number of peers that the process is linked with, apart from client nodes. A core node that
-	// turns client nodes away counts one less, so that it stands aside if its slow network breaks a link. Release
-	// 0.6.0 compares this field too.
+	// turns client nodes away counts one less, so that it stands aside if its slow network breaks a link.
 	Links int `json:"links,omitempty"`
 	// Unlinked lists the nodes that are still running but have lost their link with the process.
 	Unlinked []string `json:"unlinked,omitempty"`
@@ -84,12 +83,14 @@ type Heartbeat struct {
 	RouteLosses uint64 `json:"route_losses,omitempty"`
 	// TurnsAway is true if client nodes should use the server of another node.
 	TurnsAway bool `json:"turns_away,omitempty"`
-	// Disk is the state of the sender's disk. Release 0.6.0 does not report it.
+	// Disk is the state of the sender's disk.
 	Disk Disk `json:"disk,omitempty"`
 	// HasStalledRoute repeats State.HasStalledRoute for the client nodes of the sender.
 	HasStalledRoute bool `json:"stalled_route,omitempty"`
 	// IsBehind is true from the start of the node's pause until its next process has fetched the messages of the pause.
 	IsBehind bool `json:"behind,omitempty"`
+	// IsLate is true while the sender is too slow to keep its deadlines; see package lateness.
+	IsLate bool `json:"late,omitempty"`
 	// Origin is the sender ID that the process has inherited through an in-place upgrade, if any.
 	// Inherited is how long earlier processes had used that ID when this process started.
 	Origin    string        `json:"origin,omitempty"`

@@ -49,8 +49,8 @@ type Surroundings struct {
 	Core string
 	// IsMoving is true if only some of this node's NATS connections have moved to another core node.
 	IsMoving bool
-	// IsClient, TurnsAway, IsBehind and IsQuiet are repeated in the node's heartbeats.
-	IsClient, TurnsAway, IsBehind, IsQuiet bool
+	// IsClient, TurnsAway, IsBehind, IsQuiet and IsLate are repeated in the node's heartbeats.
+	IsClient, TurnsAway, IsBehind, IsQuiet, IsLate bool
 	// Disk, Origin and Inherited are repeated there too.
 	Disk      Disk
 	Origin    string
@@ -92,6 +92,9 @@ type State struct {
 	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the
 	// messages of its pause.
 	AwaitsCatchUp bool
+	// IsCoreLate is true if the core node of this client node was late when it sent its latest heartbeat. On a core
+	// node, it is true if any other core node has recently reported that it is late.
+	IsCoreLate bool
 	// Cores describes the linked peers that are not client nodes, by node. The map must not be modified.
 	Cores map[string]Core
 	// Delayed holds the origins whose publications may arrive late, because they have recently missed heartbeats or
@@ -102,7 +105,7 @@ type State struct {
 
 // Core describes a peer whose server the node could use.
 type Core struct {
-	Accepting, TurnsAway, HasNoStreams bool
+	Accepting, TurnsAway, HasNoStreams, IsLate bool
 }
 
 // A Condition is what a node's latest heartbeat says about its ability to take over work.
@@ -266,6 +269,7 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 		RouteLosses: t.routeLosses,
 		TurnsAway:   t.around.TurnsAway,
 		IsBehind:    t.around.IsBehind,
+		IsLate:      t.around.IsLate,
 		Disk:        t.around.Disk,
 	}
 	h.Origin, h.Inherited = t.around.Origin, t.around.Inherited

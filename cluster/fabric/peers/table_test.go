@@ -34,6 +34,7 @@ type mesh struct {
 	muted  string // a node whose heartbeats are dropped
 	moving string // a node whose move is unfinished
 	quiet  []string
+	late   []string
 	disks  map[string]Disk
 	slow   string // the node that turns client nodes away
 
@@ -168,7 +169,7 @@ func (m *mesh) run(d time.Duration) {
 				s.Breaks = m.breaks[name]
 			}
 			s.IsQuiet, s.IsMoving, s.Disk = slices.Contains(m.quiet, name), name == m.moving, m.disks[name]
-			s.TurnsAway = name == m.slow
+			s.TurnsAway, s.IsLate = name == m.slow, slices.Contains(m.late, name)
 			if m.hasNoRoutes {
 				s.Routes = nil
 			}
@@ -359,6 +360,37 @@ func TestBrokenLink(t *testing.T) {
 	if got := m.tables["n2"].State().Losses; got != losses {
 		t.Errorf("n2 counted %d further losses while n3 was not accepting", got-losses)
 	}
+}
+
+func TestLinkOfALateNodeBreaksLater(t *testing.T) {
+	m := newMesh(t, 3)
+	m.late = []string{"n2"}
+	m.run(2 * interval)
+	m.cut[pair("n2", "n3")] = true
+	m.run(10 * time.Second)
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantLosses()
+	m.run(5 * time.Second)
+	m.wantAccepting("n1", "n2")
+}
+
+func TestLateNodeFailsLaterUnlessItsRouteCloses(t *testing.T) {
+	hasFailedPeer := func(s State) bool { return slices.Contains(s.Failed, "n3") }
+	m := newMesh(t, 3)
+	m.late = []string{"n3"}
+	m.run(2 * interval)
+	m.muted = "n3"
+	m.run(3 * timeout)
+	m.want("nodes that have given up on n3", m.where(hasFailedPeer))
+	m.run(2 * timeout)
+	m.want("nodes that have given up on n3", m.where(hasFailedPeer), "n1", "n2")
+
+	m = newMesh(t, 3)
+	m.late = []string{"n1", "n2", "n3"}
+	m.run(2 * interval)
+	m.kill("n3")
+	m.run(timeout)
+	m.want("nodes that have given up on n3", m.where(hasFailedPeer), "n1", "n2")
 }
 
 func TestDetour(t *testing.T) {

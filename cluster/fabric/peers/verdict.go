@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"hawser/proto/support/lateness"
 )
 
 var (
@@ -19,10 +21,10 @@ var (
 func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
 	t.state.Delayed = t.findDelayed(now)
-	t.state.Cores = t.findCores()
+	t.state.Cores, t.state.IsCoreLate = t.findCores(), t.isCoreLate(now)
 	t.state.HasStalledRoute = t.findStalledRoute(now)
 	t.state.AwaitsCatchUp = t.findAwaited(now)
-	t.state.Failed = t.findFailed()
+	t.state.Failed = t.findFailed(now)
 	t.state.Broken = nil
 	var broken []*peer
 	for _, p := range t.peers {
@@ -119,12 +121,13 @@ func (t *Table) findDelayed(now time.Time) (starts map[string]time.Time) {
 
 // findFailed returns the value of State.Failed, which is nil in a healthy cluster. A node that another core node
 // still hears has only a broken link.
-func (t *Table) findFailed() (nodes []string) {
+func (t *Table) findFailed(now time.Time) (nodes []string) {
 	if t.around.IsClient {
 		return nil
 	}
 	for _, p := range t.peers {
-		isLost := p.everLinked && !p.heard && !t.isHeardByAnyCore(p.id.Node)
+		mayBeDelayed := t.mayBeDelayed(p) && now.Sub(p.heardAt) <= lateness.Factor*t.cfg.Timeout
+		isLost := p.everLinked && !p.heard && !mayBeDelayed && !t.isHeardByAnyCore(p.id.Node)
 		if !p.last.IsClient && (isLost || p.hasNoStreams()) {
 			nodes = append(nodes, p.id.Node)
 		}
@@ -136,6 +139,11 @@ func (t *Table) findFailed() (nodes []string) {
 		return nil
 	}
 	return slices.Compact(nodes)
+}
+
+// mayBeDelayed reports whether an overload of either node can explain the silence of a peer.
+func (t *Table) mayBeDelayed(p *peer) bool {
+	return (t.around.IsLate || p.last.IsLate) && !p.interrupted && !p.last.Leaving
 }
 
 func (t *Table) isHeardByAnyCore(node string) bool {
@@ -272,7 +280,7 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 		}
 	}
 	isUnlinked := !p.unlinkedAt.IsZero()
-	wait := t.cfg.Timeout * 2 / 3
+	wait := lateness.Extend(t.cfg.Timeout*2/3, t.mayBeDelayed(p))
 	if !p.everLinked && t.around.Routes[p.id.Node] != 0 && !(t.state.Started && p.latest().Accepting) {
 		wait = maxExchange
 	}

@@ -8,6 +8,7 @@
 //     copies such a snapshot without reading it.
 //   - The tail consists of the messages that a stream stores while its snapshot is being read.
 //     The backup needs them, because each may have displaced a message that was not read yet.
+//   - A batch is a run of messages that a restore sends before it waits for NATS to store them.
 //   - A parked stream has been restored, but accepts no publications and no direct reads until it
 //     is activated.
 //

@@ -1,7 +1,6 @@
 package snapshots
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -16,19 +15,20 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-const (
-	chunkBytes = 128 << 10 // the size in which NATS itself sends snapshots
-	// restoreAttempts allows for an election, and for a node that was already creating the stream
-	// when the restore began.
-	restoreAttempts = 3
-)
+// chunkBytes is the size in which NATS itself sends snapshots.
+const chunkBytes = 128 << 10
+
+// maxBatches has the limit on a batch for each attempt of a restore. Three attempts allow for an election, and for a
+// node that was already creating the stream when the restore began. The limits fall, because an attempt also fails
+// if the disk suddenly becomes much slower.
+var maxBatches = [...]int{2048, 256, 16}
 
 // Restore replaces a stream with a parked copy of a snapshot that Save has written. It calls open
 // for each attempt. Nothing else may create or update the stream until Activate has returned.
 func (s *Store) Restore(ctx context.Context, p *Plan, open func() io.Reader) (err error) {
-	for range restoreAttempts {
+	for _, maxBatch := range maxBatches {
 		if err = s.deleteStream(ctx, p.Saved.Name()); err == nil {
-			err = s.sendSnapshot(ctx, p, open())
+			err = s.sendSnapshot(ctx, p, open(), maxBatch)
 		}
 		if err == nil || ctx.Err() != nil {
 			break
@@ -67,7 +67,7 @@ type restoredState struct {
 	LastSeq  uint64 `json:"last_seq"`
 }
 
-func (s *Store) sendSnapshot(ctx context.Context, p *Plan, snapshot io.Reader) error {
+func (s *Store) sendSnapshot(ctx context.Context, p *Plan, snapshot io.Reader, maxBatch int) error {
 	saved := p.Saved
 	state := restoredState{min(saved.Messages, saved.LastSeq+1-saved.FirstSeq), saved.Bytes, saved.FirstSeq, saved.LastSeq}
 	var begun struct {
@@ -76,8 +76,9 @@ func (s *Store) sendSnapshot(ctx context.Context, p *Plan, snapshot io.Reader) e
 	if err := s.request(ctx, s.apiPrefix+"STREAM.RESTORE."+saved.Name(), encode(map[string]any{"config": s.parkedConfig(p), "state": state}), &begun); err != nil {
 		return err
 	}
-	size := min(chunkBytes, int(s.connection.MaxPayload()))
-	chunks := bufio.NewWriterSize(chunkWriter{size, func(chunk []byte) error { return s.request(ctx, begun.Subject, chunk, nil) }}, size)
+	chunks := newPacer(min(chunkBytes, int(s.connection.MaxPayload())), maxBatch, func(chunk []byte) error {
+		return s.request(ctx, begun.Subject, chunk, nil)
+	})
 	var err error
 	if saved.Opaque {
 		_, err = io.Copy(chunks, snapshot)
@@ -94,26 +95,10 @@ func (s *Store) sendSnapshot(ctx context.Context, p *Plan, snapshot io.Reader) e
 	return err
 }
 
-// A chunkWriter passes data to send in parts of limited size.
-type chunkWriter struct {
-	size int
-	send func([]byte) error
-}
-
-func (w chunkWriter) Write(p []byte) (n int, err error) {
-	for n < len(p) && err == nil {
-		chunk := p[n:min(n+w.size, len(p))]
-		if err = w.send(chunk); err == nil {
-			n += len(chunk)
-		}
-	}
-	return n, err
-}
-
 // completeSnapshot puts the state before the copied messages and the final marker after them. It
 // omits the messages that had expired by the end of the backup, because their successors may be
 // missing.
-func completeSnapshot(w io.Writer, messages io.Reader, state restoredState) error {
+func completeSnapshot(w *pacer, messages io.Reader, state restoredState) error {
 	compressor := s2.NewWriter(w, s2.WriterConcurrency(1))
 	in, out, text := archive.NewReader(s2.NewReader(messages)), archive.NewWriter(compressor), encode(state)
 	if err := out.WriteHeader(&archive.Header{Name: "state.json", PayloadSize: int64(len(text))}); err != nil {
@@ -131,6 +116,9 @@ func completeSnapshot(w io.Writer, messages io.Reader, state restoredState) erro
 		if err == nil && h.Sequence >= state.FirstSeq {
 			if err = out.WriteHeader(h); err == nil {
 				_, err = io.CopyBuffer(out, in, buffer)
+			}
+			if err == nil && w.add(h.HeaderSize+h.PayloadSize) {
+				err = errors.Join(compressor.Flush(), w.endBatch())
 			}
 		}
 		if err != nil {

@@ -50,6 +50,11 @@ func (s *Store) Save(ctx context.Context, name string, w io.Writer) (*Stream, er
 	case info.Config.Storage == jetstream.MemoryStorage && !s.ReadsMessages():
 		return nil, fmt.Errorf("stream %s %w because nats-server %s cannot take a snapshot of a stream in memory", name, ErrSkipped, s.ServerVersion())
 	}
+	if info.Config.AllowRollup { // a state stream may have the only copy of a document
+		if err := s.verifyRecords(ctx, info); err != nil {
+			return nil, fmt.Errorf("stream %s: %w", name, err)
+		}
+	}
 	saved, err := s.copySnapshot(ctx, info, w)
 	if err != nil {
 		return nil, fmt.Errorf("stream %s: %w", name, err)
@@ -101,6 +106,9 @@ func (s *Store) copySnapshot(ctx context.Context, info *jetstream.StreamInfo, w 
 	}
 	if info == nil || !streams.Created(info).Equal(saved.Created) || info.State.LastSeq < c.last {
 		return nil, errors.New("the stream was deleted or lost messages during the backup")
+	}
+	if c.messages+(info.State.LastSeq-c.last) < info.State.Msgs {
+		return nil, streams.ErrUnreadable
 	}
 	saved.setState(info.State)
 	if saved.Kind() == KindState { // the channel's next base may not have been copied

@@ -6,6 +6,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/statemap"
 )
@@ -260,6 +261,40 @@ func (s *Store) Purge(tenant, name string, done func(error)) {
 	})
 }
 
+// CatchUp brings this node's copy of a channel up to date with the stream's leader. It calls done
+// once, after Config.OnChange has returned for every record that was stored before the call. If the
+// node has no copy, CatchUp loads none and succeeds. After an error, the copy may still be outdated.
+// The callback must not block.
+func (s *Store) CatchUp(tenant, name string, done func(error)) {
+	r := &request{arrived: time.Now(), bytes: requestBytes, done: func(c *channel, _ *clientv1.Position, err error) {
+		if c.log == nil {
+			err = nil // a later load starts at the leader's last record
+		}
+		done(err)
+	}}
+	var isQueued bool
+	var err error
+	s.visit(tenant, name, func(c *channel) {
+		if s.closed {
+			err = status.ErrStopping
+			return
+		}
+		c.suspect = true // the copy is synced even if the request is refused
+		s.schedule(c)
+		if isQueued = s.waiting.hasRoom(tenant, r.bytes, r.share()); !isQueued {
+			s.count.refusedWaiting.Add(1)
+			err = errWaitingFull
+			return
+		}
+		r.stream = c.currentStream()
+		s.countWaiting(tenant, r, r.bytes)
+		c.arrivals = append(c.arrivals, r)
+	})
+	if !isQueued {
+		done(err)
+	}
+}
+
 // Read returns a "set" operation for each of the given keys that exists, sorted by key, and
 // the position of that state. An empty list selects all keys. The result includes every
 // update that was confirmed before the call, and must not be modified.
@@ -302,8 +337,12 @@ func (s *Store) ReadOldestTime(ctx context.Context, tenant, name string) (time.T
 	if err != nil || at.isPurged {
 		return time.Time{}, err
 	}
-	oldest, err := s.fetchNext(at.stream, at.subject, 0)
-	if err != nil || oldest == nil {
+	found, err := s.cfg.History.ReadFromLeader(ctx, at.stream, streams.Query{Seq: 1, NextFor: at.subject, Batch: 1})
+	if err != nil || len(found) == 0 {
+		return time.Time{}, err
+	}
+	oldest, err := decodeMessage(&found[0])
+	if err != nil {
 		return time.Time{}, err
 	}
 	return oldest.time, nil

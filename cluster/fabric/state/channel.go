@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
@@ -178,8 +179,7 @@ func (c *channel) recordOutcome(err error) {
 		c.leasesFrom = c.retryAt.Add(c.group.stream.Class().StateLease / 2)
 	}
 	if errors.Is(err, errDamaged) {
-		s.cfg.Log.Error("state channel cannot be loaded because its records were removed or modified outside hawser; purge the channel",
-			"stream", c.group.stream.Name, "tenant", c.tenant, "channel", c.name)
+		s.logDamage(c.group.stream, c.tenant, c.name)
 		first := slices.IndexFunc(c.writes, func(r *request) bool { return r.kind == kindPurge })
 		if first >= 0 {
 			purge := c.writes[first]
@@ -190,6 +190,11 @@ func (c *channel) recordOutcome(err error) {
 	}
 	s.cfg.Log.Debug("state channel will retry", "tenant", c.tenant, "channel", c.name, "err", err)
 	c.group.stream.ScheduleCheck()
+}
+
+func (s *Store) logDamage(stream *history.Stream, tenant, channel string) {
+	s.cfg.Log.Error("state channel cannot be loaded because its records were removed or modified outside hawser; purge the channel",
+		"stream", stream.Name, "tenant", tenant, "channel", channel)
 }
 
 // finish completes a request that has been removed from its list.

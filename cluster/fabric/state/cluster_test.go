@@ -3,7 +3,6 @@
 package state_test
 
 import (
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,32 +12,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"hawser/cluster/fabric"
-	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/fabric/lagtest"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/support/freeport"
 	"hawser/tests/testkit"
 )
 
-func freeAddress(t *testing.T) string {
-	l, err := freeport.Hold(testkit.Host(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
-// openCluster starts three nodes with embedded servers and a stream with three replicas.
-func openCluster(t *testing.T) (nodes []*node) {
-	name, addresses := "c-"+rand.Text(), []string{freeAddress(t), freeAddress(t), freeAddress(t)}
-	for i, address := range addresses {
+// openCluster starts a node on each server, and a stream with three replicas.
+func openCluster(t *testing.T, trio *lagtest.Trio) (nodes []*node) {
+	for i, url := range trio.URLs {
 		nodes = append(nodes, openNode(t, fmt.Sprint("n", i), "", func(c *fabric.Config) {
-			c.Embedded.Listen, c.Embedded.StoreDir, c.Classes[0].Replicas = "127.0.0.1:0", t.TempDir(), 3
-			c.Embedded.Cluster = embedded.Cluster{Name: name, Listen: address}
-			c.Reconcile = func() bool { return i == 0 }
-			for _, route := range addresses {
-				c.Embedded.Cluster.Routes = append(c.Embedded.Cluster.Routes, "nats://"+route)
+			c.Classes[0].Replicas, c.Reconcile = len(trio.URLs), func() bool { return i == 0 }
+			if c.URL = url; url == "" {
+				c.Embedded.Listen, c.Embedded.StoreDir, c.Embedded.Cluster = "127.0.0.1:0", t.TempDir(), trio.Clusters[i]
 			}
 		}))
 	}
@@ -46,6 +34,36 @@ func openCluster(t *testing.T) (nodes []*node) {
 		n.waitReady()
 	}
 	return nodes
+}
+
+// A copy that had read ahead from a follower once took the leader's older record for a loss, and ended the epoch.
+func TestLaggingLeaderIsNoLoss(t *testing.T) {
+	for name, isEmbedded := range map[string]bool{"embedded": true, "external": false} {
+		t.Run(name, func(t *testing.T) {
+			trio := lagtest.NewTrio(t, isEmbedded)
+			nodes := openCluster(t, trio)
+			nodes[0].write(set("a", "1"))
+			before := nodes[0].write(set("b", "1"))
+			fabrics := []*fabric.Fabric{nodes[0].fabric, nodes[1].fabric, nodes[2].fabric}
+			next := &nats.Msg{Subject: subject, Data: nodes[0].EncodeNext(tenant, board)}
+			lag := lagtest.Start(trio, fabrics, fabric.ServerOf, stream, subject+".other", next)
+			for range 3 {
+				for _, n := range nodes[1:] { // the first read loads the copy, and the others compare it with the leader
+					n.expectRead("a=1 b=1")
+				}
+			}
+			if lag.Remaining() == 0 {
+				t.Fatal("the leader has caught up too early")
+			}
+			lag.CatchUp()
+			testkit.Eventually(t, "the leader catches up", func() bool { return lag.Remaining() == 0 })
+			for _, n := range nodes {
+				if at := n.write(set("c", "1")); at.Incarnation != before.Incarnation {
+					t.Errorf("got the epoch %s, want %s", at.Incarnation, before.Incarnation)
+				}
+			}
+		})
+	}
 }
 
 // A steadyWriter appends increasing numbers to its own key and awaits each result. It sends
@@ -99,7 +117,7 @@ func (w *steadyWriter) check(t *testing.T, keys map[string]string) {
 func TestCompactionOnThreeReplicas(t *testing.T) {
 	t.Parallel()
 	const writersPerNode = 4
-	nodes, writers := openCluster(t), make([][writersPerNode]steadyWriter, 3)
+	nodes, writers := openCluster(t, lagtest.NewTrio(t, true)), make([][writersPerNode]steadyWriter, 3)
 	stop, running := make(chan struct{}), new(sync.WaitGroup)
 	halt := sync.OnceFunc(func() { close(stop); running.Wait() })
 	defer halt()

@@ -47,7 +47,7 @@ func (c *channel) isWatched() bool {
 // resetSnapshot discards the snapshot message. The caller must hold view for writing.
 func (c *channel) resetSnapshot() {
 	c.snapshot = sync.OnceValue(func() *clientv1.State {
-		return &clientv1.State{Channel: c.name, Incarnation: c.epoch, Seq: c.log.keys.Version(), Snapshot: true, Ops: c.log.keys.Read(nil), Applied: c.log.keys.AppliedSince(0)}
+		return c.log.keys.Message(c.name, c.epoch)
 	})
 }
 

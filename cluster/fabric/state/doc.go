@@ -6,6 +6,7 @@
 //
 //   - Read returns keys consistently, whether or not the channel is watched.
 //   - Purge deletes all keys of a channel.
+//   - CatchUp waits until the node's copy has every stored record, such as another node's purge.
 //   - WaitEnded tells the writer of a streaming key that the key has ended.
 //   - NewScanner finds the channels that have changed, for webhooks.
 //   - Describe, Has and Stats serve operators.
@@ -16,6 +17,7 @@
 //   - A base is a record with a snapshot. NATS removes all earlier records when it stores a
 //     base, so a log always starts with one. Compaction is the writing of a base.
 //   - To relocate a quiet channel is to compact it so that NATS can free the disk space around it.
+//   - A floor is the record of a purge. It invalidates the earlier records of a channel, a tenant or a stream.
 //   - A copy is the result of applying a log on one node.
 //   - A sync brings a copy up to the last record that the stream's leader has.
 //   - A request is a call that waits for a channel. It is verified once a sync or a write has
@@ -32,8 +34,8 @@
 //   - workLoop (at most maxWorkers per stream, and none while idle) does one step for one
 //     channel at a time. The worker of a channel owns its copy and does all of its I/O, and it
 //     calls the callbacks and Config.OnChange without holding a lock.
-//   - sweepLoop (one for the shared streams and one for the tenants') reclaims abandoned channels and relocates quiet ones if this
-//     node is the leader. It also logs the largest tenants and channels of a stream that is nearly full.
+//   - sweepLoop (one for the shared streams and one for the tenants') reclaims abandoned channels, relocates quiet ones and drops
+//     floors if this node is the leader. It also logs the largest tenants and channels of a stream that is nearly full.
 //
 // # Limits
 //

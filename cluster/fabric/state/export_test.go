@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"google.golang.org/protobuf/proto"
 )
 
 // Lose makes the Store lose the live messages and the responses that drop selects.
@@ -17,11 +18,23 @@ func (s *Store) CheckEvery(d time.Duration) {
 	s.checkEvery = d
 }
 
+// EncodeNext returns a record without changes that follows this node's copy of a channel.
+func (s *Store) EncodeNext(tenant, name string) []byte {
+	data, _ := readCopy(s.ctx, s, tenant, name, func(c *channel) []byte {
+		r := c.log.next(s.writer+1, 1, nil, false)
+		r.StreamCreated = c.created
+		data, _ := proto.Marshal(r) // an empty record fails the test
+		return data
+	})
+	return data
+}
+
 // Survey logs the largest tenants and channels.
-func (s *Store) Survey() {
+func (s *Store) Survey() (err error) {
 	for _, g := range s.groups {
-		s.logSurvey(g)
+		err = errors.Join(err, s.logSurvey(g))
 	}
+	return err
 }
 
 // Sweep reclaims the channels that were last written before the given time.
@@ -53,4 +66,17 @@ func (s *Store) SweepAt(now time.Time) {
 	for _, g := range s.groups {
 		s.sweepAt(g, new(sweeper), now)
 	}
+}
+
+// SweepFloors does what the leader node does with the floors, if they may take the given share of a stream.
+func (s *Store) SweepFloors(share float64) error {
+	for _, g := range s.groups {
+		if _, _, err := s.checkStream(g.stream); err != nil {
+			return err
+		}
+		if err := s.sweepFloors(s.ctx, g, new(floorList), share); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -62,6 +62,21 @@ func TestLostLiveMessages(t *testing.T) {
 	b.expect("t=123456")
 }
 
+func TestCatchUpDeliversAMissedPurge(t *testing.T) {
+	a, b := openPair(t, nil)
+	a.write(set("a", "1"))
+	b.wait(func(done func(error)) { b.CatchUp(tenant, board, done) })
+	if loads := b.Stats().Loads; loads != 0 {
+		t.Errorf("a node without a copy has loaded the channel %d times", loads)
+	}
+	b.watch().Lose(isLive)
+	a.wait(func(done func(error)) { a.Purge(tenant, board, done) })
+	b.wait(func(done func(error)) { b.CatchUp(tenant, board, done) })
+	if got := b.String(); got != "" {
+		t.Errorf("the subscriber still has %s", got)
+	}
+}
+
 // TestLostAcknowledgement loses an acknowledgement and all live messages, while another node
 // compacts the log.
 func TestLostAcknowledgement(t *testing.T) {

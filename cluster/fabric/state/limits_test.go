@@ -4,11 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nats-io/nats.go/jetstream"
-
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 )
 
 func updateIn(channel int, ops ...*op) *clientv1.Update {
@@ -51,6 +50,41 @@ func TestClientsLeaveStorageForBackends(t *testing.T) {
 		}
 	}
 	natstest.Eventually(t, "clients can write again", func() bool { _, err := a.try("ann", updateIn(0, set("b", "2"))); return err == nil })
+}
+
+// TestFullRuleRefusesAndKeepsItsChannels fills a rule without an age up to each of its limits.
+func TestFullRuleRefusesAndKeepsItsChannels(t *testing.T) {
+	skipIfRace(t)
+	const stateBytes, mostChannels = 8 << 20, 8 << 10
+	for limit, c := range map[string]struct{ size, fits int }{
+		"bytes":    {size: 100 << 10, fits: 60},
+		"channels": {size: 10, fits: mostChannels},
+	} {
+		t.Run(limit, func(t *testing.T) {
+			a, b := openPair(t, func(config *fabric.Config) {
+				config.Classes[0].StateAge, config.Classes[0].StateBytes = channelrule.Forever, stateBytes
+			})
+			stored := 0
+			for ; ; stored++ {
+				_, err := a.try("", updateIn(stored, set("a", filler(c.size))))
+				if codeOf(err) == 503 {
+					break
+				} else if err != nil || stored > c.fits*3/2 {
+					t.Fatalf("got %v for channel %d, want code 503 after about %d channels", err, stored, c.fits)
+				}
+			}
+			if stored < c.fits*9/10 || a.Stats().RefusedStorage != 1 {
+				t.Errorf("%d channels fit and %d refusals were counted, want about %d and 1",
+					stored, a.Stats().RefusedStorage, c.fits)
+			}
+			natstest.Eventually(t, "the alert's metric and the doctor report the rule", func() bool {
+				return a.Stats().StorageUsed > 0.9 && len(a.StorageProblems()) == 1
+			})
+			if keys, _ := b.read(channelNumber(0)); len(keys) != 1 {
+				t.Errorf("the oldest channel has %d keys, want 1", len(keys))
+			}
+		})
+	}
 }
 
 func TestStorageIsReportedBeforeItIsFull(t *testing.T) {
@@ -100,7 +134,9 @@ func TestSurveyNamesTheLargestChannels(t *testing.T) {
 	a.wait(func(done func(error)) {
 		a.Update("other", &clientv1.Update{Channel: "s.50% off", Ops: []*op{set("a", "1")}}, "", "", false, func(_ *clientv1.Position, err error) { done(err) })
 	})
-	a.Survey()
+	if err := a.Survey(); err != nil {
+		t.Fatal(err)
+	}
 	for _, want := range []string{"acme (1801 KiB, channels: 3), other (1 KiB, channels: 1)", "acme/s.2 (701 KiB), acme/s.1 (601 KiB), acme/s.0 (501 KiB), other/s.50% off (1 KiB)"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log does not contain %q:\n%s", want, log.String())
@@ -109,15 +145,12 @@ func TestSurveyNamesTheLargestChannels(t *testing.T) {
 }
 
 // TestPositionFromBeforeAPurge verifies that a client that was away during a purge loses its
-// keys, even if NATS has removed the purge before the channel is used again.
+// keys, even if the floor has been dropped before the channel is used again.
 func TestPositionFromBeforeAPurge(t *testing.T) {
 	a, b := openPair(t, nil)
 	old := a.write(set("old", "1"))
 	a.wait(func(done func(error)) { a.Purge(tenant, board, done) })
-	// This has the same effect as the purge's TTL.
-	if err := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).Purge(t.Context(), jetstream.WithPurgeSubject(subject)); err != nil {
-		t.Fatal(err)
-	}
+	a.check(a.SweepFloors(0))
 	first := b.write(set("new", "1"))
 	for _, n := range []*node{a, b} {
 		n.expectRead("new=1")

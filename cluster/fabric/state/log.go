@@ -34,11 +34,12 @@ type record struct {
 	*statev1.Record
 	seq   uint64
 	bytes int
-	time  time.Time
+	// time is when the record was written, which a relocation preserves. stored is when the stream received it.
+	time, stored time.Time
 }
 
 func decodeRecord(seq uint64, stored time.Time, data []byte) (*record, error) {
-	r := &record{Record: new(statev1.Record), seq: seq, bytes: len(data) + recordBytes, time: stored}
+	r := &record{Record: new(statev1.Record), seq: seq, bytes: len(data) + recordBytes, time: stored, stored: stored}
 	if proto.Unmarshal(data, r.Record) != nil || r.Writer == 0 {
 		return nil, errDamaged
 	}
@@ -62,12 +63,15 @@ func (r *record) lastSharedChange() uint64 {
 	return r.GetSharedSeq()
 }
 
+// floor returns the sequence number that a channel's purge had before any relocation.
+func (r *record) floor() uint64 { return cmp.Or(r.Floor, r.seq) }
+
 // A channelLog is the result of applying the records of a channel.
 type channelLog struct {
 	keys *statemap.Map
 	// These fields describe the last record. They are zero if there is none.
 	seq, writer, number uint64
-	written             time.Time
+	written, stored     time.Time
 	purged              bool
 	sharedSeq           uint64 // see record.lastSharedChange
 
@@ -85,7 +89,7 @@ func emptyLog() *channelLog {
 func newLog(base *record) *channelLog {
 	l, snapshot := emptyLog(), base.Snapshot
 	if base.Purge {
-		snapshot = &statev1.Snapshot{Version: base.seq, ReceiptsAfter: base.seq}
+		snapshot = &statev1.Snapshot{Version: base.floor(), StartSeq: base.floor(), Purged: true, ReceiptsAfter: base.seq}
 	}
 	l.keys, l.receiptsAfter = statemap.New(snapshot), snapshot.GetReceiptsAfter()
 	for _, r := range snapshot.GetReceipts() {
@@ -125,13 +129,16 @@ func (l *channelLog) apply(r *record) []*clientv1.Operation {
 		// epoch, and a client that has one of them must receive a snapshot.
 		l.keys.ForgetBefore(r.seq)
 	}
+	if r.PreviousSeq == 0 && !r.Purge {
+		l.keys.StartAt(r.seq)
+	}
 	ops, patched := l.keys.Apply(r.seq, r.Changes)
 	if r.Snapshot != nil {
 		l.bytes, l.baseBytes = 0, r.bytes
 	}
 	l.bytes += r.bytes + patched/patchWeight
 	l.seq, l.writer, l.number, l.written, l.purged = r.seq, r.Writer, r.Number, r.time, r.Purge
-	l.sharedSeq = r.lastSharedChange()
+	l.sharedSeq, l.stored = r.lastSharedChange(), r.stored
 	if len(r.Changes) > 0 {
 		l.receipts[r.Writer] = &statev1.Receipt{Writer: r.Writer, Number: r.Number, Seq: r.seq, Version: l.keys.Version()}
 	}
@@ -156,7 +163,7 @@ func (l *channelLog) isLong(slack int) bool {
 func (l *channelLog) exceedsBase() bool { return l.bytes > l.baseBytes+l.baseBytes/8 }
 
 // next returns a record that follows the log. It is a base if the caller asks for one or
-// the log has no lasting base. The caller must clear SharedSeq if the changes affect shared keys.
+// the log is empty or purged. The caller must clear SharedSeq if the changes affect shared keys.
 func (l *channelLog) next(writer, number uint64, changes []*statev1.Change, base bool) *statev1.Record {
 	r := &statev1.Record{Writer: writer, Number: number, PreviousSeq: l.seq, PreviousWriter: l.writer, PreviousNumber: l.number, Changes: changes, SharedSeq: new(l.sharedSeq)}
 	if base || l.seq == 0 || l.purged {

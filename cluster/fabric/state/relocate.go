@@ -1,10 +1,13 @@
 package state
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"hawser/cluster/fabric/streams"
@@ -34,30 +37,53 @@ func (s *Store) relocateQuiet(g *group, least uint64) error {
 	if g.stream.Class().IsInMemory() || r.Messages == 0 || r.LastSeq-r.FirstSeq+1 <= r.Messages+allowed {
 		return nil
 	}
-	done := map[string]bool{}
-	return s.visitRecords(g, r.LastSeq-allowed/2, func(m *streams.Message) error {
-		if done[m.Subject] {
-			return nil
+	return s.relocateUpTo(s.ctx, g, r.LastSeq-allowed/2)
+}
+
+// relocateUpTo relocates the subjects that have records up to a sequence number, until ctx is done.
+func (s *Store) relocateUpTo(ctx context.Context, g *group, end uint64) error {
+	relocate := func(subject string) error {
+		err := s.relocate(g, subject)
+		if errors.Is(err, errDamaged) {
+			tenant, channel := splitSubject(subject[len(g.stored):])
+			s.logDamage(g.stream, tenant, channel)
 		}
-		done[m.Subject] = true
-		err := s.relocate(g, m.Subject)
 		if errors.Is(err, errConflict) || errors.Is(err, errBehind) || errors.Is(err, errDamaged) || errors.Is(err, errRefused) {
 			return nil // the next sweep tries again, and the other channels can still be relocated
 		}
 		return err
+	}
+	floors, ctx := errgroup.WithContext(ctx)
+	floors.SetLimit(parallelFloors)
+	done := map[string]bool{}
+	err := s.visitRecords(ctx, g, 0, end, func(m *streams.Message) error {
+		if done[m.Subject] {
+			return nil
+		}
+		done[m.Subject] = true
+		if decodePurge(m) == nil { // several large bases at once could use up the reserve of a full stream
+			return relocate(m.Subject)
+		}
+		floors.Go(func() error { return relocate(m.Subject) })
+		return nil
 	})
+	return cmp.Or(floors.Wait(), err)
 }
 
-// relocate replaces a channel's log with a base that keeps the time of its last record.
+// relocate replaces a subject's log with a base that keeps the time of its last record, or with a copy of its floor.
 func (s *Store) relocate(g *group, subject string) error {
-	tenant, _, _ := strings.Cut(subject[len(g.stored):], ".")
-	if g.stream.CheckFence(tenant) != nil || s.cfg.History.Of(g.stream, tenant) != g.stream {
-		return nil // the channel is moving to its tenant's own stream
+	last, err := s.fetchLast(g.stream, subject, true)
+	if err != nil || last == nil || g.isChannel(subject) && s.isLeaving(g, subject) {
+		return err
 	}
 	_, created := g.stream.Current()
-	last, err := s.fetchLast(g.stream, subject)
-	if err != nil || last == nil || last.Purge { // NATS removes a purge by itself
-		return err
+	if last.Purge {
+		r := last.Record
+		r.Writer, r.Number = s.writer, s.numbers.Add(1)
+		if g.isChannel(subject) {
+			r.Floor, r.StreamCreated = last.floor(), created.UnixNano()
+		}
+		return s.publishRecord(g.stream, subject, r, &last.seq)
 	}
 	l, _, err := s.readLog(g.stream, subject, last, created.UnixNano())
 	if err != nil || l.purged {
@@ -65,20 +91,27 @@ func (s *Store) relocate(g *group, subject string) error {
 	}
 	r := l.next(s.writer, s.numbers.Add(1), nil, true)
 	r.StreamCreated, r.WrittenMs = created.UnixNano(), l.written.UnixMilli()
-	data, err := proto.Marshal(r)
-	if err != nil {
-		return err
-	}
-	if _, err = s.publish(g.stream, subject, data, r, &r.PreviousSeq); err == nil {
+	if err = s.publishRecord(g.stream, subject, r, &r.PreviousSeq); err == nil {
 		s.count.compactions.Add(1)
 	}
 	return err
 }
 
+// isLeaving reports whether a channel may be moving to its tenant's own stream, whose mirror could miss a relocated record.
+func (s *Store) isLeaving(g *group, subject string) bool {
+	tenant, _, _ := strings.Cut(subject[len(g.stored):], ".")
+	current := s.cfg.History.Of(g.stream, tenant)
+	if current == g.stream {
+		return g.stream.CheckFence(tenant) != nil
+	}
+	epoch, _ := current.Current()
+	return epoch == ""
+}
+
 // sweepRelocated purges the relocated channels that were last written before the given time. It
 // reads the whole stream, because the order of the records does not reveal them.
 func (s *Store) sweepRelocated(g *group, before time.Time) error {
-	return s.visitRecords(g, g.stream.End(), func(m *streams.Message) error {
+	return s.visitRecords(s.ctx, g, 0, g.stream.End(), func(m *streams.Message) error {
 		var r statev1.Record
 		if proto.Unmarshal(m.Data, &r) != nil || r.WrittenMs == 0 || r.WrittenMs >= before.UnixMilli() {
 			return nil
@@ -87,16 +120,16 @@ func (s *Store) sweepRelocated(g *group, before time.Time) error {
 	})
 }
 
-// visitRecords calls visit for the records up to a sequence number, in order. It skips the rest if a
-// read fails.
-func (s *Store) visitRecords(g *group, end uint64, visit func(*streams.Message) error) error {
-	for after := uint64(0); after < end; {
-		page := s.fetchPage(g.stream, streams.Query{Seq: after + 1, NextFor: g.stored + ">"})
-		if len(page) == 0 {
-			break
+// visitRecords calls visit in order for the records after one sequence number and up to another. It returns early, and
+// without an error, when ctx is done.
+func (s *Store) visitRecords(ctx context.Context, g *group, after, end uint64, visit func(*streams.Message) error) error {
+	for after < end && ctx.Err() == nil {
+		page, err := s.fetchPage(g.stream, g.stored+">", after)
+		if err != nil || len(page) == 0 {
+			return err
 		}
 		for i := range page {
-			if after = page[i].Seq; after > end {
+			if after = page[i].Seq; after > end || ctx.Err() != nil {
 				break
 			}
 			if err := visit(&page[i]); err != nil {

@@ -51,6 +51,27 @@ func TestUpdatesReachAllNodes(t *testing.T) {
 	a.expectRead("new=1")
 }
 
+// TestSnapshotsNameTheirStart verifies that a snapshot reveals a purge, even after the log has been compacted.
+func TestSnapshotsNameTheirStart(t *testing.T) {
+	a, _ := openPair(t, nil)
+	first := a.write(set("a", "1"))
+	a.write(set("b", "1"))
+	if got := a.ChangesSince(tenant, board, nil); got.StartSeq != first.Seq || got.Purged {
+		t.Errorf("before the purge: got %v, want the start %d", got, first.Seq)
+	}
+	a.wait(func(done func(error)) { a.Purge(tenant, board, done) })
+	_, purge := a.read(board)
+	for range 10 {
+		a.write(set("a", filler(20<<10)))
+	}
+	late := openNode(t, "c", a.fabric.URL(), nil).waitReady().watch()
+	for _, n := range []*node{a, late} {
+		if got := n.ChangesSince(tenant, board, first); got.StartSeq != purge.Seq || !got.Purged {
+			t.Errorf("got the start %d and purged %v, want the purge at %d", got.StartSeq, got.Purged, purge.Seq)
+		}
+	}
+}
+
 // TestConditionalUpdates increments a counter from two nodes at once.
 func TestConditionalUpdates(t *testing.T) {
 	a, b := openPair(t, nil)

@@ -23,8 +23,11 @@ const (
 )
 
 // logSurvey logs the tenants and the channels that use the most storage.
-func (s *Store) logSurvey(g *group) {
-	bySubject := s.survey(g)
+func (s *Store) logSurvey(g *group) error {
+	bySubject, err := s.survey(g)
+	if err != nil {
+		return err
+	}
 	byTenant, channels := map[string]int{}, map[string]int{}
 	for subject, bytes := range bySubject {
 		tenant, _, _ := strings.Cut(subject, ".")
@@ -41,18 +44,23 @@ func (s *Store) logSurvey(g *group) {
 	})
 	s.cfg.Log.Log(slog.LevelWarn, "state storage is nearly full; purge channels or increase state_bytes",
 		"stream", g.stream.Name, "largest_tenants", tenants, "largest_channels", largest)
+	return nil
 }
 
 // survey returns the stored bytes of each channel, by its subject without the stream's prefix.
-// The result is incomplete if a read fails.
-func (s *Store) survey(g *group) map[string]int {
+func (s *Store) survey(g *group) (map[string]int, error) {
+	_, end, err := s.checkStream(g.stream)
+	if err != nil {
+		return nil, err
+	}
 	bySubject := map[string]int{}
-	_, end, _ := s.checkStream(g.stream)                        // after a failure, the end is from an earlier check
-	_ = s.visitRecords(g, end, func(m *streams.Message) error { // only visit can cause an error
-		bySubject[strings.TrimPrefix(m.Subject, g.stored)] += len(m.Data) + recordBytes
+	err = s.visitRecords(s.ctx, g, 0, end, func(m *streams.Message) error {
+		if decodePurge(m) == nil {
+			bySubject[strings.TrimPrefix(m.Subject, g.stored)] += len(m.Data) + recordBytes
+		}
 		return nil
 	})
-	return bySubject
+	return bySubject, err
 }
 
 // listLargest describes the largest entries, in descending order.

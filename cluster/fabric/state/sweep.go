@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"maps"
@@ -9,13 +10,15 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/history"
-	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/channelrule"
 	"hawser/proto/support/ticks"
 )
 
 // sweepEvery is the interval at which the leader node looks for abandoned channels.
 const sweepEvery = time.Minute
+
+// floorTime is how long one sweep of a stream relocates and drops floors. The next sweep continues.
+const floorTime = sweepEvery * 3 / 4
 
 // A sweeper reads each record of a stream once, when the record has reached the end of the
 // retention. If it is still the last record of its channel, the channel is abandoned.
@@ -24,6 +27,7 @@ type sweeper struct {
 	after    uint64    // sequence number of the last record that has been examined
 	scanAt   time.Time // when sweepRelocated is due
 	surveyAt time.Time // when logSurvey may run again
+	floors   floorList
 }
 
 // sweepLoop sweeps the state streams among those that "list" returns, while this node is the leader.
@@ -33,7 +37,13 @@ func (s *Store) sweepLoop(list func() []*history.Stream) {
 		last := sweepers
 		sweepers = map[*history.Stream]*sweeper{}
 		for _, stream := range list() {
-			if !stream.Class().IsState() || !s.cfg.IsLeader() || s.ctx.Err() != nil {
+			if !stream.Class().IsState() || s.ctx.Err() != nil {
+				continue
+			}
+			if !s.cfg.IsLeader() {
+				if stream.Name == stream.SharedName() && stream.SubjectsUsed() >= floorShare {
+					_, _, _ = s.fetchStreamFloor(stream) // after a failure, Stats uses the previous count of floors
+				}
 				continue
 			}
 			g, w := newGroup(stream), cmp.Or(last[stream], new(sweeper))
@@ -41,8 +51,13 @@ func (s *Store) sweepLoop(list func() []*history.Stream) {
 			s.sweepAt(g, w, time.Now())
 			began := time.Now()
 			if stream.Name == stream.SharedName() && stream.StateUsage() > nearlyFull && !began.Before(w.surveyAt) {
-				s.logSurvey(g)
-				w.surveyAt = began.Add(max(surveyEvery, surveyPause*time.Since(began)))
+				pause := surveyEvery
+				if err := s.logSurvey(g); err != nil {
+					pause = 0
+					s.count.failures.Add(1)
+					s.cfg.Log.Debug("a nearly full state stream will be surveyed later", "stream", stream.Name, "err", err)
+				}
+				w.surveyAt = began.Add(max(pause, surveyPause*time.Since(began)))
 			}
 		}
 	}
@@ -53,9 +68,11 @@ func (s *Store) sweepAt(g *group, w *sweeper, now time.Time) {
 	if err == nil {
 		err = s.relocateQuiet(g, minTombstones)
 	}
-	if err != nil {
+	ctx, cancel := context.WithTimeout(s.ctx, floorTime)
+	defer cancel()
+	if err = errors.Join(err, s.sweepFloors(ctx, g, &w.floors, floorShare)); err != nil {
 		s.count.failures.Add(1)
-		s.cfg.Log.Debug("abandoned state channels will be reclaimed later", "stream", g.stream.Name, "err", err)
+		s.cfg.Log.Debug("a state stream will be swept again later", "stream", g.stream.Name, "err", err)
 	}
 }
 
@@ -66,8 +83,7 @@ func (s *Store) reclaimExpired(g *group, w *sweeper, now time.Time) error {
 		return nil
 	}
 	err := s.sweep(g, w, now.Add(-age))
-	// A shorter stream has never been relocated.
-	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) {
+	if err == nil && !now.Before(w.scanAt) {
 		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {
 			w.scanAt = now.Add(age / scansPerAge)
 		}
@@ -85,13 +101,18 @@ func (s *Store) sweep(g *group, w *sweeper, before time.Time) error {
 		*w = sweeper{epoch: epoch}
 	}
 	for {
-		page := s.fetchPage(g.stream, streams.Query{Seq: w.after + 1, NextFor: g.stored + ">"})
+		page, err := s.fetchPage(g.stream, g.stored+">", w.after)
+		if err != nil {
+			return err
+		}
 		last, end := map[string]uint64{}, w.after
 		for _, m := range page {
 			if stored, err := time.Parse(time.RFC3339Nano, m.Time); err != nil || !stored.Before(before) {
 				break
 			}
-			last[m.Subject], end = m.Seq, m.Seq
+			if last[m.Subject], end = m.Seq, m.Seq; decodePurge(&m) != nil {
+				delete(last, m.Subject)
+			}
 		}
 		if end == w.after {
 			return nil

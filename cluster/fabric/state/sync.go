@@ -1,11 +1,12 @@
 package state
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"hawser/cluster/fabric/history"
-	"hawser/cluster/fabric/streams"
 )
 
 var (
@@ -26,7 +27,7 @@ func (c *channel) sync() error {
 	if err != nil {
 		return err
 	}
-	last, err := s.fetchLast(stream, c.subject)
+	last, err := s.fetchLast(stream, c.subject, c.log == nil || epoch != c.epoch)
 	switch {
 	case err != nil:
 	case c.log == nil || epoch != c.epoch:
@@ -123,63 +124,65 @@ func (c *channel) catchUp(last *record) error {
 	if _, _, err := c.store.readLog(c.group.stream, c.subject, last, c.created); err != nil {
 		return err
 	}
-	c.group.stream.MarkRewound()
+	c.group.stream.ReportLoss(c.epoch)
 	return errRewound
 }
 
 // readRecords passes the records after a sequence number to apply, at least up to last. It
-// reads from any replica, and turns to the leader if the replica is behind or its records do
-// not follow. It returns errDamaged if the leader's record does not follow either.
+// reads from any replica, and turns to the leader if the replica fails, is behind or has no record that
+// follows. It returns errDamaged if none of the leader's records follows either.
+//
+// Invariant: a leader has applied every record of a copy. A follower can be far ahead of a busy leader, so its
+// records after last are ignored.
 func (s *Store) readRecords(stream *history.Stream, subject string, after uint64, last *record, follows func(*record) bool, apply func(*record)) error {
+	// advance returns nil once it has applied a record.
+	advance := func(fetch pageSource, limit uint64) error {
+		from, failure := after, errBehind
+		// After a crash, nats-server can restore records that a base has replaced (see "Faults of
+		// nats-server" in ../embedded/INTERNALS.md). They are skipped, because that base follows any log.
+		for seen := after; after == from && seen < last.seq; {
+			page, err := fetch(stream, subject, seen)
+			if err != nil || len(page) == 0 {
+				return cmp.Or(err, failure)
+			}
+			for i := range page {
+				if r, err := decodeMessage(&page[i]); err == nil && r.seq <= limit && follows(r) {
+					apply(r)
+					after = r.seq
+				}
+			}
+			seen, failure = page[len(page)-1].Seq, errDamaged
+		}
+		if after == from {
+			return errDamaged
+		}
+		return nil
+	}
 	for after < last.seq {
 		if follows(last) {
 			apply(last)
 			return nil
 		}
-		from := after
-		// After a crash, nats-server can restore records that a base has replaced (see "Faults of
-		// nats-server" in ../embedded/INTERNALS.md). They are skipped, because that base follows any log.
-		for seen := after; after == from && seen < last.seq; {
-			page := s.fetchPage(stream, streams.Query{Seq: seen + 1, NextFor: subject})
-			if len(page) == 0 {
-				break
-			}
-			for i := range page {
-				if r, err := decodeMessage(&page[i]); err == nil && follows(r) {
-					apply(r)
-					after = r.seq
-				}
-			}
-			seen = page[len(page)-1].Seq
-		}
-		if after > from {
+		if advance(s.fetchPage, last.seq) == nil {
 			continue
 		}
-		r, err := s.fetchNext(stream, subject, after)
-		switch {
-		case err != nil:
+		if err := advance(s.fetchLeaderPage, math.MaxUint64); err != nil {
 			return err
-		case r == nil:
-			return errBehind
-		case !follows(r):
-			return errDamaged
 		}
-		apply(r)
-		after = r.seq
 	}
 	return nil
 }
 
 // handleContradiction finds out why the stream lacks the copy's last record, or has a record
 // that was written for another stream. The stream may have been recreated or may have lost
-// records, or the channel was purged a while ago.
+// records, or the channel was purged and its floor has been dropped.
 func (c *channel) handleContradiction() error {
 	s, stream := c.store, c.group.stream
 	epoch, end, err := s.checkStream(stream)
 	if err != nil {
 		return err
 	}
-	last, err := s.fetchLast(stream, c.subject)
+	last, err := s.fetchLast(stream, c.subject, true)
 	switch {
 	case err != nil:
 		return err
@@ -189,7 +192,9 @@ func (c *channel) handleContradiction() error {
 		return c.catchUp(last)
 	case last == nil && end >= c.log.seq:
 		return c.load(epoch, nil)
+	case (last == nil || last.seq < c.log.seq) && !stream.MayHaveLost(c.log.stored):
+		return errBehind // a former leader has responded
 	}
-	stream.MarkRewound()
+	stream.ReportLoss(epoch)
 	return errRewound
 }

@@ -30,9 +30,9 @@ func TestRegistrationAndRemoval(t *testing.T) {
 	a.expectRead("new=3 old=2 older=0")
 	a.write(del("older"))
 	b.expect("new=3 old=2")
-	info, err := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).Info(t.Context())
-	if err != nil || info.State.Msgs != 0 {
-		t.Errorf("the shared stream: got %+v, %v, want no records", info, err)
+	info, err := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).Info(t.Context(), jetstream.WithSubjectFilter(">"))
+	if err != nil || info.State.Msgs != 1 || info.State.Subjects["_hw.state.STATE_s_all."+tenant] != 1 {
+		t.Errorf("the shared stream: got %+v, %v, want only the tenant's floor", info, err)
 	}
 
 	registry.Store(registry.Current().Without(tenant))

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/statemap"
 	statev1 "hawser/proto/support/statemap/v1"
@@ -22,20 +23,14 @@ const (
 	ioTimeout = 2 * time.Second // for one request to NATS
 	// pageTimeout is short because the leader is asked if a replica does not respond.
 	pageTimeout = time.Second
-	// purgeLife is how long NATS keeps a purge if nothing follows it. A node that has missed
-	// it finds the channel's subject empty, which has the same meaning.
-	purgeLife = "1m"
 	// envelopeBytes is the part of max_payload that is reserved for headers, receipts and progress.
 	envelopeBytes = 24 << 10
 )
 
 // JetStream API error codes, from errors.json in nats-server.
 const (
-	codeNoMessage     = 10037
 	codeWrongSequence = 10071
 	codeInProcess     = 10164 // wrong last sequence, because another message for the subject is not committed yet
-	codeAccountFull   = 10002
-	codeStoreFailed   = 10077
 )
 
 // Errors of publish after which the record has certainly not been stored.
@@ -49,7 +44,7 @@ func (s *Store) maxStateBytes() int {
 	payload := int(s.Link.Connection.MaxPayload())
 	room := max(payload-envelopeBytes, payload/2)
 	if !s.cfg.Embedded {
-		// fetchFromLeader receives a record in base64. A leaf node closes its connection if a
+		// An external leader sends a record in base64. A leaf node closes its connection if a
 		// message exceeds max_payload (see processLeafMsgArgs in nats-server).
 		room = room / 4 * 3
 	}
@@ -63,11 +58,10 @@ func (s *Store) publish(stream *history.Stream, subject string, data []byte, r *
 	if expected != nil {
 		m.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(*expected, 10))
 	}
-	if r.Snapshot != nil {
+	// A rollup can delete a file before the base is on the disk, so a power loss could take the only copy of the keys.
+	removesLater := r.Snapshot != nil && (r.PreviousSeq > 0 || r.GetFloor() > 0) && s.cfg.History.HasSoleReplica(stream)
+	if r.Snapshot != nil && !removesLater {
 		m.Header.Set(jetstream.MsgRollup, jetstream.MsgRollupSubject)
-	}
-	if r.Purge {
-		m.Header.Set(jetstream.MsgTTLHeader, purgeLife)
 	}
 	stream.BeginWrite(len(data) + recordBytes)
 	defer stream.EndWrite(len(data) + recordBytes)
@@ -84,20 +78,22 @@ func (s *Store) publish(stream *history.Stream, subject string, data []byte, r *
 	case err != nil:
 		return 0, err
 	case ack.Error == nil:
+		if removesLater {
+			_ = s.removeReplaced(stream, subject, ack.Seq) // readers skip these records, and the next base removes them
+		}
 		return ack.Seq, nil
 	}
 	switch e := ack.Error; {
 	case e.ErrorCode == codeWrongSequence || e.ErrorCode == codeInProcess:
 		return 0, errConflict
-	case e.ErrorCode == codeAccountFull || e.ErrorCode == streams.CodeNoResources || e.ErrorCode == codeStoreFailed && e.Description == "maximum bytes exceeded":
+	case streams.IsFull(e):
 		return 0, fmt.Errorf("%w: %w", errRefused, e)
 	}
 	return 0, ack.Error
 }
 
-func (s *Store) publishPurge(stream *history.Stream, subject string, expected *uint64) error {
-	_, created := stream.Current()
-	r := &statev1.Record{Writer: s.writer, Number: s.numbers.Add(1), Snapshot: new(statev1.Snapshot), Purge: true, StreamCreated: created.UnixNano()}
+// publishRecord is like publish, but encodes the record.
+func (s *Store) publishRecord(stream *history.Stream, subject string, r *statev1.Record, expected *uint64) error {
 	data, err := proto.Marshal(r)
 	if err == nil {
 		_, err = s.publish(stream, subject, data, r, expected)
@@ -105,9 +101,33 @@ func (s *Store) publishPurge(stream *history.Stream, subject string, expected *u
 	return err
 }
 
-// removeRecords removes all records of a subject at once, which needs no space in the stream.
-func (s *Store) removeRecords(stream *history.Stream, subject string) error {
-	body, _ := json.Marshal(jetstream.StreamPurgeRequest{Subject: subject}) // the request can always be encoded
+func (s *Store) newPurge(stream *history.Stream) *statev1.Record {
+	_, created := stream.Current()
+	return &statev1.Record{Writer: s.writer, Number: s.numbers.Add(1), Snapshot: new(statev1.Snapshot), Purge: true, StreamCreated: created.UnixNano()}
+}
+
+func (s *Store) publishPurge(stream *history.Stream, subject string, expected *uint64) error {
+	return s.publishRecord(stream, subject, s.newPurge(stream), expected)
+}
+
+// removeReplaced is like removeRecords, but first makes sure that a power loss cannot take the later records.
+func (s *Store) removeReplaced(stream *history.Stream, subject string, before uint64) error {
+	if err := s.syncSoleReplica(stream); err != nil {
+		return err
+	}
+	return s.removeRecords(stream, subject, before)
+}
+
+func (s *Store) syncSoleReplica(stream *history.Stream) error {
+	ctx, cancel := context.WithTimeout(s.ctx, syncTimeout)
+	defer cancel()
+	return s.cfg.History.SyncSoleReplica(ctx, stream)
+}
+
+// removeRecords removes the records of a subject before a sequence number, which needs no space in the stream. The
+// empty subject stands for all subjects, and 0 for all sequence numbers. NATS can restore the records after a crash.
+func (s *Store) removeRecords(stream *history.Stream, subject string, before uint64) error {
+	body, _ := json.Marshal(jetstream.StreamPurgeRequest{Subject: subject, Sequence: before}) // the request can always be encoded
 	var response struct {
 		Error *jetstream.APIError `json:"error"`
 	}
@@ -131,52 +151,44 @@ func (s *Store) request(ctx context.Context, m *nats.Msg, response any) error {
 	return json.Unmarshal(reply.Data, response)
 }
 
-// fetchLast returns the last record of a subject, or nil if there is none.
-func (s *Store) fetchLast(stream *history.Stream, subject string) (*record, error) {
-	return s.fetchFromLeader(stream, map[string]any{"last_by_subj": subject})
-}
-
-// fetchNext returns the first record of a subject after a sequence number, or nil if there
-// is none.
-func (s *Store) fetchNext(stream *history.Stream, subject string, after uint64) (*record, error) {
-	return s.fetchFromLeader(stream, map[string]any{"next_by_subj": subject, "seq": after + 1})
-}
-
-// fetchFromLeader reads one record. Unlike a direct get, this request is answered only by the
-// stream's leader (see jsMsgGetRequest in nats-server).
-func (s *Store) fetchFromLeader(stream *history.Stream, query map[string]any) (*record, error) {
-	body, err := json.Marshal(query)
-	if err != nil {
-		return nil, err
+// fetchLast returns the last record of a subject, or nil if there is none. A caller that has no earlier result to
+// compare it with must be thorough. See streams.Query.IsThorough.
+func (s *Store) fetchLast(stream *history.Stream, subject string, isThorough bool) (*record, error) {
+	last, floor, err := s.fetchAboveFloors(stream, subject, isThorough)
+	if err == nil && last.Seq > 0 && last.Seq < floor {
+		// NATS has restored the record, and would refuse a write that does not expect it.
+		if err = s.removeRecords(stream, subject, floor); err == nil {
+			last, floor, err = s.fetchAboveFloors(stream, subject, isThorough)
+		}
 	}
-	var response struct {
-		Message struct {
-			Seq  uint64    `json:"seq"`
-			Data []byte    `json:"data"`
-			Time time.Time `json:"time"`
-		} `json:"message"`
-		Error *jetstream.APIError `json:"error"`
-	}
-	err = stream.AskLeader(s.ctx, func(ctx context.Context) error {
-		return s.request(ctx, &nats.Msg{Subject: s.api + "STREAM.MSG.GET." + stream.Name, Data: body}, &response)
-	})
 	switch {
-	case err != nil:
+	case err != nil || last.Seq == 0:
 		return nil, err
-	case response.Error == nil:
-		return decodeRecord(response.Message.Seq, response.Message.Time, response.Message.Data)
-	case response.Error.ErrorCode == codeNoMessage:
-		return nil, nil
+	case last.Seq < floor:
+		return nil, errBehind
 	}
-	return nil, response.Error
+	return decodeMessage(&last)
 }
 
-// fetchPage reads one page from any replica. The result is empty if the read fails.
-func (s *Store) fetchPage(stream *history.Stream, q streams.Query) []streams.Message {
-	q.Batch, q.MaxBytes = streams.PageMessages, streams.PageBytes
+// A pageSource returns the next records that match a filter after a sequence number. The result is empty only if
+// the replica that has responded has no such record.
+type pageSource func(stream *history.Stream, filter string, after uint64) ([]streams.Message, error)
+
+func pageQuery(filter string, after uint64) streams.Query {
+	return streams.Query{Seq: after + 1, NextFor: filter, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
+}
+
+// fetchPage is a pageSource that reads from any replica.
+func (s *Store) fetchPage(stream *history.Stream, filter string, after uint64) ([]streams.Message, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, pageTimeout)
 	defer cancel()
-	return streams.Read(ctx, s.Link.Connection, s.cfg.History.ReadSubject(stream), q).Messages
+	page := streams.Read(ctx, s.Link.Connection, s.cfg.History.ReadSubject(stream), pageQuery(filter, after))
+	return page.Messages, status.OrNil(page.Err)
+}
+
+// fetchLeaderPage is a pageSource that reads from the stream's leader.
+func (s *Store) fetchLeaderPage(stream *history.Stream, filter string, after uint64) ([]streams.Message, error) {
+	return s.cfg.History.ReadFromLeader(s.ctx, stream, pageQuery(filter, after))
 }
 
 // fetchEpoch returns the epoch of a stream. It waits only if the epoch must be verified.

@@ -14,6 +14,8 @@ import (
 
 const (
 	maxBatch = 1024 // requests per record
+	// syncTimeout limits the wait for the disk. It is below the 10 s for which clients wait for a command.
+	syncTimeout = 7 * time.Second
 	// compactionPause is how long a node does not try to compact a log after NATS has refused
 	// the snapshot as too large.
 	compactionPause = 10 * time.Second
@@ -147,7 +149,7 @@ func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt
 // data. It returns full if the storage has none.
 func (c *channel) checkRoom(share float64, full error) error {
 	stream := c.group.stream
-	isNewChannel := c.log.seq == 0
+	isNewChannel := c.log.seq == 0 || c.log.purged
 	switch {
 	case stream.BytesUsed() > share, isNewChannel && stream.ChannelsUsed() >= share:
 		stream.ScheduleCheck()
@@ -248,7 +250,7 @@ func (c *channel) finishAttempt(a *attempt, p *clientv1.Position) {
 		c.postponeRenewal(now)
 	}
 	c.joiner.recordWrite(c.writes[:len(a.results)], now)
-	if len(a.results) > 0 && !c.confirmWrite() {
+	if len(a.results) > 0 && (!c.confirmWrite() || c.syncIfNeeded(a) != nil) {
 		c.attempt = a
 		c.failAttempt(errUnknown)
 		return
@@ -256,6 +258,16 @@ func (c *channel) finishAttempt(a *attempt, p *clientv1.Position) {
 	for _, err := range a.results {
 		c.finish(shift(&c.writes), p, err)
 	}
+}
+
+// syncIfNeeded makes an attempt survive a power loss if no other replica has it. Ephemeral keys and the tokens of a
+// streamed answer do not wait for the disk. An attempt without a record may repeat an update whose sync has failed.
+func (c *channel) syncIfNeeded(a *attempt) error {
+	changesNoSharedKey := a.record != nil && a.record.SharedSeq != nil
+	if changesNoSharedKey || areAppends(c.writes[:len(a.results)]) {
+		return nil
+	}
+	return c.store.syncSoleReplica(c.group.stream)
 }
 
 func (c *channel) failAttempt(err error) {
@@ -274,10 +286,7 @@ func (c *channel) purge() error {
 	}
 	err := s.publishPurge(c.group.stream, c.subject, nil)
 	if errors.Is(err, errRefused) { // even the reserve of the stream is used up
-		err = s.removeRecords(c.group.stream, c.subject)
-		if err == nil {
-			err = s.publishPurge(c.group.stream, c.subject, nil)
-		}
+		err = c.purgeInFullStream()
 	}
 	r := shift(&c.writes)
 	isConfirmed := false
@@ -294,4 +303,18 @@ func (c *channel) purge() error {
 		c.finish(r, nil, errUnknown)
 	}
 	return err
+}
+
+// purgeInFullStream makes room for a purge by removing the channel's records, unless they are an earlier purge.
+func (c *channel) purgeInFullStream() error {
+	s, stream := c.store, c.group.stream
+	if last, err := s.fetchLast(stream, c.subject, true); err == nil && last != nil && last.Purge {
+		return nil
+	} else if err != nil && !errors.Is(err, errDamaged) {
+		return err
+	}
+	if err := s.removeRecords(stream, c.subject, 0); err != nil {
+		return err
+	}
+	return s.publishPurge(stream, c.subject, nil)
 }

@@ -158,3 +158,11 @@ const IndexToken = "HISTORY@INDEX"
 
 // HasRoom reports whether a stream is so far below its byte limit that the limit has removed nothing recently.
 func HasRoom(bytes uint64, maxBytes int64) bool { return maxBytes <= 0 || bytes < uint64(maxBytes)/2 }
+
+// IsFull reports whether NATS has refused to store a message because the stream, the account or the server is full.
+func IsFull(err error) bool {
+	const codeAccountFull, codeStoreFailed = 10002, 10077 // from errors.json in nats-server
+	e, ok := errors.AsType[*jetstream.APIError](err)
+	return ok && (e.ErrorCode == codeAccountFull || e.ErrorCode == CodeNoResources ||
+		e.ErrorCode == codeStoreFailed && e.Description == "maximum bytes exceeded")
+}

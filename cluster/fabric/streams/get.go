@@ -69,6 +69,13 @@ type Query struct {
 	// IsAnchored states that the message at Seq is needed only to show that it exists. The response may then omit its
 	// time and its contents. NATS ignores this field.
 	IsAnchored bool `json:"anchored,omitempty"`
+	// IsThorough makes the leader verify that no subject in MultiLast has an unreadable message after the one that it
+	// returns. That can load every block in which the subject has messages. NATS ignores this field.
+	IsThorough bool `json:"thorough,omitempty"`
+	// MinLast makes a replica refuse the query if its last sequence number is lower. NATS ignores this field.
+	MinLast uint64 `json:"min_last,omitempty"`
+	// WantsFirst asks for Response.First. NATS and release 0.7.0 ignore this field.
+	WantsFirst bool `json:"wants_first,omitempty"`
 }
 
 // A Locator is Table.Locate of package history/ends, for a table that has just become current.
@@ -79,6 +86,7 @@ type Response struct {
 	Messages []Message // in sequence order; empty if none matched
 	Pending  uint64    // number of matching messages that were not returned
 	UpTo     uint64    // the stream's last sequence number, for a MultiLast query; 0 if nothing matched
+	First    uint64    // the replica's first sequence number after the read; 0 if it is unknown
 	Err      *status.Error
 }
 

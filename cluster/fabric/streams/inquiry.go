@@ -26,7 +26,7 @@ var inquiryBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 500 * tim
 
 // An Inquiry starts a new epoch if one stream may have lost its latest confirmed messages. A
 // leader never loses its own log, so the replicas are asked only once per leader. See "Epochs" in ../history/DESIGN.md.
-// Only Reset and ReadSubject may be called concurrently with other methods.
+// Only Reset, ReadSubject and HasLeaderReads may be called concurrently with other methods.
 type Inquiry struct {
 	// Immutable after the first call to Run.
 	Prefix string
@@ -35,7 +35,7 @@ type Inquiry struct {
 	// messages that the leader has lost.
 	IsReader bool
 
-	isReset, readsDirectly atomic.Bool
+	isReset, readsDirectly, hasLeaderReads atomic.Bool
 
 	term    Leadership
 	created time.Time // of the stream
@@ -63,7 +63,8 @@ func (q *Inquiry) Run(
 		return info, nil
 	}
 	name := info.Config.Name
-	if q.readsDirectly.Load() { // an upgrade does not change the term of a stream with one replica
+	mayBeUpgraded := q.IsReader && !q.hasLeaderReads.Load() && q.term.since == 0
+	if q.readsDirectly.Load() || mayBeUpgraded { // an upgrade does not change the term of a stream with one replica
 		q.isPassed = false
 	}
 	for round := 0; q.isDue(info); round++ {
@@ -121,6 +122,9 @@ func (q *Inquiry) runRound(
 		mayLackRoute := count.leader.isForeign() && time.Since(q.began) < reportTimeout
 		q.isPassed = outcome == keepEpoch && count.leader.IsTrusted() && !mayLackRoute
 		q.readsDirectly.Store(count.leader.HasNoVerdict())
+		if q.isPassed {
+			q.hasLeaderReads.Store(count.leader.Report.HasLeaderReads)
+		}
 	} else { // a server forgets its loss after its inquiry, so it needs a proof
 		q.isPassed = outcome == keepEpoch && count.isProven(isPatient)
 		if !q.isPassed && count.harmless > 0 && isOverdue {
@@ -170,3 +174,6 @@ func (q *Inquiry) ReadSubject(api, stream string) string {
 	}
 	return TrustedReadSubject(q.Prefix, stream)
 }
+
+// HasLeaderReads reports whether the stream's leader responds on LeaderReadSubject. It returns false if q is nil.
+func (q *Inquiry) HasLeaderReads() bool { return q != nil && q.hasLeaderReads.Load() }

@@ -33,6 +33,8 @@ type Keeper struct {
 	// the name or the replica count, and it preserves any other settings made by the
 	// operator.
 	Want func(have jetstream.StreamConfig) jetstream.StreamConfig
+	// Found is the state that belongs to the configuration that Reconcile passes to Want.
+	Found jetstream.StreamState
 	// IsUsable reports whether a stream can be used even though it does not have the
 	// desired configuration. If IsUsable is nil, any configuration is usable.
 	IsUsable func(have, want jetstream.StreamConfig) bool
@@ -86,6 +88,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	if info, err = k.Inquiry.Run(ctx, k.API(), info); err != nil {
 		return nil, err
 	}
+	k.Found = info.State
 	have, want := info.Config, k.desiredConfig(info.Config)
 	hasAllReplicas := ReplicaSetOf(info, 0).Up() >= have.Replicas
 	if k.ReplicaCount == 0 && hasAllReplicas {

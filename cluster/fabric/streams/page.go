@@ -15,8 +15,8 @@ import (
 //
 // The response is a Page in one or more chunks, which are NATS messages without headers. A chunk begins with twice its
 // index, plus one if it is the last. The page has Pending and UpTo, and then each message's sequence number,
-// timestamp, subject, headers and data. All numbers are unsigned varints, and each string follows its length. An empty
-// message means that the replica cannot respond.
+// timestamp, subject, headers and data. If Query.WantsFirst is set, a zero and First follow. All numbers are unsigned
+// varints, and each string follows its length. An empty message means that the replica cannot respond.
 
 // TrustedReadSubject returns the subject on which the trusted replicas of a stream receive a Query.
 func TrustedReadSubject(prefix, stream string) string { return "_" + prefix + ".read." + stream }
@@ -34,14 +34,14 @@ func (m *StoredMessage) Size() int { return len(m.Subject) + len(m.Header) + len
 
 // A Page is a Response before it is sent.
 type Page struct {
-	Messages      []StoredMessage
-	Pending, UpTo uint64
+	Messages             []StoredMessage
+	Pending, UpTo, First uint64
 }
 
 // Chunks yields the NATS messages of the page, each of at most maxBytes. A chunk is valid only until the next one.
 func (p *Page) Chunks(maxBytes int) iter.Seq[[]byte] {
 	const head = binary.MaxVarintLen64 // room for a chunk's first number, which overwrites the bytes that have been sent
-	size := 3 * head
+	size := 4*head + 1
 	for i := range p.Messages {
 		size += p.Messages[i].Size() + 3*head
 	}
@@ -52,6 +52,9 @@ func (p *Page) Chunks(maxBytes int) iter.Seq[[]byte] {
 		b = append(binary.AppendUvarint(b, uint64(len(m.Subject))), m.Subject...)
 		b = append(binary.AppendUvarint(b, uint64(len(m.Header))), m.Header...)
 		b = append(binary.AppendUvarint(b, uint64(len(m.Data))), m.Data...)
+	}
+	if p.First > 0 {
+		b = binary.AppendUvarint(append(b, 0), p.First)
 	}
 	return func(yield func([]byte) bool) {
 		for start, mark := head, uint64(0); start < len(b); mark += 2 {
@@ -91,6 +94,10 @@ func (r *ResponseBuilder) decodePage() Response {
 	a := Response{Pending: d.number(), UpTo: d.number()}
 	for previous := uint64(0); len(d.rest) > 0; {
 		m := Message{Seq: d.number(), Prev: previous}
+		if m.Seq == 0 {
+			a.First = d.number()
+			continue
+		}
 		m.Time = time.Unix(0, int64(d.number())).UTC().Format(time.RFC3339Nano)
 		m.Subject = string(d.bytes())
 		stored := d.bytes()

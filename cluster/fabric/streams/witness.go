@@ -41,6 +41,10 @@ type ReplicaQuery struct {
 	// HasLoss is true if the sender has lost writes, and needs to know whether that leader has all messages of the replica.
 	HasLoss   bool       `json:"has_loss,omitempty"`
 	Inventory *Inventory `json:"inventory,omitempty"` // the sender's, if it wants ReplicaReport.Missing
+	// WantsEnd asks for ReplicaReport.LastSeq, for which the response must wait while the replica stores a message.
+	WantsEnd bool `json:"wants_end,omitempty"`
+	// NeedsSnapshot asks the leader to replace its Raft log by a snapshot. Release 0.7.0 ignores it.
+	NeedsSnapshot bool `json:"needs_snapshot,omitempty"`
 }
 
 // A ReplicaReport describes one replica of a stream.
@@ -59,6 +63,10 @@ type ReplicaReport struct {
 	// IsComparing is true while the replica may have messages that the stream's leader has lost.
 	IsComparing bool    `json:"comparing,omitempty"`
 	Verdict     Verdict `json:"verdict,omitempty"`
+	// LastSeq is the last sequence number of a trusted replica, and otherwise 0. Release 0.7.0 does not report it.
+	LastSeq uint64 `json:"last_seq,omitempty"`
+	// HasLeaderReads is true if the server subscribes to LeaderReadSubject, which release 0.7.0 does not.
+	HasLeaderReads bool `json:"leader_reads,omitempty"`
 	// Missing is the number of the replica's messages that ReplicaQuery.Inventory lacks. It is nil if the replica
 	// is behind that inventory.
 	Missing *uint64 `json:"missing,omitempty"`
@@ -78,6 +86,12 @@ type Inventory struct {
 // ReplicaSubject returns the subject on which the named server receives a ReplicaQuery without an inventory.
 func ReplicaSubject(prefix, server string) string {
 	return "_" + prefix + ".power.replica." + hex.EncodeToString([]byte(server))
+}
+
+// SyncSubject is the subject on which an embedded server syncs its replica of a stream to the disk. The request is the
+// stream's name. The response is empty, or else the text of an error.
+func SyncSubject(prefix, server string) string {
+	return "_" + prefix + ".power.sync." + hex.EncodeToString([]byte(server))
 }
 
 // InventorySubject is like ReplicaSubject for a query with an inventory, which takes longer.
@@ -118,6 +132,16 @@ func witnessesOf(info *jetstream.StreamInfo, connected string) []Witness {
 		all = append(all, Witness{Server: r.Name, IsInContact: wasHeard && !r.Offline && r.Active < minElectionTimeout})
 	}
 	return all
+}
+
+// WitnessOn describes the replica on the named server as the leader sees it, without a report.
+func WitnessOn(info *jetstream.StreamInfo, server string) Witness {
+	for _, w := range witnessesOf(info, server) {
+		if w.Server == server {
+			return w
+		}
+	}
+	return Witness{Server: server}
 }
 
 // AskReplicas sends a query to all replicas that the leader lists in info, except those on the omitted servers. It

@@ -19,7 +19,8 @@ const (
 	// subscriptions after a reconnect, but the answers to barriers must still arrive.
 	maxQueuedBytes = 16 << 20
 	// subsPerBarrier keeps a burst of subscriptions from filling the routes between the core nodes. Their
-	// peer heartbeats would wait behind it.
+	// peer heartbeats would wait behind it. After a reconnect, the subscriptions that a filter holds do not count,
+	// because they never enter a route.
 	subsPerBarrier = 1000
 	// paceWait limits that wait, so that a core node that hangs cannot make a write time out.
 	paceWait = time.Second
@@ -124,9 +125,6 @@ func (c *Conn) receive(l *leg, data []byte) (used int, err error) {
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
 	var timeout <-chan time.Time
-	if deadline := load(&c.readDeadline); !deadline.IsZero() {
-		timeout = time.After(time.Until(deadline))
-	}
 	for {
 		c.mu.Lock()
 		n, _ := c.queue.Read(p) // fails only if the queue is empty
@@ -141,6 +139,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 			return n, nil
 		case err != nil:
 			return 0, err
+		}
+		if deadline := load(&c.readDeadline); timeout == nil && !deadline.IsZero() {
+			timeout = time.After(time.Until(deadline))
 		}
 		select {
 		case <-c.readable:
@@ -181,10 +182,11 @@ func (c *Conn) Write(p []byte) (int, error) {
 		sent, c.unpaced = end, 0
 		_ = c.current.passWithin(context.Background(), c.paceLimit()) // if the leg has failed, so does the next write
 	}
-	if onlySubs { // after a reconnect, nats.go writes each subscription separately
-		c.current.writeSoon(data[sent:end])
-	} else if err := c.current.write(data[sent:end], deadline); err != nil {
-		return 0, err
+	// After a reconnect, nats.go writes each subscription separately.
+	if !onlySubs || !c.current.writeSoon(data[sent:end]) {
+		if err := c.current.write(data[sent:end], deadline); err != nil {
+			return 0, err
+		}
 	}
 	c.partial = slices.Clone(data[end:])
 	return len(p), nil
@@ -218,7 +220,9 @@ func (c *Conn) record(o operation) {
 		}
 		sid = args[len(args)-len(id):]
 		table[sid] = args
-		c.unpaced++
+		if !o.isFilteredBy(c.current.filtered) {
+			c.unpaced++
+		}
 	case o.is("UNSUB"):
 		id, _, _ := bytes.Cut(o.args, []byte{' '})
 		sid = string(id)

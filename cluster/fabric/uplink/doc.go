@@ -42,5 +42,6 @@
 //	bytes that nats.go has not read   maxQueuedBytes  the Conn stops reading, as a socket would
 //	bytes buffered during a move      maxQueuedBytes  the Conn is closed, and nats.go reconnects
 //	subscriptions without a barrier   subsPerBarrier  the next one waits for a barrier
+//	bytes of unsent subscriptions     maxUnsentBytes  they are written immediately
 //	tunnels of one node               maxTunnels      the newest is refused
 package uplink

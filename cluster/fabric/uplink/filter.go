@@ -92,10 +92,10 @@ func (f *filter) send(parts ...[]byte) error {
 func (f *filter) take(o operation) (replacement []byte, isTaken bool) {
 	first, _, _ := bytes.Cut(o.args, []byte{' '})
 	switch {
-	case o.is("SUB") && bytes.HasPrefix(first, f.prefix) && !bytes.ContainsAny(first, "*>"):
-		sid, isQueued := o.subscription()
-		if isQueued || f.bySID[string(sid)] != nil { // a move can repeat a subscription
-			return nil, !isQueued
+	case o.isFilteredBy(f.prefix):
+		sid, _ := o.subscription()
+		if f.bySID[string(sid)] != nil { // a move can repeat a subscription
+			return nil, true
 		}
 		args := string(o.args)
 		if f.add(&subscriber{subject: args[:len(first)], sid: args[len(args)-len(sid):]}); len(f.bySID) == 1 {
@@ -109,6 +109,17 @@ func (f *filter) take(o operation) (replacement []byte, isTaken bool) {
 		return replacement, true
 	}
 	return nil, false
+}
+
+// isFilteredBy reports whether the operation is a subscription that a filter with the given prefix keeps out of the
+// server. An empty prefix means that there is no filter.
+func (o operation) isFilteredBy(prefix []byte) bool {
+	if !o.is("SUB") || len(prefix) == 0 || !bytes.HasPrefix(o.args, prefix) {
+		return false
+	}
+	_, isQueued := o.subscription()
+	isWildcard := bytes.IndexByte(o.args, '*') >= 0 || bytes.IndexByte(o.args, '>') >= 0
+	return !isQueued && !isWildcard
 }
 
 func (f *filter) add(s *subscriber) {

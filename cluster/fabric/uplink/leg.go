@@ -24,7 +24,8 @@ const (
 	// ownWriteTimeout limits the writes that do not come from nats.go, which sets its own deadlines.
 	ownWriteTimeout = 5 * time.Second
 	// writeDelay is how long a subscription may wait for others, so that they need only one system call.
-	writeDelay = time.Millisecond
+	writeDelay     = time.Millisecond
+	maxUnsentBytes = 64 << 10
 )
 
 var errLegClosed = errors.New("uplink: the connection to the core node was closed")
@@ -47,6 +48,8 @@ type leg struct {
 	inbox   string        // prefix of the reply subjects of barriers
 	done    chan struct{} // closed when readLoop has returned
 	answer  chan struct{} // wakes pass; capacity 1, never closed
+
+	filtered []byte // the result of Config.FilterPrefix; immutable once the leg is in use
 
 	mode mode // guarded by Conn.mu
 
@@ -114,14 +117,19 @@ func (l *leg) write(data []byte, deadline time.Time) error {
 	return err
 }
 
-// writeSoon sends whole operations together with the next write, or after writeDelay. The caller must limit their size.
-func (l *leg) writeSoon(data []byte) {
+// writeSoon sends whole operations together with the next write, or after writeDelay. It does nothing and returns
+// false if more than maxUnsentBytes would be waiting.
+func (l *leg) writeSoon(data []byte) bool {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
+	if len(l.unsent)+len(data) > maxUnsentBytes {
+		return false
+	}
 	if len(l.unsent) == 0 && len(data) > 0 {
 		l.flusher = time.AfterFunc(writeDelay, func() { _ = l.send(nil) }) // a failure closes the leg
 	}
 	l.unsent = append(l.unsent, data...)
+	return true
 }
 
 // send is like write, for operations that do not come from nats.go.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/steady"
 )
 
@@ -35,6 +36,11 @@ type Config struct {
 	// Dial connects to the NATS server of a core node.
 	Dial    func(ctx context.Context, core string) (net.Conn, error)
 	Barrier Barrier
+	// FilterPrefix returns the prefix of the Filter on the connections to a core node, or "" if they have none.
+	// It may be nil.
+	FilterPrefix func(core string) string
+	// IsLate reports whether this node is too slow to trust its timeouts. It may be nil, and must not block.
+	IsLate func() bool
 	// OnMove is called when Move has changed the result of Core. The previous core node has not noticed
 	// yet, so it cannot have begun to stop because of the move. OnMove may be nil.
 	OnMove func()
@@ -53,7 +59,8 @@ type Uplink struct {
 	slowAt  atomic.Int64 // when Connect, FailOver or Move last timed out, from steady.Nanos
 	inUse   atomic.Value // a copy of core for recordData, which must not lock
 
-	dialMu sync.Mutex // held while a core node is chosen, so that all connections choose the same
+	dialMu   sync.Mutex // held while a core node is chosen, so that all connections choose the same
+	chosenAt time.Time  // when switchTo last changed the core node, or zero after a failure there; guarded by dialMu
 
 	mu    sync.Mutex
 	core  string         // written with both locks held
@@ -75,11 +82,14 @@ func (u *Uplink) Core() string {
 func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 	u.dialMu.Lock()
 	defer u.dialMu.Unlock()
-	cores := u.cfg.Cores()
-	if i := slices.Index(cores, u.core); i > 0 {
-		cores = slices.Concat(cores[i:i+1], cores[:i], cores[i+1:])
+	l, err := u.dialChosen(ctx)
+	if l == nil && !errors.Is(err, context.DeadlineExceeded) {
+		cores := u.cfg.Cores()
+		if i := slices.Index(cores, u.core); i > 0 {
+			cores = slices.Concat(cores[i:i+1], cores[:i], cores[i+1:])
+		}
+		l, err = u.dialFirst(ctx, cores)
 	}
-	l, err := u.dialFirst(ctx, cores)
 	if err != nil {
 		return nil, err
 	}
@@ -89,6 +99,30 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 	defer u.mu.Unlock()
 	u.conns[c] = true
 	return c, nil
+}
+
+// dialChosen dials the core node in use if that node has just been chosen, and has therefore just accepted a
+// connection. It releases dialMu meanwhile, so that the node's other connections follow the first one together instead
+// of one after another. Their handshakes compete for the CPU, so they have the longer timeout. It returns no leg if the
+// choice is not recent, or has changed during the dial. The caller must hold dialMu.
+func (u *Uplink) dialChosen(ctx context.Context) (*leg, error) {
+	core := u.core
+	if time.Since(u.chosenAt) >= dialTimeout || !slices.Contains(u.cfg.Cores(), core) {
+		return nil, nil
+	}
+	u.dialMu.Unlock()
+	l, err := u.dialWithin(ctx, core, slowDialTimeout)
+	u.dialMu.Lock()
+	switch {
+	case u.core != core:
+		if l != nil {
+			l.abort()
+		}
+		return nil, nil
+	case err != nil:
+		u.chosenAt = time.Time{}
+	}
+	return l, err
 }
 
 // FailOver closes all connections if another core node is available, so that they reconnect to it. It keeps
@@ -121,15 +155,20 @@ func (u *Uplink) leave(ctx context.Context, shouldStay func(context.Context) boo
 
 // isWorking reports whether the core node in use sends data and accepts connections. The caller must hold dialMu.
 func (u *Uplink) isWorking(ctx context.Context) bool {
-	if u.Silence() >= dialTimeout {
+	if u.isSilent() {
 		return false
 	}
 	l, err := u.dialWithin(ctx, u.core, slowDialTimeout)
 	if err == nil {
 		l.abort()
 	}
-	return err == nil
+	return err == nil || errors.Is(err, context.DeadlineExceeded) && u.isLate()
 }
+
+// isSilent reports whether the core node in use has sent nothing for as long as a dial may take.
+func (u *Uplink) isSilent() bool { return u.Silence() >= lateness.Extend(dialTimeout, u.isLate()) }
+
+func (u *Uplink) isLate() bool { return u.cfg.IsLate != nil && u.cfg.IsLate() }
 
 func (u *Uplink) dialFirst(ctx context.Context, cores []string) (*leg, error) {
 	if len(cores) == 0 {
@@ -142,7 +181,7 @@ func (u *Uplink) dialFirst(ctx context.Context, cores []string) (*leg, error) {
 			return l, nil
 		}
 		failures = append(failures, err)
-		if core == u.core && errors.Is(err, context.DeadlineExceeded) && u.Silence() < dialTimeout {
+		if core == u.core && errors.Is(err, context.DeadlineExceeded) && !u.isSilent() {
 			u.recordFailure(err)
 			return nil, err // it is only slow, and a switch would make the other connections subscribe again
 		}
@@ -166,13 +205,17 @@ func (u *Uplink) dial(ctx context.Context, core string) (*leg, error) {
 }
 
 func (u *Uplink) dialWithin(ctx context.Context, core string, timeout time.Duration) (*leg, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, lateness.Extend(timeout, u.isLate()))
 	defer cancel()
 	socket, err := u.cfg.Dial(ctx, core)
 	if err != nil {
 		return nil, fmt.Errorf("core node %s: %w", core, err)
 	}
-	return newLeg(core, socket, u.cfg.Barrier), nil
+	l := newLeg(core, socket, u.cfg.Barrier)
+	if u.cfg.FilterPrefix != nil {
+		l.filtered = []byte(u.cfg.FilterPrefix(core))
+	}
+	return l, nil
 }
 
 // switchTo closes the connections to other core nodes if core is not in use yet. The caller must hold dialMu.
@@ -184,6 +227,7 @@ func (u *Uplink) switchTo(core string) {
 		u.Failovers.Add(1)
 	}
 	u.setCore(core)
+	u.chosenAt = time.Now()
 	for _, c := range u.elsewhere(core) {
 		c.fail(errAbandoned)
 	}

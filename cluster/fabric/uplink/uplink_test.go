@@ -98,6 +98,7 @@ func newClientNode(t *testing.T, cores map[string]*core) *clientNode {
 			}
 			return countingConn{conn, &c.writes}, Greet(ctx, conn, ForNode)
 		},
+		FilterPrefix: func(string) string { return "live." },
 		Barrier: Barrier{
 			Subject: "barrier",
 			Inbox:   "_INBOX.test",

@@ -39,13 +39,14 @@ var ErrPurgeIncomplete = status.Unavailable(
 	"the purge did not finish, so some publications may remain; repeat the call",
 )
 
-// Purge deletes the messages on a hw.pub subject. See fabric.Fabric.Purge.
-func (w *Writer) Purge(ctx context.Context, s *history.Stream, subject string) error {
-	err := w.runPurge(ctx, &purge{writer: w, stream: s, subject: subject})
-	if err == nil {
-		w.purges.Add(1)
+// Purge deletes the messages on a hw.pub subject, and returns the position of its last marker. See fabric.Fabric.Purge.
+func (w *Writer) Purge(ctx context.Context, s *history.Stream, subject string) (*clientv1.Position, error) {
+	p := &purge{writer: w, stream: s, subject: subject}
+	if err := w.runPurge(ctx, p); err != nil {
+		return nil, err
 	}
-	return err
+	w.purges.Add(1)
+	return p.last, nil
 }
 
 // PurgeCopy is like Purge, but for a stream that no longer serves the channel or its tenant.
@@ -69,24 +70,27 @@ type purge struct {
 	stream  *history.Stream
 	subject string
 	isCopy  bool
+
+	last *clientv1.Position // of the newest marker that has been stored
 }
 
 // run writes one marker and then, if the channel has older messages, enough markers to push
 // those messages out of the stream. The first marker is written even to an empty channel,
-// because hot buffers can outlast the stream's messages.
+// because hot buffers can outlast the stream's messages. A channel whose messages the byte limit
+// has removed gets all markers, because a crash can restore those messages.
 func (p *purge) run(ctx context.Context) error {
 	limit, err := p.readLimit(ctx)
 	if err != nil {
 		return err
 	}
-	first, err := p.writeMarkers(ctx, 1)
-	if err != nil {
+	if err := p.writeMarkers(ctx, 1); err != nil {
 		return err
 	}
-	if oldest, err := p.readOldest(ctx); err != nil || oldest >= first {
+	first := p.last.Seq
+	if oldest, err := p.readOldest(ctx); err != nil || oldest >= first && !p.mayHaveEvicted(ctx, first) {
 		return err
 	}
-	if _, err := p.writeMarkers(ctx, limit); err != nil {
+	if err := p.writeMarkers(ctx, limit); err != nil {
 		return err
 	}
 	for i := range purgeChecks {
@@ -123,8 +127,8 @@ func (p *purge) readLimit(ctx context.Context) (int, error) {
 	return int(limit), nil
 }
 
-// writeMarkers stores n purge markers and returns the highest of their sequence numbers.
-func (p *purge) writeMarkers(ctx context.Context, n int) (last uint64, err error) {
+// writeMarkers stores n purge markers.
+func (p *purge) writeMarkers(ctx context.Context, n int) error {
 	acks := make(chan outcome[*clientv1.Position], purgeWindow)
 	for sent, stored := 0, 0; stored < n; stored++ {
 		for ; sent < n && sent-stored < purgeWindow; sent++ {
@@ -137,17 +141,19 @@ func (p *purge) writeMarkers(ctx context.Context, n int) (last uint64, err error
 		select {
 		case a := <-acks:
 			if a.err != nil {
-				return 0, a.err
+				return a.err
 			}
 			if a.value == nil {
-				return 0, ErrPurgeIncomplete
+				return ErrPurgeIncomplete
 			}
-			last = max(last, a.value.Seq)
+			if a.value.Seq > p.last.GetSeq() {
+				p.last = a.value
+			}
 		case <-ctx.Done():
-			return 0, ErrPurgeIncomplete
+			return ErrPurgeIncomplete
 		}
 	}
-	return last, nil
+	return nil
 }
 
 // readOldest returns the sequence number of the channel's oldest message. The result is 0 if
@@ -158,6 +164,13 @@ func (p *purge) readOldest(ctx context.Context) (uint64, error) {
 			done(seq, status.OrNil(err))
 		})
 	})
+}
+
+func (p *purge) mayHaveEvicted(ctx context.Context, marker uint64) bool {
+	may, err := awaitCallback(ctx, func(done func(bool, error)) {
+		p.writer.history.Reader.MayHaveEvicted(p.stream, p.subject, marker, func(may bool) { done(may, nil) })
+	})
+	return may || err != nil
 }
 
 // An outcome holds the arguments that a callback received.

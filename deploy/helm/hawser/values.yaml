@@ -25,6 +25,8 @@ config:
   channels:
     - {pattern: "fire.>", subscribe: token, publish: token, publish_to: channel}
     - {pattern: "state:*", subscribe: token, publish: token, class: state}
+    # State is kept until it is purged. If you stream answers, give their channels a rule with an age:
+    # - {pattern: "answer:*", subscribe: token, publish: token, class: state, state_age: 24h}
     - {pattern: ">", subscribe: token, publish: token, publish_to: channel, class: history}
 
 # The name of a Secret with the keys that the manual lists. If it is empty, the chart generates

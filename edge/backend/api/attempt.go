@@ -20,6 +20,8 @@ type Attempt struct {
 	Postponed []string
 	// CopiesOnly makes a purge leave the channel's own stream unchanged. See Broker.PurgeCopies.
 	CopiesOnly bool
+
+	hasPublicClaims bool // see Call.RefreshPublicly
 }
 
 type attemptKey struct{}

@@ -77,6 +77,13 @@ func (c *Call) Start(q proto.Message) (wait func() (proto.Message, error)) {
 // Do executes a request from proto/app/v1 and waits for the response.
 func (c *Call) Do(q proto.Message) (proto.Message, error) { return c.Start(q)() }
 
+// RefreshPublicly is like Do, but other clients see all claims of the request. It is for a protocol
+// that defines them as public.
+func (c *Call) RefreshPublicly(q *appv1.RefreshRequest) error {
+	_, err := c.server.startRequest(WithAttempt(c.ctx, Attempt{hasPublicClaims: true}), q)(c.ctx)
+	return err
+}
+
 // Peek is like Do for a read whose result does not become part of the response, so the caller must not keep
 // it. The read is not charged, and does not wait for the memory of responses.
 func (c *Call) Peek(q proto.Message) (proto.Message, error) {

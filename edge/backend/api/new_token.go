@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/proto/support/apilimits"
 	"hawser/proto/support/ticks"
 )
 
@@ -46,16 +44,8 @@ func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 		return failedFuture(newError(400,
 			`"new_token" requires "user", and cannot be combined with "expires_ms" or "claims"`))
 	}
-	if limit := uint64(apilimits.MaxBlock.Milliseconds()); q.GetForMs() > limit {
-		return failedFuture(newError(400, fmt.Sprintf(
-			`"for_ms" is %d; it must be at most %d (366 days), or be omitted for a permanent demand`, q.GetForMs(), limit)))
-	}
 	return func(ctx context.Context) (proto.Message, error) {
 		cutoff := tokenCutoff(ctx)
-		var untilMs int64
-		if q.GetForMs() != 0 { // the newest revoked token is from just before the cutoff
-			untilMs = cutoff.UnixMilli() + int64(q.GetForMs())
-		}
 		if !ticks.Sleep(ctx, time.Until(cutoff)) { // otherwise the clients' new tokens would be rejected too
 			return nil, newError(503, "the call ended before the tokens were revoked; retry the request")
 		}
@@ -63,12 +53,11 @@ func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 			Tenant:         tenant,
 			User:           q.GetUser(),
 			RevokeTokensMs: cutoff.UnixMilli(),
-			RevokeUntilMs:  untilMs,
 			Refresh:        true,
 			ExpiresMs:      1,
 		})
 		if refusals := done.GetRefusals(); len(refusals) > 0 {
-			return nil, newError(503, refusals[0].GetMessage())
+			return nil, newError(refusals[0].GetCode(), refusals[0].GetMessage())
 		}
 		response := &appv1.RefreshResponse{Sessions: done.GetSessions()}
 		if done.GetTokensLackIat() {

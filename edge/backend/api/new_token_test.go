@@ -2,9 +2,9 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -39,36 +39,34 @@ func TestNewTokenCoversTheSecondOfTheCall(t *testing.T) {
 	})
 }
 
-type expiryRecorder struct {
-	Cluster
-	untilMs int64
+type fullList struct{ Cluster }
+
+func (fullList) Change(context.Context, *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
+	return &clusterv1.ChangeAnswer{Refusals: []*clusterv1.ChangeAnswer_Refusal{{Code: 429, Message: "full"}}}, nil
 }
 
-func (c *expiryRecorder) Change(_ context.Context, ask *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
-	c.untilMs = ask.GetRevokeUntilMs()
-	return new(clusterv1.ChangeAnswer), nil
-}
-
-// TestDemandExpiry repeats an outbox row, whose for_ms counts from the first attempt.
-func TestDemandExpiry(t *testing.T) {
+// TestDemandResponses repeats an outbox row, which does not wait for its cutoff.
+func TestDemandResponses(t *testing.T) {
 	attempt := Attempt{Cutoff: time.UnixMilli(5000), IsRepeat: true}
 	for _, test := range []struct {
-		newToken  bool
-		forMs     uint64
-		untilMs   int64
-		isRefused bool
+		cluster  Cluster
+		newToken bool
+		forMs    uint64
+		want     string // the error
 	}{
-		{newToken: true},
-		{newToken: true, forMs: 700, untilMs: 5700},
-		{newToken: true, forMs: math.MaxUint64, isRefused: true},
-		{forMs: 700, isRefused: true},
+		{new(cutoffRecorder), true, 0, ""},
+		{new(cutoffRecorder), true, 1, ""},
+		{new(cutoffRecorder), true, math.MaxUint64, ""},
+		{new(cutoffRecorder), false, 700, `400 "for_ms" requires "new_token"`},
+		{fullList{}, true, 0, "429 full"},
 	} {
-		cluster := new(expiryRecorder)
 		q := &appv1.RefreshRequest{User: "ann", NewToken: test.newToken, ForMs: test.forMs}
-		_, err := (&Server{cluster: cluster}).refresh("demo", q, attempt)(WithAttempt(t.Context(), attempt))
-		namesField := err != nil && statusOf(err).GetCode() == 400 && strings.Contains(statusOf(err).GetMessage(), "for_ms")
-		if (err != nil) != test.isRefused || namesField != test.isRefused || cluster.untilMs != test.untilMs {
-			t.Errorf("%+v: got the expiry %d and the error %v", test, cluster.untilMs, err)
+		got := ""
+		if _, err := (&Server{cluster: test.cluster}).refresh("demo", q, attempt)(WithAttempt(t.Context(), attempt)); err != nil {
+			got = fmt.Sprint(statusOf(err).GetCode(), " ", statusOf(err).GetMessage())
+		}
+		if got != test.want {
+			t.Errorf("%+v: got the error %q", test, got)
 		}
 	}
 }

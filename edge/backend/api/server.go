@@ -75,6 +75,9 @@ type Deps struct {
 	IsLoading func() bool
 	// IsCatchingUp reports whether the keys and rules may be outdated. Every call then fails with status 503.
 	IsCatchingUp func() bool
+	// AwaitKeys, if set, waits briefly while the node may have missed the revocation of a key. If it returns false,
+	// the call fails with status 503.
+	AwaitKeys func() bool
 	// Ready returns nil if the node should receive calls. Its result determines the gRPC
 	// health status.
 	Ready func() error
@@ -122,6 +125,7 @@ type Server struct {
 	states        States
 	tenants       Tenants     // may be nil
 	isLoading     func() bool // may be nil
+	awaitKeys     func() bool // may be nil
 	catchingUp    func() bool // may be nil
 	recorder      Recorder
 	ready         func() error
@@ -185,6 +189,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 		tenants:       deps.Tenants,
 		isLoading:     deps.IsLoading,
 		catchingUp:    deps.IsCatchingUp,
+		awaitKeys:     deps.AwaitKeys,
 		slots:         newCallSlots(maxCalls),
 		appendSlots:   newCallSlots(appendsPerCall * maxCalls),
 		memory:        newCallMemory(cmp.Or(cfg.MemoryBytes, memlimit.NodeBytes())),

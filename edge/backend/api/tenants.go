@@ -32,6 +32,9 @@ func (s *Server) findByHash(hash [sha256.Size]byte) *Key {
 
 var errKeysLoading = tenantError{newError(503, "this node has not received the current API keys yet; retry, or send the call to another node")}
 
+var errKeysOutdated = tenantError{newError(503,
+	"this node is out of contact with its cluster and may have missed the revocation of a key; retry, or send the call to another node")}
+
 // mayBeValid reports whether a bearer token that lookUpKey has not found may nevertheless be a
 // tenant's key. It repeats the lookup, because the keys may have arrived in the meantime.
 func (s *Server) mayBeValid(bearer string) bool {
@@ -47,6 +50,9 @@ var errRevoked = newError(401, "the API key was revoked while the request was in
 func (s *Server) authorize(c *caller, scope Scope, requested string) (tenant string, err error) {
 	if s.isCatchingUp() {
 		return "", errKeysLoading
+	}
+	if s.awaitKeys != nil && !s.awaitKeys() {
+		return "", errKeysOutdated
 	}
 	k := c.key
 	if c.currentKey != nil {

@@ -151,6 +151,8 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest, attempt Attempt
 		Refresh:   true,
 		ExpiresMs: expiresMs,
 		Claims:    q.GetClaims(),
+
+		HasPublicClaims: attempt.hasPublicClaims,
 	}
 	if attempt.IsRepeat {
 		request.OpenedBeforeMs = attempt.Cutoff.UnixMilli()

@@ -33,8 +33,8 @@ type Config struct {
 	// Claims returns a session's backend-only claims as a JSON object, or nil if the
 	// session does not have any. Claims may be nil.
 	Claims func(session string) []byte
-	// ClaimFilter filters the claims that the connect hook returns. If it is nil, all
-	// claims are public.
+	// ClaimFilter filters the claims that the connect hook returns. If it is nil, they
+	// are dropped.
 	ClaimFilter actors.ClaimFilter
 	// Headers lists the handshake headers to pass to the connect hook.
 	Headers []string

@@ -74,7 +74,8 @@ func asking(t *testing.T, handler http.Handler, change func(*Config)) (*Client, 
 	s.Config.Protocols.SetHTTP1(true)
 	s.Config.Protocols.SetUnencryptedHTTP2(true)
 	s.Start()
-	cfg := Config{URL: s.URL + "/hooks/", Token: "secret", Timeout: testkit.Patience, MaxInFlight: DefaultMaxInFlight}
+	cfg := Config{URL: s.URL + "/hooks/", Token: "secret", Timeout: testkit.Patience, MaxInFlight: DefaultMaxInFlight,
+		ClaimFilter: allPublic{}}
 	if change != nil {
 		change(&cfg)
 	}
@@ -151,6 +152,11 @@ func application(t *testing.T) http.Handler {
 	})
 	return mux
 }
+
+// allPublic is a claim filter that lists every claim as public.
+type allPublic struct{}
+
+func (allPublic) SplitClaims(claims, private []byte) (public, updated []byte) { return claims, private }
 
 func TestHTTP(t *testing.T) {
 	c, r := asking(t, application(t), nil)

@@ -66,17 +66,10 @@ func (c *Client) checkConnect(d *appv1.ConnectDecision) error {
 		return fmt.Errorf("the \"subscribe\", \"publish\" or \"channels\" field contains %d entries; the limit is %d",
 			n, maxGrants)
 	}
-	if !c.filtersClaims() {
-		return codec.CheckClaims(d.Claims)
-	}
 	if len(d.Claims) > 0 && !codec.IsObject(d.Claims) { // the claim filter enforces the size limit
 		return errors.New("the \"claims\" field must be a JSON object")
 	}
 	return nil
-}
-
-func (c *Client) filtersClaims() bool {
-	return c.cfg.ClaimFilter != nil && c.cfg.ClaimFilter.FiltersClaims()
 }
 
 // mergeIdentity combines the connect hook's response with the identity from the client's
@@ -90,10 +83,10 @@ func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) p
 	}
 	switch {
 	case d.Claims == nil:
-	case c.filtersClaims():
-		id.Claims, id.Private = c.cfg.ClaimFilter.SplitClaims(d.Claims, token.Private)
+	case c.cfg.ClaimFilter == nil:
+		id.Claims = nil
 	default:
-		id.Claims = d.Claims
+		id.Claims, id.Private = c.cfg.ClaimFilter.SplitClaims(d.Claims, token.Private)
 	}
 	if d.ExpiresMs > 0 {
 		if at := time.Now().Add(LifetimeOf(d.ExpiresMs)); id.Expires.IsZero() || at.Before(id.Expires) {

@@ -159,7 +159,7 @@ func TestConnectDecisionValues(t *testing.T) {
 	if r.outage != nil || !strings.Contains(log.String(), "private.*ann") {
 		t.Errorf("got the failure %v and the log %s, want only a warning about the grant", r.outage, &log)
 	}
-	for _, body := range []string{`{"user":"a\nb"}`, `{"user":false}`, `{"usr":"ann"}`, `{"claims":{"a":"` + strings.Repeat("x", 2000) + `"}}`} {
+	for _, body := range []string{`{"user":"a\nb"}`, `{"user":false}`, `{"usr":"ann"}`, `{"claims":["a"]}`} {
 		c, r := asking(t, respond(200, body), allowOutage)
 		if _, err := login(c, ann); codeOf(err) != 503 || r.reason != Invalid {
 			t.Errorf("%.40s: got %v, reason %q", body, err, r.reason)

@@ -40,6 +40,12 @@ type Way struct {
 // Streams reports whether the next connection should use HTTP streaming.
 func (w *Way) Streams() bool { return w.streams }
 
+// HasStreamed reports whether the last connection was a stream, and no WebSocket has worked since.
+func (w *Way) HasStreamed() bool { return w.streamed }
+
+// Overloaded records that the failures of the WebSockets may be due to an overloaded or absent server.
+func (w *Way) Overloaded() { w.failed, w.broken, w.streams = 0, 0, false }
+
 // Blocked records that the node did not respond on a WebSocket, even though it was reachable.
 // It reports whether the client should try HTTP streaming. Pass true if the response shows
 // that WebSockets are permanently blocked.
@@ -125,23 +131,29 @@ func healthPath(tenant string) string {
 // conn.
 func Passes(conn net.Conn, tenant url.URL, header http.Header, timeout time.Duration) bool {
 	upgrade := map[string]string{"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "AQIDBAUGBwgJCgsMDQ4PEA=="}
-	return requestHealth(conn, tenant, header, upgrade, timeout) == http.StatusSwitchingProtocols
+	return requestHealth(conn, tenant, "", header, upgrade, timeout) == http.StatusSwitchingProtocols
 }
 
 // Healthy reports whether the health endpoint of the tenant's server responds with status 200 to a
 // plain HTTP request over conn. Use it instead of Passes if WebSockets are blocked. It closes conn.
 func Healthy(conn net.Conn, tenant url.URL, header http.Header, timeout time.Duration) bool {
-	return requestHealth(conn, tenant, header, nil, timeout) == http.StatusOK
+	return requestHealth(conn, tenant, "", header, nil, timeout) == http.StatusOK
+}
+
+// Admission sends a plain health check over conn that also fails while the node is turning new
+// clients away. It returns the status, or 0 if there is no response. It closes conn.
+func Admission(conn net.Conn, tenant url.URL, header http.Header, timeout time.Duration) int {
+	return requestHealth(conn, tenant, "?admission", header, nil, timeout)
 }
 
 // requestHealth returns the status of a request to the health endpoint, or 0 if there is no
 // response or if no message follows status 101. It closes conn.
-func requestHealth(conn net.Conn, tenant url.URL, header http.Header, extra map[string]string, timeout time.Duration) int {
+func requestHealth(conn net.Conn, tenant url.URL, query string, header http.Header, extra map[string]string, timeout time.Duration) int {
 	defer conn.Close()
 	if conn.SetDeadline(time.Now().Add(timeout)) != nil {
 		return 0
 	}
-	request, err := http.NewRequest(http.MethodGet, "http://"+tenant.Host+healthPath(tenant.EscapedPath()), nil)
+	request, err := http.NewRequest(http.MethodGet, "http://"+tenant.Host+healthPath(tenant.EscapedPath())+query, nil)
 	if err != nil {
 		return 0
 	}

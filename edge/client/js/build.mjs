@@ -23,7 +23,7 @@ async function buildDist() {
   await build({ ...bundle, entryPoints: ["src/mirror.ts"], outfile: "dist/mirror.js", external });
   await build({ ...bundle, entryPoints: ["src/yjs.ts"], outfile: "dist/yjs.js", external });
   // Node prints the whole line of an uncaught error: let it be a short one.
-  await build({ ...bundle, entryPoints, outfile: "dist/hawser.min.js", minify: true, legalComments: "none", lineLimit: 160 });
+  await build({ ...bundle, entryPoints, outfile: "dist/hawser.min.js", minify: true, legalComments: "none", lineLimit: 190 });
   const tsc = fileURLToPath(new URL("node_modules/typescript/bin/tsc", import.meta.url));
   execFileSync(process.execPath, [tsc, "-p", "tsconfig.build.json"], { cwd: here, stdio: "inherit" });
   pruneTypes();

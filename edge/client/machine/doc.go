@@ -15,6 +15,8 @@
 //     current connection and then replaces it.
 //   - A move is fenced once the server has accepted its new connection. The server then
 //     rejects commands on the old connection.
+//   - A connection is stalled while the response to its ping is late. The client keeps it
+//     until a new connection works.
 //
 // # Usage
 //

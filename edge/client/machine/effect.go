@@ -8,7 +8,7 @@ type Effect interface{ isEffect() }
 // The effects that Step can return.
 type (
 	// Enter reports a state change. The Suspended and Failed states are entered only in
-	// response to a Lost event, whose End field contains the reason.
+	// response to a Lost event, whose End field contains the reason, or after DropStalled.
 	Enter struct{ State State }
 	// Dial starts a connection attempt.
 	Dial struct {
@@ -31,6 +31,15 @@ type (
 	// connection must be closed once its pending commands complete. The Within field is the
 	// time remaining until the server closes the old connection.
 	FinishMove struct{ Within time.Duration }
+	// KeepStalled keeps the current connection open beside the next attempts, and makes
+	// commands wait.
+	KeepStalled struct{}
+	// ResumeStalled stops the retry timer, ends the attempt in progress, and makes the stalled
+	// connection the current connection again.
+	ResumeStalled struct{}
+	// DropStalled closes the stalled connection. If Replaced is true, the new connection has
+	// resumed its session, and no state change follows.
+	DropStalled struct{ Replaced bool }
 	// StartRetryTimer schedules a RetryDue event after Floor + rand(0, Jitter). The jitter
 	// is added on top of the minimum delay, because the server may give many clients the
 	// same minimum.
@@ -60,6 +69,9 @@ func (StartMove) isEffect()        {}
 func (CancelMove) isEffect()       {}
 func (ReleaseCommands) isEffect()  {}
 func (FinishMove) isEffect()       {}
+func (KeepStalled) isEffect()      {}
+func (ResumeStalled) isEffect()    {}
+func (DropStalled) isEffect()      {}
 func (StartRetryTimer) isEffect()  {}
 func (StartStableTimer) isEffect() {}
 func (StopStableTimer) isEffect()  {}

@@ -9,12 +9,13 @@ import (
 
 // End describes why an attempt failed or its connection ended.
 type End struct {
-	Code       cause.Code    // a code listed in cause.Table
-	Advice     cause.Advice  // whether and how to reconnect
-	RetryAfter time.Duration // minimum delay requested by the server
-	URL        string        // redirect URL from the server; empty to use the configured URLs
-	Unanswered bool          // the connect command was sent, but its outcome is unknown
-	Worked     bool          // the client had been connected long enough for a cut to reset the backoff
+	Code        cause.Code    // a code listed in cause.Table
+	Advice      cause.Advice  // whether and how to reconnect
+	RetryAfter  time.Duration // minimum delay requested by the server
+	URL         string        // redirect URL from the server; empty to use the configured URLs
+	Unanswered  bool          // the connect command was sent, but its outcome is unknown
+	Unreachable bool          // the attempt could not open a TCP connection
+	Worked      bool          // the client had been connected long enough for a cut to reset the backoff
 
 	// These fields apply when an attempt fails and the client has several URLs.
 	MoreURLs bool          // more URLs remain, so the next attempt starts without a backoff delay

@@ -11,8 +11,22 @@ type (
 	ConnectCalled struct{}
 	// CloseCalled reports that the application called Close.
 	CloseCalled struct{}
+	// Opened reports that an attempt is about to send its connect command. It matters only
+	// while a connection is stalled.
+	Opened struct{ Attempt int }
 	// Established reports that the server accepted an attempt's connect command.
-	Established struct{ Attempt int }
+	Established struct {
+		Attempt int
+		Resumed bool // the server has resumed the previous connection's session
+	}
+	// Stalled reports that the response to a ping is late on the connection of the given
+	// attempt. The caller must close that connection unless it is kept; see KeepStalled.
+	Stalled struct {
+		Attempt int
+		Worked  bool // see End.Worked
+	}
+	// Heard reports that a stalled connection has responded.
+	Heard struct{ Attempt int }
 	// Lost reports that an attempt failed or its connection ended.
 	Lost struct {
 		Attempt int
@@ -57,7 +71,10 @@ func (d Destination) isUnrequested() bool { return d.Failback || d.Upgrade }
 
 func (ConnectCalled) isEvent() {}
 func (CloseCalled) isEvent()   {}
+func (Opened) isEvent()        {}
 func (Established) isEvent()   {}
+func (Stalled) isEvent()       {}
+func (Heard) isEvent()         {}
 func (Lost) isEvent()          {}
 func (MoveRequested) isEvent() {}
 func (MoveReady) isEvent()     {}

@@ -44,10 +44,17 @@ type Machine struct {
 	fenced bool        // the server accepted the new connection, so the old connection can only receive
 	orphan bool        // the old connection ended during the move
 	after  Destination // where to move next, if the server requested another move on the new connection
+
+	stall stall
 }
 
-// State returns the current state.
-func (m Machine) State() State { return m.state }
+// State returns the current state. A client with a stalled connection is Connected.
+func (m Machine) State() State {
+	if m.stall.attempt != 0 {
+		return Connected
+	}
+	return m.state
+}
 
 // ForgivesReplaced reports whether the client would reconnect after being closed with
 // cause.Replaced.
@@ -56,6 +63,16 @@ func (m Machine) ForgivesReplaced() bool { return m.strays > 0 }
 // Step applies an event and returns the new machine and the effects to perform. Events that
 // do not apply to the current state, such as late events, are ignored.
 func (m Machine) Step(ev Event) (Machine, []Effect) {
+	if m.stall.attempt != 0 {
+		return m.stepStalled(ev)
+	}
+	if ev, ok := ev.(Stalled); ok {
+		return m.beginStall(ev)
+	}
+	return m.step(ev)
+}
+
+func (m Machine) step(ev Event) (Machine, []Effect) {
 	switch ev := ev.(type) {
 	case ConnectCalled:
 		if m.state == Initialized || m.state == Failed {
@@ -193,7 +210,7 @@ const freePlannedCloses = 3
 // backOff records a failure and returns the delay before the next attempt.
 func (m Machine) backOff(end End) (Machine, StartRetryTimer) {
 	if m.state == Connecting && end.MoreURLs {
-		return m, StartRetryTimer{end.RetryAfter, AtOnce}
+		return m, StartRetryTimer{Floor: end.RetryAfter}
 	}
 	if m.state == Connected && (end.Code == cause.Shutdown || end.Code == cause.Moved) {
 		if m.planned++; m.planned <= freePlannedCloses {
@@ -208,7 +225,7 @@ func (m Machine) backOff(end End) (Machine, StartRetryTimer) {
 	ceiling := Backoff(m.failures)
 	retry := StartRetryTimer{end.RetryAfter, max(ceiling-end.Spent, ceiling/2)}
 	if m.state == Connected && m.failures == 0 && end.RetryAfter == 0 {
-		retry.Jitter = AtOnce
+		retry.Jitter = 0 // usually only this connection has failed, and nodes pace a crowd themselves
 	}
 	m.failures++
 	return m, retry

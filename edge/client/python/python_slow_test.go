@@ -36,6 +36,7 @@ channels:
   - {pattern: "closed.>", subscribe: refuse, publish: refuse}
   - {pattern: "private:*", subscribe: token}
   - {pattern: "doc.*", subscribe: token, class: history}
+  - {pattern: "member.*", subscribe: token, presence: true}
   - {pattern: "state:*", class: state, subscribe: allow, publish: allow, presence: true, state_lease: 2m}
   - {pattern: "team.*", class: state, subscribe: token, publish: token}
   - {pattern: "answer.*", class: state, subscribe: allow}
@@ -81,8 +82,8 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 func TestSDK(t *testing.T) {
 	t.Parallel()
 	modules := []string{
-		"answer", "client", "groups", "imports", "lifetime", "login", "moves", "readers",
-		"regions", "route", "state", "values", "vectors", "websocket", "writes",
+		"answer", "client", "grants", "groups", "imports", "lifetime", "login", "moves", "readers",
+		"regions", "route", "state", "values", "vectors", "way", "websocket", "writes",
 	}
 	for _, module := range modules {
 		t.Run(module, func(t *testing.T) {
@@ -99,8 +100,8 @@ func TestNode(t *testing.T) {
 	key := sha256.Sum256([]byte("a-key-of-the-tests"))
 	h := harness.Start(t, harness.Setup{
 		Config: config,
-		Args: []string{"--applications.listen=127.0.0.1:0", "--edge.stream_secret=required",
-			"--applications.keys=test:demo:publish+read+users+purge:" + hex.EncodeToString(key[:])},
+		Args: []string{"--applications.listen=127.0.0.1:0",
+			"--auth.leeway=2s", "--applications.keys=test:demo:publish+read+users+purge:" + hex.EncodeToString(key[:])},
 	})
 	serveRPC(t, harness.ConnectApp(t, h.NATS))
 	api := h.Log.Find("application API listening")["app"]
@@ -108,6 +109,7 @@ func TestNode(t *testing.T) {
 		fmt.Sprintf("HAWSER_API=http://%v", api))
 	t.Run("asyncio", func(t *testing.T) { unittest(t, []string{"tests.test_node", "tests.test_tutorial"}, environ...) })
 	t.Run("channels", func(t *testing.T) { unittest(t, []string{"tests.test_node_channels"}, environ...) })
+	t.Run("grants", func(t *testing.T) { unittest(t, []string{"tests.test_node_grants"}, environ...) })
 	t.Run("uvloop", func(t *testing.T) {
 		err := exec.CommandContext(t.Context(), find(t), "-c", "import uvloop").Run()
 		if err != nil && os.Getenv("HAWSER_REQUIRE_UVLOOP") == "" {

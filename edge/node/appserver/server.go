@@ -95,6 +95,7 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		Tenants:       deps.Credentials,
 		IsLoading:     deps.IsLoading,
 		IsCatchingUp:  env.IsCatchingUp,
+		AwaitKeys:     deps.Fabric.Absence().AwaitCommand,
 		Recorder:      env.Metrics,
 		Logger:        env.Log,
 		Ready:         deps.Ready,

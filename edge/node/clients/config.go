@@ -20,7 +20,6 @@ func edgeConfig(c config.Config) transport.Config {
 	e.PeekTimeout = c.Edge.ConnectTimeout
 	e.RelayStall = max(e.RelayStall, 2*(c.Edge.PingInterval+c.Edge.PongTimeout))
 	e.PassHeaders = append(slices.Clone(c.Hooks.Headers), trace.Header, trace.StateHeader)
-	e.RequireStreamSecret = c.Edge.StreamSecret == "required"
 	e.MaxHeaderBytes = int(c.Edge.MaxHeaderBytes)
 	e.MaxMessageBytes, e.MaxFrameBytes = int(c.Edge.MaxMessageBytes), int(c.Edge.MaxFrameBytes)
 	e.Compression = c.Edge.Compression == "on"

@@ -94,15 +94,24 @@ func New(env component.Env, deps Deps) (p *Port, err error) {
 		Relay:        deps.Member.Port.Layer(peer.Relay),
 		Streams:      p.streams,
 		Evacuating:   deps.RejectsRelays,
+		CatchUp:      p.catchUp,
 
 		RefusesClient: deps.RefusesClient,
+		IsBehind:      deps.Fabric.Absence().Refuses,
 	})
 	if err != nil {
 		return nil, err
 	}
 	metrics.Register(env.Registry, p.edge.TLSStats)
 	metrics.Register(env.Registry, p.edge.Kinds)
+	metrics.Register(env.Registry, p.edge.TurnStats)
 	return p, nil
+}
+
+// catchUp implements transport.Deps.CatchUp.
+func (p *Port) catchUp(ctx context.Context) {
+	p.deps.Fabric.CatchUp(ctx)
+	p.deps.System.AwaitShards(ctx)
 }
 
 // Server returns the transport server.

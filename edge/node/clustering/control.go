@@ -58,6 +58,7 @@ func (m *Member) StartControl(deps ControlDeps) (ct *Control, err error) {
 		OnReplaced: ct.onReplaced,
 		OnLoads:    deps.OnLoads,
 		OnClock:    ct.clock.SetOffset,
+		Lateness:   m.env.Lateness,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("node: %w", err)

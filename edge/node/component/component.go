@@ -15,6 +15,7 @@ import (
 	"hawser/edge/observe/metrics"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 )
 
 // Env holds the facilities of the process that all components use. It refers to no component.
@@ -35,6 +36,7 @@ type Env struct {
 	Metrics    *metrics.Metrics
 	Registry   *prometheus.Registry
 	Life       *Lifetime
+	Lateness   *lateness.Meter // tells whether the node is too slow to trust its timeouts
 }
 
 // Runner is a component with background work.

@@ -78,8 +78,9 @@ type Auth struct {
 	// Leeway is the clock skew that is tolerated when checking the "exp", "nbf" and "iat"
 	// claims. Default 30s.
 	Leeway time.Duration `yaml:"leeway" range:"0s..5m" reload:"live"`
-	// PublicClaims are the token claims that other clients may see, such as "name" and
-	// "picture". Write each name in the same way as for tenant_claim. A nested claim such as
+	// PublicClaims are the claims that other clients may see, such as "name" and
+	// "picture". They can come from a token, a hook or the API. Claim names use the same
+	// syntax as tenant_claim. A nested claim such as
 	// "profile.name" is passed on under that whole name, without the rest of "profile".
 	// These claims appear in presence lists. If the channel rule sets "sender:
 	// true", they are also attached to the user's publications. Their total size is limited
@@ -112,6 +113,8 @@ type Auth struct {
 	// opened while there was no limit are not counted.
 	MaxSessionsPerUser int `yaml:"max_sessions_per_user" range:"0..1000000" reload:"live"`
 }
+
+func (a Auth) hasKey() bool { return a.HMACSecret != "" || len(a.PublicKeys) > 0 || a.JWKSURL != "" }
 
 // Verifier returns the token verification settings for package auth. It reads the files
 // listed in auth.public_keys.

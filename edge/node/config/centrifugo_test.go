@@ -40,6 +40,7 @@ func TestCentrifugoWarnings(t *testing.T) {
 	c := Default()
 	c.Edge.Listen = "192.0.2.1:8080"
 	c.Centrifugo = centrifugonode.Section{Tenant: "shop", TokenSecret: "short", APIKey: "short"}
+	c.Channels = []ChannelRule{{Pattern: ">", Subscribe: Allow}}
 	if got := c.Centrifugo.Warnings(c.Surroundings()); len(got) != 3 {
 		t.Errorf("got %q, want warnings about the secret, the key and the rule", got)
 	}

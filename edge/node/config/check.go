@@ -52,6 +52,10 @@ func (k *checker) checkEdge(e Edge, servesTLS bool) {
 			k.fail("edge.origins", page, "must be %v", err)
 		}
 	}
+	if e.StreamSecret != "" && e.StreamSecret != "required" {
+		k.fail("edge.stream_secret", e.StreamSecret, "must be required, because a command for an event stream "+
+			"always needs the stream's secret; remove this key, and update any SDK of release 0.2.0 or earlier")
+	}
 	if e.PongTimeout >= e.PingInterval {
 		k.fail("edge.pong_timeout", e.PongTimeout,
 			"must be less than edge.ping_interval (%s), so that each pong is due before the next ping",
@@ -151,9 +155,8 @@ func (k *checker) checkAuth(a Auth) {
 
 // hasLogin reports whether any client could connect.
 func (c Config) hasLogin() bool {
-	hasKey := c.Auth.HMACSecret != "" || len(c.Auth.PublicKeys) > 0 || c.Auth.JWKSURL != ""
 	admitsClients := func(s module.Summary) bool { return s.AdmitsClients }
-	return hasKey || c.Auth.AllowAnonymous || c.hasIdentifyingHook() || c.anyProtocol(admitsClients)
+	return c.Auth.hasKey() || c.Auth.AllowAnonymous || c.hasIdentifyingHook() || c.anyProtocol(admitsClients)
 }
 
 // checkLogin requires a way for clients to log in. If a protocol with its own token format is enabled,

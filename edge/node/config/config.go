@@ -42,7 +42,8 @@ type Config struct {
 	Auth Auth `yaml:"auth"`
 	// Channels defines the channel rules, which control where clients may subscribe and publish.
 	// The first rule with a matching pattern applies. If no rule matches, the channel does not
-	// exist (error 404). In HAWSER_CHANNELS or
+	// exist (error 404). Without this section, subscribing needs a grant, unless the node has no
+	// way to authenticate any client. In HAWSER_CHANNELS or
 	// --channels, write the list on one line: [{pattern: "chat:*", subscribe: allow,
 	// publish: allow, publish_to: channel}].
 	Channels []ChannelRule `yaml:"channels" reload:"live"`
@@ -118,8 +119,6 @@ type Config struct {
 	Ignored []string `yaml:"-"`
 	// Overridden lists those of the ignored keys whose credentials were changed in the node's own sources.
 	Overridden []string `yaml:"-"`
-	// UnknownTags lists the values in the node's own sources that YAML has taken for a tag.
-	UnknownTags []Misreading `yaml:"-"`
 	// IsDev is true for a node that "hawser dev" runs. See WithDevDefaults.
 	IsDev bool `yaml:"-"`
 	// Revoked lists the credentials that the cluster has revoked, oldest first. Validate rejects them.
@@ -387,7 +386,7 @@ func Default() Config {
 			Leeway:           30 * time.Second,
 			ResumeWindow:     2 * time.Minute,
 		},
-		Channels: []ChannelRule{{Pattern: ">", Subscribe: Allow, Publish: Refuse}},
+		Channels: defaultRules(),
 		NATS: NATS{
 			Listen:            "127.0.0.1:4222",
 			TLS:               NATSTLSOff,

@@ -120,7 +120,9 @@ func TestEveryKeyInEverySource(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
-		if want := good(); !reflect.DeepEqual(got, want) {
+		want := good()
+		want.Channels[0].IsDefault = false // each source spells out the default rule
+		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s:\n got %+v\nwant %+v", name, got, want)
 		}
 	}

@@ -43,7 +43,11 @@ func (c Config) WithDevDefaults(own Config) Config {
 		isSame := func(a, b reflect.Value) bool {
 			return encodeValue(a.FieldByIndex(k.index)) == encodeValue(b.FieldByIndex(k.index))
 		}
-		if !isSame(production, dev) && isSame(stored, production) && isSame(local, dev) {
+		isUnset := isSame(stored, production)
+		if k.Path == channelsKey {
+			isUnset = c.HasDefaultRules()
+		}
+		if isUnset && !isSame(production, dev) && isSame(local, dev) {
 			stored.FieldByIndex(k.index).Set(local.FieldByIndex(k.index))
 		}
 	}

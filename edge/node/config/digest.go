@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"hawser/edge/protocols/module"
 )
@@ -20,12 +21,14 @@ const digestLabel = "hawser settings digest\x00"
 // Digests returns a digest of each cluster-wide setting, by Key.Path. It reads the files that these
 // settings refer to, because only their contents matter. Settings and fields of list items are
 // omitted if they have their default value, so the result does not change when a release adds a key.
+// The channel rules must not have been resolved, because that hides whether they name a state_age.
 //
 // The digests are keyed with the secret that keyedBy names, so they cannot be used to test a guess
 // of another secret. If c has no suitable secret, keyedBy is empty, and the digest of a confidential
 // setting shows only that it is set.
 func (c Config) Digests() (digests map[string]uint64, keyedBy string) {
 	keyedBy, secret := c.digestKey()
+	c.Channels = mapItems(c.Channels, withFormerStateAge)
 	values, defaults := reflect.ValueOf(c.effective()), reflect.ValueOf(Default().effective())
 	digests = map[string]uint64{}
 	for _, k := range Keys(Default()) {
@@ -33,17 +36,40 @@ func (c Config) Digests() (digests map[string]uint64, keyedBy string) {
 			continue
 		}
 		text := encodeValue(values.FieldByIndex(k.index))
-		if text == encodeValue(defaults.FieldByIndex(k.index)) {
+		isDefaultRule := k.Path == channelsKey && c.HasDefaultRules() // see HasClosedDefault
+		if isDefaultRule || text == encodeValue(defaults.FieldByIndex(k.index)) {
 			continue
 		}
 		if keyedBy == "" && k.scope() == confidential {
 			text = hidden
 		}
-		mac := hmac.New(sha256.New, []byte(secret.Reveal()))
-		mac.Write([]byte(digestLabel + k.Path + "\x00" + text))
-		digests[k.Path] = binary.BigEndian.Uint64(mac.Sum(nil))
+		digests[k.Path] = digestText(secret, k.Path, text)
 	}
 	return digests, keyedBy
+}
+
+// StateAgesDigest returns a digest of the state_age that is in effect for each rule. It complements
+// Digests, which cannot distinguish a rule without an age from one with formerStateAge.
+func (c Config) StateAgesDigest() uint64 {
+	ages := mapItems(c.Rules(), func(r ChannelRule) time.Duration { return r.StateAge })
+	return digestText("", "state_age", fmt.Sprint(slices.DeleteFunc(ages, func(d time.Duration) bool { return d == 0 })))
+}
+
+func digestText(secret Secret, path, text string) uint64 {
+	mac := hmac.New(sha256.New, []byte(secret.Reveal()))
+	mac.Write([]byte(digestLabel + path + "\x00" + text))
+	return binary.BigEndian.Uint64(mac.Sum(nil))
+}
+
+// formerStateAge was the default of state_age up to release 0.7.0. Digests still treats it as the default,
+// so that the same rules have the same digest in every release.
+const formerStateAge = 720 * time.Hour
+
+func withFormerStateAge(r ChannelRule) ChannelRule {
+	if r.IsState() && r.StateAge == 0 {
+		r.StateAge = formerStateAge
+	}
+	return r
 }
 
 // digestKey returns a secret that all nodes share. Both candidates have at least 32 bytes, and
@@ -103,7 +129,7 @@ func encodeItem(item reflect.Value) string {
 func withItemDefaults(item reflect.Value) reflect.Value {
 	switch x := item.Interface().(type) {
 	case ChannelRule:
-		return reflect.ValueOf(x.Resolve())
+		return reflect.ValueOf(withFormerStateAge(x).Resolve())
 	case Webhook:
 		return reflect.ValueOf(x.resolve())
 	case Route:

@@ -13,6 +13,7 @@ import (
 
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/protocols/pusher/pushernode"
+	"hawser/proto/support/channelrule"
 )
 
 const (
@@ -222,5 +223,29 @@ func TestDigestsAreStable(t *testing.T) {
 	}
 	if got, _ := c.Digests(); !maps.Equal(got, want) {
 		t.Errorf("got %#v, want %#v", got, want)
+	}
+}
+
+// TestDigestsOfStateAges pins the digests that release 0.7.0 computes for the same rules.
+func TestDigestsOfStateAges(t *testing.T) {
+	withAge := func(age time.Duration) Config {
+		c := Default()
+		c.Auth.ResumeSecret = digestSecret
+		c.Channels = []ChannelRule{{Pattern: ">", Subscribe: Allow, Class: State, StateAge: age}}
+		return c
+	}
+	const month = 720 * time.Hour
+	for age, want := range map[time.Duration]uint64{
+		0:                   0xa5a496ffb83a26ae,
+		month:               0xa5a496ffb83a26ae,
+		channelrule.Forever: 0xca4f8c631b52a285,
+	} {
+		if got, _ := withAge(age).Digests(); got["channels"] != want {
+			t.Errorf("state_age %v: got %#x, want %#x", age, got["channels"], want)
+		}
+	}
+	unset := withAge(0).StateAgesDigest()
+	if unset != withAge(channelrule.Forever).StateAgesDigest() || unset == withAge(month).StateAgesDigest() {
+		t.Error("the digest of the ages must treat a missing age as forever, and not as 720h")
 	}
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -20,9 +19,7 @@ func LoadDocument(s Sources) (d settings.Document, unstored []string, err error)
 	l := collect(s)
 	l.isDocument = true
 	c := l.apply(Default(), storedKeys())
-	for _, tag := range l.tags {
-		l.fail(tag.origin, "%s", tag)
-	}
+	l.refuseMisreadings(l.tags)
 	if l.problems = append(l.problems, l.missing...); len(l.problems) > 0 {
 		return d, nil, l.err()
 	}
@@ -34,10 +31,7 @@ func LoadDocument(s Sources) (d settings.Document, unstored []string, err error)
 			l.warn(fmt.Sprintf("%s is taken from %s, which overrides %s", value.key.Path, value.name, s.File))
 		}
 	}
-	if d, err = c.Document(); l.settings[channelsKey].value == nil { // see SetsChannels
-		defaults, _ := Default().FormatShared(nil)
-		d.Text = cmp.Or(strings.Replace(d.Text, defaults, "", 1), "{}")
-	}
+	d, err = c.Document()
 	return d, unstored, err
 }
 

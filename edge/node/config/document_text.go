@@ -16,12 +16,12 @@ import (
 // A Redactor returns the text that is shown in place of a secret. A nil Redactor shows secrets.
 type Redactor func(secret string) string
 
-// FormatShared returns a configuration file with the channel rules of c, and with the other stored keys that
-// do not have their default value.
+// FormatShared returns a configuration file with the stored keys of c that do not have their default value.
 func (c Config) FormatShared(redact Redactor) (string, error) {
 	root, defaults := &yaml.Node{Kind: yaml.MappingNode}, Default()
+	c = c.withDistinctRules()
 	for _, k := range storedKeys() {
-		if k.Path != channelsKey && c.hasSameValue(defaults, k) {
+		if c.hasSameValue(defaults, k) {
 			continue
 		}
 		section := root
@@ -37,13 +37,6 @@ func (c Config) FormatShared(redact Redactor) (string, error) {
 }
 
 const channelsKey = "channels"
-
-// SetsChannels reports whether a text for ParseShared has channel rules. The default rule lets every
-// client subscribe to every channel, so an incomplete file must not select it by accident.
-func SetsChannels(text string) bool {
-	var sections map[string]yaml.Node
-	return yaml.Unmarshal([]byte(text), &sections) == nil && sections[channelsKey].Kind != 0
-}
 
 // Credentials returns the secrets, public keys and API keys in the stored keys of c, each with its Key.Path.
 func (c Config) Credentials() map[string]string {
@@ -66,9 +59,18 @@ func (c Config) Credentials() map[string]string {
 	return all
 }
 
-// ParseShared reads the result of FormatShared, and returns it on top of the default configuration. If
-// "unredact" is not nil, it converts each value first.
+// ParseShared reads the result of FormatShared of any release, and returns it on top of the default
+// configuration. If "unredact" is not nil, it converts each value first.
 func ParseShared(text string, unredact func(value string) (string, error)) (Config, error) {
+	c, err := ParseEdited(text, unredact)
+	if c.hasFormerDefault() {
+		c.Channels = defaultRules()
+	}
+	return c, err
+}
+
+// ParseEdited is like ParseShared for a text from an operator, whose rules always apply as written.
+func ParseEdited(text string, unredact func(value string) (string, error)) (Config, error) {
 	c := Default()
 	c.Source = FromCluster
 	root, _, err := parseYAML(text)
@@ -134,6 +136,9 @@ type Difference struct {
 	Removed, Added []string
 }
 
+// defaultRuleLine stands for the default rule, whose access level depends on the other keys.
+const defaultRuleLine = "(the default rule)"
+
 // Differences compares the stored keys of two results of ParseShared.
 func (c Config) Differences(next Config, redact Redactor) (all []Difference) {
 	for _, k := range storedKeys() {
@@ -141,6 +146,11 @@ func (c Config) Differences(next Config, redact Redactor) (all []Difference) {
 			continue
 		}
 		removed, added := linesOf(c.nodeOf(k, redact)), linesOf(next.nodeOf(k, redact))
+		if k.Path == channelsKey && c.HasDefaultRules() {
+			removed = []string{defaultRuleLine}
+		} else if k.Path == channelsKey && next.HasDefaultRules() {
+			added = []string{defaultRuleLine}
+		}
 		for len(removed) > 0 && len(added) > 0 && removed[0] == added[0] {
 			removed, added = removed[1:], added[1:]
 		}
@@ -164,6 +174,9 @@ func linesOf(n *yaml.Node) []string {
 }
 
 func (c Config) hasSameValue(other Config, k Key) bool {
+	if k.Path == channelsKey && (c.HasDefaultRules() || other.HasDefaultRules()) {
+		return c.HasDefaultRules() == other.HasDefaultRules()
+	}
 	return reflect.DeepEqual(c.nodeOf(k, nil), other.nodeOf(k, nil))
 }
 

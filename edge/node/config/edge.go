@@ -36,16 +36,13 @@ type Edge struct {
 	// host name, an event stream without TLS must use an IP address, a local name or one of
 	// the node's ACME names. This prevents DNS rebinding.
 	Origins []string `yaml:"origins" reload:"live"`
-	// StreamSecret selects whether commands for an event stream (SSE) must include the
-	// stream's secret. Default optional. The SDKs fall back to event streams when WebSocket
-	// is unavailable. With "optional", the node also accepts commands without the secret. Older
-	// SDKs (release 0.2.0) need this, because they identify a stream only by its URL. Anyone
-	// who can read a proxy's access log can impersonate the users of those SDKs. Switch to
-	// "required" once the metric hawser_edge_stream_commands_total{kind="name"} stops increasing.
-	StreamSecret string `yaml:"stream_secret" enum:"optional,required" reload:"live"`
+	// StreamSecret has no effect, because commands for an event stream (SSE) always need the
+	// stream's secret. The key exists so that generated files that set it to "required" remain valid.
+	StreamSecret string `yaml:"stream_secret" accepts:"required" reload:"live"`
 	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. If
 	// a client takes longer, the node responds with status 408. The limit protects against
-	// slowloris attacks.
+	// slowloris attacks. On an overloaded node, a new client may also wait for its turn, for up to
+	// three times as long.
 	HeaderTimeout time.Duration `yaml:"header_timeout" range:"100ms..1m"`
 	// MaxHeaderBytes is the maximum size of an HTTP request line and its headers. Default
 	// 24KiB. Larger requests are rejected with status 431. Cookies and tokens that are sent
@@ -99,13 +96,13 @@ type Edge struct {
 	// a load balancer, list its address in proxy_protocol_from or forwarded_from.
 	// Otherwise, all clients appear to come from the load balancer's address.
 	MaxConnectionsPerIP int `yaml:"max_connections_per_ip" range:"0..10000000" reload:"live"`
-	// AcceptRate is the maximum number of new connections per second on this node. Default
-	// 2000. Excess connections are rejected with status 503 and a Retry-After header. A
-	// value of 0 means no limit. The limit prevents a reconnect storm from slowing down
-	// established connections.
+	// AcceptRate is an optional ceiling on new connections per second on this node. Default
+	// 0, which means no ceiling. Excess connections are rejected with status 503 and a
+	// Retry-After header. A node always admits clients only as fast as it can serve them, so
+	// set a ceiling only to protect another system, such as the backend of a connect hook.
 	AcceptRate int `yaml:"accept_rate" range:"0..1000000" reload:"live"`
 	// AcceptBurst is the number of new connections allowed in a burst before accept_rate
-	// applies. Default 2000.
+	// applies. Default 2000. It has no effect if accept_rate is 0.
 	AcceptBurst int `yaml:"accept_burst" range:"1..1000000" reload:"live"`
 	// ProxyProtocolFrom are the addresses or networks, such as 10.0.0.0/8, of load
 	// balancers that send a PROXY protocol header. Versions 1 and 2 of the protocol are
@@ -236,7 +233,6 @@ func defaultEdge() Edge {
 	return Edge{
 		Listen:              "127.0.0.1:8080",
 		Engine:              "auto",
-		StreamSecret:        "optional",
 		HeaderTimeout:       5 * time.Second,
 		MaxHeaderBytes:      24 * KiB,
 		ConnectTimeout:      10 * time.Second,
@@ -247,7 +243,6 @@ func defaultEdge() Edge {
 		Compression:         "off",
 		CompressionMinBytes: 512,
 		MaxConnections:      100_000,
-		AcceptRate:          2000,
 		AcceptBurst:         2000,
 		RateMessages:        100,
 		RateBurst:           200,

@@ -95,7 +95,7 @@ func load(s Sources) (*loader, Config, error) {
 	l := collect(s)
 	if s.Foreign {
 		c := l.apply(s.Base, l.keys).withTLSDir()
-		l.refuseMisreadings(c, l.tags)
+		l.refuseMisreadings(l.tags)
 		return l, c, l.err()
 	}
 	l.expandPort(s.Environ)
@@ -110,8 +110,8 @@ func load(s Sources) (*loader, Config, error) {
 	for _, note := range notes {
 		l.warn("OpenTelemetry: " + note)
 	}
-	c.NATS.Listen, c.UnknownTags = l.narrowNATS(c.NATS), l.tags
-	l.refuseMisreadings(c, c.Misreadings())
+	c.NATS.Listen = l.narrowNATS(c.NATS)
+	l.refuseMisreadings(slices.Concat(l.tags, c.Placeholders()))
 	if len(l.problems) == 0 {
 		l.check(c)
 	}
@@ -442,9 +442,6 @@ func (l *loader) apply(base Config, keys []Key) Config {
 			continue
 		}
 		l.findFiles(s, field)
-		if rules, ok := field.Interface().([]ChannelRule); ok {
-			l.warnOfZeroAge(s, rules)
-		}
 	}
 	return base
 }

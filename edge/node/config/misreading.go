@@ -1,40 +1,27 @@
 package config
 
 import (
-	"crypto/sha256"
+	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/cluster/membership"
 	"hawser/proto/support/secret"
 	"hawser/proto/textfile"
 )
 
 // A Misreading is a value that does not mean what its author intended: a placeholder in place of a
-// secret, or a value that YAML takes for a tag. Releases up to 0.6.0 accepted both, so Load refuses a
-// misreading only if the node does not already run with it.
+// secret, or a value that YAML takes for a tag. A node never runs with either.
 type Misreading struct {
 	Key   string // such as pusher.apps[0].secret
-	ID    string // identifies the key and the value, regardless of their position in a list
 	IsTag bool
 
 	origin  origin // set only for a tag
 	problem string // set only for a placeholder
 }
-
-// MisreadingsFile lists the IDs of the misreadings that a node runs with. It is in node.data_dir, and
-// exists only while there are any.
-const MisreadingsFile = "tolerated-settings"
-
-// firstStrictMinorVersion is that of the first release that refuses misreadings.
-const firstStrictMinorVersion = 7
 
 const tagProblem = "starts with !, so YAML reads an unknown tag instead of the value; put the value in quotes"
 
@@ -46,28 +33,28 @@ func (m Misreading) String() string {
 	return m.Key + " " + m.problem
 }
 
-var listIndex = regexp.MustCompile(`\[\d+\]`)
-
-func misreadingID(key, value string) string {
-	return fmt.Sprintf("%x", sha256.Sum256([]byte(listIndex.ReplaceAllString(key, "")+"\x00"+value)))
-}
-
-// MisreadingIDs returns the sorted IDs without duplicates.
-func MisreadingIDs(all []Misreading) []string {
-	return slices.Compact(slices.Sorted(slices.Values(mapItems(all, func(m Misreading) string { return m.ID }))))
-}
-
-// Misreadings returns the unknown tags in the sources of c, and the placeholders among its secrets. It reads
-// the files that hold secrets.
-func (c Config) Misreadings() []Misreading {
+// Placeholders returns the placeholders among the secrets of c. It reads the files that hold secrets.
+func (c Config) Placeholders() []Misreading {
 	c, _ = c.replaceTextFiles(textfile.Read) // CheckFiles reports an unreadable file
-	return slices.Concat(c.UnknownTags, findPlaceholders(reflect.ValueOf(c), ""))
+	return findPlaceholders(reflect.ValueOf(c), "")
+}
+
+// errPlaceholder marks a version of the stored settings that a node refuses to apply. Releases up to
+// 0.6.0 could store such a version.
+var errPlaceholder = errors.New(`replace the secret with "hawser config apply"`)
+
+// checkStoredSecrets returns an error if a stored key of c holds a placeholder.
+func (c Config) checkStoredSecrets() error {
+	if found := Default().WithSharedOf(c).Placeholders(); len(found) > 0 {
+		return fmt.Errorf("%s; %w", found[0], errPlaceholder)
+	}
+	return nil
 }
 
 func findPlaceholders(v reflect.Value, key string) (all []Misreading) {
 	switch {
 	case v.Type() == reflect.TypeFor[Secret]() && secret.IsPlaceholder(v.String()):
-		return []Misreading{{Key: key, ID: misreadingID(key, v.String()), problem: secret.PlaceholderProblem(v.String())}}
+		return []Misreading{{Key: key, problem: secret.PlaceholderProblem(v.String())}}
 	case v.Kind() == reflect.Slice:
 		for i := range v.Len() {
 			all = append(all, findPlaceholders(v.Index(i), fmt.Sprintf("%s[%d]", key, i))...)
@@ -82,25 +69,13 @@ func findPlaceholders(v reflect.Value, key string) (all []Misreading) {
 
 func joinKey(parent, name string) string { return strings.TrimPrefix(parent+"."+name, ".") }
 
-func (c Config) misreadingWarnings() []string { return mapItems(c.Misreadings(), Misreading.String) }
-
-// refuseMisreadings reports an error for each misreading that the node does not already run with.
-func (l *loader) refuseMisreadings(c Config, all []Misreading) {
-	if len(all) == 0 || membership.LastRanBefore(c.Node.DataDir, firstStrictMinorVersion) {
-		return
-	}
-	text, _ := os.ReadFile(filepath.Join(c.Node.DataDir, MisreadingsFile)) // without the file, all are refused
-	tolerated := strings.Fields(string(text))
+// refuseMisreadings reports an error for each misreading.
+func (l *loader) refuseMisreadings(all []Misreading) {
 	for _, m := range all {
-		at := &KeyError{Key: m.Key}
-		switch {
-		case slices.Contains(tolerated, m.ID):
-		case m.IsTag:
-			l.fail(m.origin, "%s", m)
-		case c.Source == FromCluster && isStoredKey(at.settingKey()): // the leader refuses new ones
-		default:
-			l.fail(l.originOf(at), "%s", m)
+		if !m.IsTag {
+			m.origin = l.originOf(&KeyError{Key: m.Key})
 		}
+		l.fail(m.origin, "%s", m)
 	}
 }
 
@@ -127,18 +102,18 @@ func visitUnknownTags(n *yaml.Node, key string, visit func(n *yaml.Node, key str
 	}
 }
 
-func describeTag(n *yaml.Node, key string) Misreading {
+func describeTag(key string) Misreading {
 	if key == "" {
 		key = "the text"
 	}
-	return Misreading{Key: key, ID: misreadingID(key, n.Tag), IsTag: true}
+	return Misreading{Key: key, IsTag: true}
 }
 
 // CheckYAMLTags returns an error if a document has an unknown tag.
 func CheckYAMLTags(document *yaml.Node) (err error) {
 	visitUnknownTags(document, "", func(n *yaml.Node, key string) {
 		if err == nil {
-			err = fmt.Errorf("line %d: %s", n.Line, describeTag(n, key))
+			err = fmt.Errorf("line %d: %s", n.Line, describeTag(key))
 		}
 	})
 	return err
@@ -147,7 +122,7 @@ func CheckYAMLTags(document *yaml.Node) (err error) {
 // addTags records the unknown tags below a node.
 func (l *loader) addTags(root *yaml.Node, key string, originAt func(line int) origin) {
 	visitUnknownTags(root, key, func(n *yaml.Node, key string) {
-		tag := describeTag(n, key)
+		tag := describeTag(key)
 		tag.origin = originAt(n.Line)
 		l.tags = append(l.tags, tag)
 	})

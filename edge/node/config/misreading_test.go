@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -87,33 +88,21 @@ func TestMissingQuotes(t *testing.T) {
 	}
 }
 
-// A node tolerates the misreadings that it had before its upgrade, and no others.
-func TestToleratedMisreadings(t *testing.T) {
+// The data directory of an earlier release does not make a misreading acceptable.
+func TestMisreadingsOfAnUpgradedNode(t *testing.T) {
 	dir := t.TempDir()
-	save := func(name, text string) {
+	file := writeFile(t, "hawser.yml", "nats:\n  token: !k5f1\npusher: {apps: [{id: a, key: a, secret: "+placeholderText+"}]}")
+	for name, text := range map[string]string{
+		"node.json":          `{"node":"a","checked_set":5}`,
+		"tolerated-settings": fmt.Sprintf("%x\n", sha256.Sum256([]byte("pusher.apps.secret\x00"+placeholderText))),
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	load := func(apps string) (Config, error) {
-		file := writeFile(t, "hawser.yml", "nats:\n  token: !k5f1\npusher: {apps: ["+apps+"]}")
-		return Load(Sources{Base: good(), File: file, Flags: map[string]string{"node.data_dir": dir}})
-	}
-	const old = "{id: a, key: a, secret: " + placeholderText + "}"
-	save("node.json", `{"node":"a","checked_set":5}`)
-	c, err := load(old)
-	if err != nil || len(c.Misreadings()) != 2 || !strings.Contains(fmt.Sprint(c.Warnings()), "pusher.apps[0].secret") {
-		t.Fatalf("after release 0.6.0: got %v and the warnings %q", err, c.Warnings())
-	}
-	save("node.json", `{"node":"a","checked_set":6}`)
-	if _, err := load(old); err == nil {
-		t.Error("a node of this release accepts new misreadings")
-	}
-	save(MisreadingsFile, strings.Join(MisreadingIDs(c.Misreadings()), "\n"))
-	_, err = load("{id: b, key: b, secret: $ANOTHER_PLACEHOLDER}, " + old)
-	if got := fmt.Sprint(err); !strings.Contains(got, "pusher.apps[0].secret") || strings.Contains(got, "\n") {
-		t.Errorf("got %q, want a refusal of the new app only", got)
-	}
+	s := Sources{File: file, Flags: map[string]string{"node.data_dir": dir}}
+	wantMisreading(t, s, "pusher.apps[0].secret is a placeholder")
+	wantMisreading(t, s, "nats.token starts with !")
 }
 
 func TestNATSWithoutCredentials(t *testing.T) {

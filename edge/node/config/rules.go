@@ -13,6 +13,9 @@ import (
 // settings inherits them from the rule whose stream it shares.
 func (c Config) Rules() []ChannelRule {
 	rules := slices.Clone(c.Channels)
+	if c.HasDefaultRules() {
+		rules[0].Subscribe = c.defaultAccess()
+	}
 	for i := len(rules) - 1; i >= 0; i-- {
 		if r, host := rules[i], findStreamOwner(rules, i); host > 0 && r.Retention() == (ChannelRule{}) {
 			rules[i] = r.WithRetentionOf(rules[host])

@@ -2,8 +2,6 @@
 edge:
   # The web pages that may connect: your site and, during development, pages on this machine.
   origins: [https://app.example.org, loopback]
-  # Reject old SDKs that put the secret of an HTTP event stream into URLs, where proxies log it.
-  stream_secret: required
 auth:
   # Your backend signs client tokens with this secret. To create it: hawser token keygen --out secret
   # To sign a test token: hawser token gen --config hawser.yml --tenant demo --user ann --sub private:ann
@@ -22,4 +20,5 @@ channels:
   - {pattern: "fire:*", subscribe: token, publish: token, publish_to: channel, presence: true}
   - {pattern: "fire.>", subscribe: token, publish: token, publish_to: channel, presence: true} # only for existing programs
   - {pattern: "state:*", subscribe: token, publish: token, class: state, presence: true}
+  - {pattern: "answer:*", subscribe: token, publish: token, class: state, state_age: 24h} # streamed answers, which are deleted after a day without use
   - {pattern: ">", subscribe: token, publish: token, publish_to: channel, class: history, presence: true, sender: true}

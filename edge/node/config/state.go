@@ -1,11 +1,6 @@
 package config
 
-import (
-	"fmt"
-	"slices"
-
-	"hawser/proto/support/channelrule"
-)
+import "hawser/proto/support/channelrule"
 
 // checkState rejects the state keys in other rules, and the keys that have no meaning in a
 // state rule.
@@ -33,20 +28,6 @@ func (k *checker) checkState(rule ChannelRule, path func(string) string) {
 	} {
 		if key.isSet {
 			k.fail(path(key.name), key.value, `must not be set if the class is "state", because %s`, key.why)
-		}
-	}
-}
-
-// warnOfZeroAge warns of "state_age: 0", which means no limit in NATS. It examines the setting from which
-// the rules were decoded, because a decoded 0 looks the same as a missing key.
-func (l *loader) warnOfZeroAge(s setting, rules []ChannelRule) {
-	list, _ := parseEmbedded(deref(s.value)) // the setting has been decoded before
-	for i, item := range list.Content {
-		for pair := range slices.Chunk(deref(item).Content, 2) {
-			if pair[0].Value == "state_age" && rules[i].StateAge == 0 && rules[i].Class == State {
-				l.warn(fmt.Sprintf("%s[%d].state_age 0: selects the default, so a channel is deleted after 30 days "+
-					`without use; write "forever" to keep the channels, or 720h to confirm the default`, s.key.Path, i))
-			}
 		}
 	}
 }

@@ -66,10 +66,10 @@ func TestStateAgeForever(t *testing.T) {
 			t.Errorf("got %v and %q, want the word forever", err, text)
 		}
 	}
-	limited, _ := parse("class: state")
+	limited, _ := parse("class: state, state_age: 720h")
 	raised, lowered := kept.MoveWarnings(limited, nil), limited.MoveWarnings(kept, nil)
 	if len(raised) != 0 || len(lowered) != 1 {
-		t.Errorf("got the warnings %q and %q, want one only for the removal of the key", raised, lowered)
+		t.Errorf("got the warnings %q and %q, want one only for the lower age", raised, lowered)
 	}
 	for options, want := range map[string]string{
 		"class: state, state_age: 87601h":      "state_age 87601h: must be between 2m and 87600h, or forever",
@@ -82,13 +82,43 @@ func TestStateAgeForever(t *testing.T) {
 	}
 }
 
+// TestStateIsKeptByDefault reads the rules from a file and from stored settings, which hold them as written.
+func TestStateIsKeptByDefault(t *testing.T) {
+	for options, want := range map[string]time.Duration{
+		"":                  channelrule.Forever,
+		", state_age: 0":    channelrule.Forever,
+		", state_age: 720h": 720 * time.Hour,
+	} {
+		text := `channels: [{pattern: "doc:*", subscribe: allow, class: state` + options + `}]`
+		inFile, err := Load(Sources{Base: good(), File: writeFile(t, "hawser.yml", text)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		document, err := inFile.Document()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if hasAge := strings.Contains(document.Text, "state_age"); hasAge != (want != channelrule.Forever) {
+			t.Errorf("%s is stored as %s", text, document.Text)
+		}
+		stored, err := good().WithDocument(document)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range []Config{inFile, stored} {
+			if got := c.Streams()[0].MaxAge(); got != want {
+				t.Errorf("%s: got the age %v, want %v", text, got, want)
+			}
+		}
+	}
+}
+
 func TestStateAgeMessages(t *testing.T) {
 	for options, want := range map[string]string{
 		"storage: memory":                     "",
 		"state_age: 720h":                     "",
 		"state_age: forever":                  "",
-		"state_age: 0":                        "channels[1].state_age 0: selects the default, so a channel is deleted after 30 days",
-		"state_age: 0s":                       "channels[1].state_age 0:",
+		"state_age: 0":                        "",
 		"state_age: never":                    `or "forever"`,
 		"state_age: forever, storage: memory": "channels[1].state_age forever:",
 	} {

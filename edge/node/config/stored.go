@@ -56,6 +56,9 @@ func (c Config) WithVersion(h settings.History, v settings.Version) (Config, err
 		if c, err = c.WithDocument(d); err != nil {
 			return c, err
 		}
+		if err := c.checkStoredSecrets(); err != nil {
+			return c, err
+		}
 	}
 	c.Version, c.Revoked = v.Number, v.Revoked
 	return c, nil
@@ -85,7 +88,7 @@ func (c Config) readSaved() (_ Config, h settings.History, err error) {
 	}
 	stored, err := c.WithVersion(h, h.Current())
 	if err != nil {
-		return c, h, fmt.Errorf("this release cannot read version %d of the stored settings: %w",
+		return c, h, fmt.Errorf("this release cannot use version %d of the stored settings: %w",
 			h.Current().Number, err)
 	}
 	return stored, h, nil
@@ -98,6 +101,9 @@ func (l *loader) applyShared(base Config) Config {
 	switch {
 	case errors.Is(err, errDamagedCopy):
 		l.warn(err.Error() + "; the node will fetch the settings from its cluster")
+		c.Source = Awaited
+	case errors.Is(err, errPlaceholder): // the node must start, because only a running cluster can change them
+		l.warn(err.Error() + "; until then, the node refuses all clients")
 		c.Source = Awaited
 	case err != nil:
 		l.fail(origin{}, "%w", err)

@@ -84,7 +84,7 @@ func (c Config) Warnings() []string {
 	}
 	return slices.Concat(all, c.Auth.warnings(), c.publicSecretWarnings(), c.certificateWarnings(), c.webhookWarnings(),
 		c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings(),
-		c.revokedWarnings(), c.misreadingWarnings())
+		c.revokedWarnings())
 }
 
 // hasPlaceholderHash reports whether an admin.tokens entry contains the all-zero hash from
@@ -219,7 +219,7 @@ func (c Config) conflictWarnings() []string {
 				"so missed publications can expire before a client resumes",
 				i, textfile.Duration(rule.HistoryAge), textfile.Duration(c.Auth.ResumeWindow))
 		}
-		if rule.StateAge == channelrule.Forever && rule.Storage == channelrule.InMemory {
+		if c.Channels[i].StateAge == channelrule.Forever && rule.Storage == channelrule.InMemory {
 			add(`channels[%d].state_age forever: with "storage: memory", the channels are lost when all NATS servers `+
 				`that store them stop; use "storage: file" to keep them`, i)
 		}

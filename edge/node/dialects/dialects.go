@@ -43,8 +43,9 @@ type Protocols struct {
 
 	rules atomic.Pointer[[]config.ChannelRule] // the rules that were applied last
 
-	mu        sync.Mutex  // serializes the changes of the configuration and of the tenants
-	followers []*follower // guarded by mu
+	mu        sync.Mutex      // serializes the changes of the configuration and of the tenants
+	followers []*follower     // guarded by mu
+	withLogin map[string]bool // guarded by mu; the tenants that authenticate their own clients; replaced, never modified
 }
 
 var (
@@ -58,6 +59,7 @@ var (
 // a protocol admits clients only when the tenant's other settings apply. The registry must be empty.
 func New(env component.Env, registered *tenants.Registry) *Protocols {
 	ps := &Protocols{env: env, registered: registered}
+	ps.watchLogins()
 	ps.watchTenants(module.TenantService.Protect)
 	return ps
 }

@@ -40,7 +40,7 @@ func (ps *Protocols) refreshRules() {
 
 // feedRules passes the effective rules to a follower. The caller must hold mu.
 func (ps *Protocols) feedRules(f *follower) error {
-	rules := f.config.NumberedRules()
+	rules := ps.closeDefaultRule(f.config.NumberedRules())
 	for i, section := range f.config.Protocols() {
 		if s := ps.services[i].Tenants; s != nil {
 			rules = s.ImplyRules(section, rules)

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"hawser/actors"
@@ -12,24 +13,41 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// catchUpLoop applies the changes that the node missed while it was paused, partitioned or
-// evicted. Client connections stay open in the meantime. The loop runs until ctx is done.
+// catchUpLoop checks whether the node is in contact with its cluster, and applies the changes that the node missed
+// while it was paused, partitioned or evicted. Client connections stay open in the meantime. The loop runs until ctx
+// is done.
 func (dr *Directory) catchUpLoop(ctx context.Context) {
-	var rules home.CatchUp
+	var (
+		rules      home.CatchUp
+		tasks      sync.WaitGroup // a task may wait for failed nodes, which must not delay a confirmation
+		pauseUntil time.Time
+	)
+	defer tasks.Wait()
 	for range ticks.Each(ctx, messaging.CheckInterval) {
-		cfg := dr.env.Config()
-		due := rules.Step(time.Now(), dr.deps.Broker.Err() == nil, dr.deps.Member.IsEvicted(), dr.deps.Member.Incarnation(), cfg.Auth.ResumeWindow)
-		afterUpgrade := dr.deps.Broker.Err() == nil && dr.access.Gate.TakeReopened()
-		if afterUpgrade || due.FetchAccessLists && dr.deps.System.Conns() > 0 {
-			dr.SyncAccess(ctx)
+		if time.Now().After(pauseUntil) {
+			pauseUntil = dr.confirmExternal(ctx)
 		}
-		if due.RestoreConnections {
-			dr.deps.System.RestoreJournal()
+		works, member := dr.deps.Broker.Err() == nil, dr.deps.Member
+		due := rules.Step(time.Now(), works, member.IsEvicted(), member.Incarnation(), dr.env.Config().Auth.ResumeWindow)
+		afterUpgrade := works && dr.access.Gate.TakeReopened()
+		due.FetchAccessLists = afterUpgrade || due.FetchAccessLists && dr.deps.System.Conns() > 0
+		if due != (home.CatchUpTasks{}) {
+			selected := due // capturing due would allocate it on every tick
+			tasks.Go(func() { dr.catchUp(ctx, selected) })
 		}
-		if due.Reauthorize {
-			within := cfg.Cluster.MoveWithin // capturing cfg would allocate it on every tick
-			dr.env.Life.Go(func() { dr.reauthorize(ctx, within) })
-		}
+	}
+}
+
+// catchUp performs the tasks that are due.
+func (dr *Directory) catchUp(ctx context.Context, due home.CatchUpTasks) {
+	if due.FetchAccessLists {
+		dr.SyncAccess(ctx)
+	}
+	if due.RestoreConnections {
+		dr.deps.System.RestoreJournal()
+	}
+	if due.Reauthorize {
+		dr.reauthorize(ctx, dr.env.Config().Cluster.MoveWithin)
 	}
 }
 

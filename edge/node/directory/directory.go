@@ -2,7 +2,6 @@ package directory
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"hawser/actors"
@@ -12,6 +11,7 @@ import (
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
+	"hawser/cluster/ring"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
 	"hawser/edge/node/messaging"
@@ -31,8 +31,11 @@ type Deps struct {
 	System      *actors.System
 	Credentials *credentials.Store
 	Grants      *access.Grants
-	// IsUpgraded is true if this process continues an earlier one.
+	// FetchKeys applies the tenants and the stored settings of another node, if they are newer than this node's.
+	FetchKeys func(ctx context.Context, node string) error
+	// IsUpgraded is true if this process continues an earlier one, which paused at PausedAt.
 	IsUpgraded bool
+	PausedAt   time.Time
 	// IsSettled reports whether the linked regions have had time to fetch the blocked users. It may be nil.
 	IsSettled func() bool
 
@@ -56,8 +59,6 @@ type Directory struct {
 	tracer   *registry.TracePublisher
 	traffic  traffic.History // for the console's charts
 	absence  *absence.Watch
-
-	hasSynced atomic.Bool // this process has fetched the access lists
 }
 
 var (
@@ -80,13 +81,17 @@ func New(env component.Env, deps Deps) *Directory {
 		ClearDecisions: dr.clearCachedDecisions,
 		BlockCutoff:    deps.Credentials.BlockCutoff,
 		IsSettled:      deps.IsSettled,
-		IsCurrent:      dr.isCurrent,
+		IsCurrent:      dr.absence.IsCurrent,
+		IsServing:      dr.absence.Serves,
 		BehindSince:    dr.absence.BehindSince,
 		IsDiskStalled:  deps.Broker.Fabric().IsSuspended,
 	})
 	if deps.IsUpgraded {
 		// Nothing is in progress yet; the adoption of the connections opens the gate.
 		_ = dr.access.Gate.Close(env.Life.Killed())
+		dr.absence.EnableUpgraded(deps.PausedAt.Add(ring.MaxPause / 2)) // the pause was announced earlier
+	} else {
+		dr.absence.Enable()
 	}
 	dr.tracer = registry.NewTracePublisher(env.Node, deps.System.SetLiveTraces, registry.NewTraceSender(f))
 	dr.registry = registry.New(registry.Deps{
@@ -118,6 +123,7 @@ func New(env component.Env, deps Deps) *Directory {
 		},
 		HasHooks: func() bool { return env.Config().Hooks.URL != "" || len(env.Config().PathHookURLs()) > 0 },
 	})
+	f.SetPurgeConfirmation(dr.registry.ConfirmPurge)
 	return dr
 }
 
@@ -131,10 +137,7 @@ func (dr *Directory) Access() *access.Lists { return dr.access }
 func (dr *Directory) Cluster() Cluster { return Cluster{dr} }
 
 // SyncAccess fetches the access lists of another node.
-func (dr *Directory) SyncAccess(ctx context.Context) {
-	dr.access.Sync(ctx, dr.registry)
-	dr.hasSynced.Store(true)
-}
+func (dr *Directory) SyncAccess(ctx context.Context) { dr.access.Sync(ctx, dr.registry) }
 
 // Run implements component.Runner.
 func (dr *Directory) Run(ctx context.Context) {

@@ -1,4 +1,4 @@
 // Package directory finds and changes the sessions of the whole cluster on behalf of operators and
 // backends. It owns the session registry and the access lists. After an absence, it fetches the
-// lists while package absence holds deliveries and commands.
+// lists and the keys while package absence keeps the node from serving.
 package directory

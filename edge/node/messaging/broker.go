@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"hawser/actors"
 	"hawser/cluster/backup"
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/absence"
 	"hawser/cluster/fabric/diskprobe"
 	"hawser/cluster/membership"
 	"hawser/cluster/optional/regions/homes"
@@ -63,8 +63,6 @@ type Broker struct {
 	inbox   *receiver
 	fabric  *fabric.Fabric
 	history *host.History
-
-	isReportingLoss atomic.Bool // lossLoop has taken losses, and has not told every client yet
 }
 
 var (
@@ -120,6 +118,7 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 		return d.Leader.IsLocal() || isStillAlone()
 	}
 	f.Members = func() map[string]bool { return br.otherMembers(startsAlone) }
+	f.Voters, f.Lateness = br.voters, br.env.Lateness
 	f.Version, f.IsCatchingUp, f.Subscribers = cfg.Version, br.env.IsCatchingUp, subscribers{br}
 	f.Forward, f.Tenants, f.Home = br.isForwarder, d.Tenants, br.homeOf
 	f.Claims, f.OnStateChange = br.inbox.privateClaims, br.inbox.StateChanged
@@ -198,7 +197,18 @@ func (br *Broker) Err() error {
 	if err := br.fabric.Halted(); err != nil {
 		return err
 	}
+	if a := br.fabric.Absence(); a.Refuses() && a.HasServed() {
+		return absence.ErrBehind
+	}
 	return br.history.Isolated()
+}
+
+// voters implements fabric.Config.Voters.
+func (br *Broker) voters() []string {
+	if m := br.deps.Member(); m != nil && m.Group != nil {
+		return m.Group.VoterIDs()
+	}
+	return nil
 }
 
 // isForwarder reports whether this node is responsible for republishing messages that were

@@ -66,7 +66,6 @@ func (br *Broker) lossLoop(ctx context.Context) {
 		if isAffected == nil && !hasGaps {
 			continue
 		}
-		br.isReportingLoss.Store(isAffected != nil)
 		conns := system.Snapshot()
 		if isAffected == nil {
 			conns = slices.DeleteFunc(conns, (*actors.Conn).CanMove) // they have already been told
@@ -74,20 +73,6 @@ func (br *Broker) lossLoop(ctx context.Context) {
 		drain.ForEachPaced(ctx, conns, max(drain.MinRate, float64(len(conns))/lossSpread), func(c *actors.Conn) {
 			c.ReportLoss(isAffected)
 		})
-		br.isReportingLoss.Store(false)
-	}
-}
-
-// MayLack implements actors.Deps.MayLack.
-func (br *Broker) MayLack() bool {
-	live := br.fabric.Live()
-	return br.fabric.Ready() != nil || live.MayLack() || live.HasLosses() || br.isReportingLoss.Load()
-}
-
-// CheckPeers returns once the node knows whether messages are still reaching it. If they are not, MayLack is then true.
-func (br *Broker) CheckPeers(ctx context.Context) {
-	if !br.MayLack() {
-		br.fabric.AwaitPeers(ctx)
 	}
 }
 

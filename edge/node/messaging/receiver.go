@@ -32,22 +32,13 @@ func (r *receiver) privateClaims(session string) []byte {
 	return nil
 }
 
-// awaitMessage returns the actor system, or nil, when the node has applied the removals that it may have missed.
+// awaitMessage returns the actor system when the node has applied the removals that it may have missed. It returns nil
+// if the system is not open, or if the node has stopped without them.
 func (r *receiver) awaitMessage() *actors.System {
-	s := r.system()
-	if s != nil {
-		r.absence.HoldMessage()
+	if s := r.system(); s != nil && r.absence.AwaitDelivery() {
+		return s
 	}
-	return s
-}
-
-// awaitPresence is like awaitMessage for a presence event.
-func (r *receiver) awaitPresence() *actors.System {
-	s := r.system()
-	if s != nil {
-		r.absence.HoldPresence()
-	}
-	return s
+	return nil
 }
 
 // Deliver implements fabric.Receiver.
@@ -116,14 +107,14 @@ func (r *receiver) StateChanged(tenant string, change *clientv1.State) {
 
 // PresenceChanged implements presence.Sink.
 func (r *receiver) PresenceChanged(tenant, channel string, joined, left, updated []*clientv1.Member) {
-	if s := r.awaitPresence(); s != nil {
+	if s := r.awaitMessage(); s != nil {
 		s.PresenceChanged(tenant, channel, joined, left, updated)
 	}
 }
 
 // UsersChanged implements presence.Sink.
 func (r *receiver) UsersChanged(tenant, channel string, joined, left []*clientv1.Member) {
-	if s := r.awaitPresence(); s != nil {
+	if s := r.awaitMessage(); s != nil {
 		s.UsersChanged(tenant, channel, joined, left)
 	}
 }

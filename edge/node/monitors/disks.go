@@ -45,6 +45,7 @@ type diskStats struct {
 // NewDisks returns the monitor. The data directory must exist.
 func NewDisks(env component.Env, probe *diskprobe.Probe, f *fabric.Fabric, member *membership.Member) *Disks {
 	d := &Disks{probe: probe, fabric: f, member: member}
+	probe.SetLateness(env.Lateness.IsLate)
 	if cfg := env.Config(); !env.IsSimulated {
 		d.disks = host.NewDisks(cfg.Node.DataDir, cfg.AuditFile(), env.Conditions)
 	}

@@ -34,6 +34,7 @@ func (dg *Diagnosis) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	limit("periodic checks found that no file descriptor was available; raise the open file limit", countFileShortages())
 	limit("handshakes were rejected because edge.max_connections or the open file limit was reached", refused(admission.RefuseFull))
 	limit("handshakes were rejected because edge.accept_rate was exceeded", refused(admission.RefuseRate))
+	limit("handshakes were rejected because clients arrived faster than the node could serve them", refused(admission.RefuseOverloaded))
 	limit("connection attempts were dropped because the accept queue was full", dg.deps.Edge.AcceptOverflows())
 	limit("tokens were rejected because the key set (JWKS) could not be fetched", verified(auth.ReasonKeysUnavailable))
 	limit("tokens were rejected because too many verifications were waiting for the key set (JWKS) to be fetched", verified(auth.ReasonOverflow))

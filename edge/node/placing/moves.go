@@ -36,7 +36,6 @@ func (pl *Placement) NewMoves(system *actors.System) *Moves {
 		Changed:     pl.deps.Member.Changed,
 		Loads:       pl.loads,
 		Within:      func() time.Duration { return pl.env.Config().Cluster.MoveWithin },
-		CheckPeers:  pl.deps.Broker.CheckPeers,
 		Report:      pl.deps.Member.ReportRebalance,
 		Leave:       pl.deps.Member.ReportLeft,
 		Log:         pl.env.Log,

@@ -95,6 +95,7 @@ func Open(env component.Env, deps Deps) (*Placement, error) {
 	})
 	pl.grants = access.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)
 	pl.loads = place.NewLoads(env.Node, func() int { return 0 })
+	pl.loads.Lateness = env.Lateness
 	pl.loads.Pools = place.Pools{Tenants: deps.Tenants.Current}
 	pl.placer = &place.Placer{
 		Self:      env.Node,
@@ -188,7 +189,8 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 		Log:                 pl.env.Log,
 		Delivers:            pl.servesClients,
 		Recovers:            func() bool { return pl.deps.Broker.Fabric().IsRecovering() && pl.isInGoodStanding() },
-		IsOverloadShared:    pl.deps.Broker.Fabric().IsOverloadShared,
+		IsLate:              pl.isLate,
+		IsOverloadShared:    func() bool { return pl.loads.IsOverloadShared() },
 		IsStranded:          pl.deps.Broker.Fabric().Role().IsStranded,
 		StandsAside:         pl.deps.Broker.Fabric().StandsAside,
 		Conns:               func() []*actors.Conn { return pl.deps.System().Snapshot() },
@@ -206,6 +208,12 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 // servesClients reports whether this node can use NATS and has not been evicted from the cluster.
 func (pl *Placement) servesClients() bool {
 	return pl.deps.Broker.Err() == nil && pl.isInGoodStanding()
+}
+
+// isLate implements evacuate.Deps.IsLate. An overload does not explain a fault of the disk.
+func (pl *Placement) isLate() bool {
+	f := pl.deps.Broker.Fabric()
+	return f.Role().IsLate() && f.Halted() == nil && !f.IsSuspended()
 }
 
 func (pl *Placement) isInGoodStanding() bool {

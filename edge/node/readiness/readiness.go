@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/cluster/fabric/absence"
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/feed"
 	"hawser/cluster/membership"
@@ -113,6 +114,9 @@ func (ck *Checker) DeliveryErr() error {
 	}
 	if err := ck.deps.Broker.Err(); err != nil {
 		return err
+	}
+	if a := ck.deps.Broker.Fabric().Absence(); !a.Serves() && !a.HasServed() {
+		return absence.ErrBehind
 	}
 	if j := ck.deps.Journal; j != nil {
 		if err := j.Ready(); err != nil {

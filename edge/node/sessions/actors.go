@@ -53,12 +53,28 @@ func Open(env component.Env, deps Deps) (a *Actors, err error) {
 	p.Encoder, p.Framer = encoderOf(cfg), encoderOf(cfg)
 	p.RTT, p.Recorder, p.Logger = a.roundTrips, env.Metrics, env.Conditions.Slog()
 	p.Clock, p.Random, p.Jitter = wallClock{}, crand.Reader, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	p.Lateness = env.Lateness
 	p.After = func(d time.Duration, f func()) { time.AfterFunc(d, f) }
 	a.system, err = actors.NewSystem(ActorsConfig(cfg), p)
 	if err != nil {
 		return nil, err
 	}
-	return a, deps.Rules(cfg, a.system.SetRules)
+	return a, deps.Rules(cfg, a.applyRules())
+}
+
+// applyRules returns a function that replaces the channel rules. Its first call belongs to the start or
+// to a reload. Later calls follow a change of the tenants, and end the subscriptions that are no longer allowed.
+func (a *Actors) applyRules() func([]config.ChannelRule) error {
+	isFirst := true
+	return func(rules []config.ChannelRule) error {
+		before := a.system.Rules()
+		err := a.system.SetRules(rules)
+		if err == nil && !isFirst {
+			a.system.ReviewSubscriptions(before)
+		}
+		isFirst = false
+		return err
+	}
 }
 
 // System returns the actor system.
@@ -95,13 +111,20 @@ func (a *Actors) Run(ctx context.Context) {
 // Stage implements component.Stager. The components that decide logins are opened before the actors, so
 // their changes are committed after this one, while the logins are held.
 func (a *Actors) Stage(next config.Config) (component.Change, error) {
-	c, release := ActorsConfig(next), func() {}
+	c, finish := ActorsConfig(next), func() {}
+	isNewVersion := next.Version != a.env.Config().Version
 	commit := func() error {
-		release = a.system.HoldLogins()
+		release, before := a.system.HoldLogins(), a.system.Rules()
+		finish = func() { // after the protocols have closed the connections that they no longer serve
+			if !isNewVersion { // otherwise the broker does this when it has switched the channels' storage
+				a.system.ReviewSubscriptions(before)
+			}
+			release()
+		}
 		a.system.SetLimits(c)
-		return a.deps.Rules(next, a.system.SetRules)
+		return a.deps.Rules(next, a.applyRules())
 	}
-	return component.Change{Commit: commit, Discard: func() { release() }}, c.Validate()
+	return component.Change{Commit: commit, Discard: func() { finish() }}, c.Validate()
 }
 
 // ReportHeartbeat implements component.HeartbeatReporter.

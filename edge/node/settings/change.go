@@ -84,7 +84,7 @@ func (c *change) store(ctx context.Context) error {
 		c.outcome.Outcome = "unchanged"
 		return nil
 	}
-	if err := cmp.Or(c.checkReleases(), c.checkRevoked(d.Text), c.checkPlaceholders(d.Text)); err != nil {
+	if err := cmp.Or(c.checkReleases(), c.checkRevoked(d.Text), checkPlaceholders(d.Text)); err != nil {
 		return err
 	}
 	if v.IsStored {
@@ -175,13 +175,13 @@ func (c *change) target() (v settings.Version, d settings.Document, err error) {
 
 // parseRequest completes the text of the request with the secrets and files that the cluster has.
 func (c *change) parseRequest() (settings.Document, error) {
-	next, err := config.ParseShared(c.request.Text, c.unredactorOf(c.current))
+	next, err := config.ParseEdited(c.request.Text, c.unredactorOf(c.current))
 	if err != nil {
 		return settings.Document{}, err
 	}
-	if !config.SetsChannels(c.request.Text) && !slices.Equal(next.WithDevDefaults(c.own).Rules(), c.current.Rules()) {
+	if next.HasDefaultRules() && dropsRules(c.current, next.WithDevDefaults(c.own)) {
 		return settings.Document{}, errors.New("nothing was changed, because the file has no channel rules, " +
-			"and the default rule lets every client subscribe to every channel; " +
+			"so the default rule would replace the current ones; " +
 			"the file must have all shared settings, so start from the output of hawser config show")
 	}
 	// Only the nodes need to know the resume secret.
@@ -199,6 +199,15 @@ func (c *change) parseRequest() (settings.Document, error) {
 		return settings.Document{}, err
 	}
 	return next.Document()
+}
+
+// dropsRules reports whether the rules of "next" have a different effect from the configured rules of "current".
+func dropsRules(current, next config.Config) bool {
+	return !current.HasDefaultRules() && !slices.EqualFunc(current.Rules(), next.Rules(),
+		func(a, b config.ChannelRule) bool {
+			b.IsDefault = false
+			return a == b
+		})
 }
 
 // commandSet returns the Raft command set that the change requires.

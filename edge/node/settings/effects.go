@@ -99,15 +99,11 @@ func (c *change) checkRevoked(text string) error {
 	return nil
 }
 
-// checkPlaceholders returns an error if the text adds a placeholder. One that is already in use may stay,
-// so that it does not block other changes.
-func (c *change) checkPlaceholders(text string) error {
+// checkPlaceholders returns an error if a secret in the text is a placeholder.
+func checkPlaceholders(text string) error {
 	next, _ := config.ParseShared(text, nil) // as in compare
-	known := config.MisreadingIDs(c.current.Misreadings())
-	for _, m := range next.Misreadings() {
-		if !slices.Contains(known, m.ID) {
-			return api.Errorf(api.ReasonInvalid, "nothing was changed, because %s", m)
-		}
+	if found := next.Placeholders(); len(found) > 0 {
+		return api.Errorf(api.ReasonInvalid, "nothing was changed, because %s", found[0])
 	}
 	return nil
 }

@@ -57,13 +57,20 @@ func (s *Service) Export(r api.ExportSettings) (*api.SettingsDocument, error) {
 		}
 	}
 	d, err := s.documentOf(h, v)
-	if err == nil && !r.Secrets {
-		var c config.Config
-		if c, err = config.ParseShared(d.Text, nil); err == nil {
-			d.Text, err = c.FormatShared(s.redactorOf(c))
-		}
-	}
 	if err != nil {
+		return nil, err
+	}
+	// The text is formatted again even with its secrets, because an earlier release may have stored
+	// its default rule, which would open all channels if the operator applied it.
+	c, err := config.ParseShared(d.Text, nil)
+	if err != nil {
+		return nil, err
+	}
+	var redact config.Redactor
+	if !r.Secrets {
+		redact = s.redactorOf(c)
+	}
+	if d.Text, err = c.FormatShared(redact); err != nil {
 		return nil, err
 	}
 	if !r.Files {

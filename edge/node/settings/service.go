@@ -80,7 +80,6 @@ func Open(env component.Env, deps Deps) *Service {
 		isConfirmed: !deps.Store.IsCatchingUp(),
 		nextInquiry: time.Now().Add(retryDelay),
 	}
-	deps.Store.forgetCorrected() // the node has locked its data directory by now
 	s.feed = deps.Member.OpenFeed(ring.Settings, func(_, _ []*clusterv1.TenantRecord) {
 		wakeup.Send(s.changed)
 	})
@@ -196,6 +195,35 @@ func (s *Service) copyFromServingNode(ctx context.Context) bool {
 		}
 	}
 	return s.isConfirmed
+}
+
+// CatchUpWith fetches the settings of another node. If it returns nil, this node does not serve with older ones.
+func (s *Service) CatchUpWith(ctx context.Context, node string) error {
+	if err := s.feed.Fetch(ctx, node, s.deps.Member.ClusterID()); err != nil {
+		return err
+	}
+	if !s.env.Life.HasStarted() { // follow is not running, and the start may be waiting for the caller
+		h, err := settings.Read(s.feed.Records())
+		if err == nil && h.Current().Number > s.deps.Store.Current().Version {
+			s.deps.Store.RequireCatchUp()
+			wakeup.Send(s.changed)
+		}
+		return err
+	}
+	result := make(chan error, 1)
+	job := func() {
+		if s.deps.IsLeaving() {
+			result <- errors.New("the node is being upgraded")
+		} else {
+			result <- s.applyCopy()
+		}
+	}
+	select {
+	case s.jobs <- job:
+		return <-result
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // applyCopy makes the current version in the feed take effect.

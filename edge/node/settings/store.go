@@ -48,15 +48,13 @@ type version struct {
 	// document has the shared settings as they were when they were applied, because files can change afterward.
 	document    settings.Document
 	documentErr error
-	// misreadings are those of the running configuration and of the one that a restart would use.
-	misreadings []config.Misreading
 }
 
 func newVersion(c, asked config.Config, restart []string) *version {
-	v := &version{config: c, asked: asked, summary: summarize(c, restart)}
+	written := c
+	written.Channels = asked.Channels // see Config.Digests
+	v := &version{config: c, asked: asked, summary: summarize(written, restart)}
 	v.document, v.documentErr = asked.Document()
-	c.UnknownTags = nil // only those in the current files matter
-	v.misreadings = slices.Concat(c.Misreadings(), asked.Misreadings())
 	return v
 }
 
@@ -104,8 +102,7 @@ var errUnconfirmed = errors.New(
 	"node: waiting for the stored settings, which requires a leader or another node that is serving",
 )
 
-// RequireCatchUp keeps the node from serving until the Service has confirmed its settings. It must be
-// called before the Service is opened.
+// RequireCatchUp keeps the node from serving until the Service has confirmed its settings.
 func (s *Store) RequireCatchUp() { s.setProblem(errUnconfirmed) }
 
 // Configured is like Current, but edge.max_connections has the value that the operator has set.
@@ -167,7 +164,6 @@ func (s *Store) install(asked config.Config, apply func(config.Config) error) er
 		s.fixed = c
 	}
 	s.current.Store(newVersion(c, asked, restart))
-	s.forgetCorrected()
 	s.log.Info("configuration reloaded", "changed", live, "needs_restart", restart, "settings_version", c.Version)
 	return nil
 }
@@ -200,10 +196,12 @@ func summarize(c config.Config, restart []string) *clusterv1.Settings {
 		stored = c.Version
 	}
 	return &clusterv1.Settings{
-		StoredVersion:  stored,
-		Digests:        digests,
-		KeyedBy:        keyedBy,
-		PendingRestart: slices.DeleteFunc(slices.Clone(restart), config.IsJoinKey),
+		StoredVersion:    stored,
+		Digests:          digests,
+		KeyedBy:          keyedBy,
+		HasClosedDefault: new(c.HasClosedDefault()),
+		StateAges:        new(c.StateAgesDigest()),
+		PendingRestart:   slices.DeleteFunc(slices.Clone(restart), config.IsJoinKey),
 		BackendPorts: &clusterv1.BackendPorts{
 			Api:               c.Applications.Listen != "",
 			Nats:              c.NATS.URL == "" && c.NATS.Listen != "",
@@ -238,8 +236,7 @@ func (s *Store) applyFileLimit(c config.Config) config.Config {
 }
 
 // Troubles reports a problem if an operator has set edge.max_connections higher than the open file limit
-// allows, or if the configuration is misread. Ignored keys are no problem, because each change to the stored
-// settings outdates the files.
+// allows. Ignored keys are not an error, because each change to the stored settings outdates the files.
 func (s *Store) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	v := s.current.Load()
 	asked, most := v.asked.Edge.MaxConnections, v.config.Edge.MaxConnections
@@ -250,7 +247,7 @@ func (s *Store) Troubles(time.Time) (all []*clusterv1.Trouble) {
 			Runbook: "clients-are-turned-away",
 		})
 	}
-	return append(all, describeMisreadings(v.misreadings)...)
+	return all
 }
 
 // ReportHeartbeat implements component.HeartbeatReporter.

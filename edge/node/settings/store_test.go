@@ -5,9 +5,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"hawser/edge/node/config"
 	"hawser/edge/transport/admission"
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // TestConnectionsWithinFiles verifies that edge.max_connections is capped by the open file
@@ -39,5 +41,23 @@ func TestConnectionsWithinFiles(t *testing.T) {
 		if got := limit(true); got != tt.set {
 			t.Errorf("on another machine: got %d, want %d", got, tt.set)
 		}
+	}
+}
+
+// TestSummaryOfRulesWithoutAnAge verifies that a node reports the digest of the rules as they were
+// written, which is the one that nodes of release 0.7.0 report.
+func TestSummaryOfRulesWithoutAnAge(t *testing.T) {
+	summaryOf := func(age time.Duration) *clusterv1.Settings {
+		c := config.Dev()
+		c.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Allow, Class: config.State, StateAge: age}}
+		s, err := New(c, true, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.Summary()
+	}
+	unset, month := summaryOf(0), summaryOf(720*time.Hour)
+	if unset.Digests["channels"] != month.Digests["channels"] || unset.GetStateAges() == month.GetStateAges() {
+		t.Errorf("got %v and %v, want a difference only in the ages", unset, month)
 	}
 }

@@ -8,7 +8,6 @@ edge:
   listen: :8080
   # The web pages that may connect, such as https://app.example.org.
   origins: [loopback]
-  stream_secret: required
   # Load balancers check the node's health on this port.
   balancer_listen: :8091
 auth:
@@ -19,6 +18,7 @@ channels:
   # The first matching rule applies. A client's token must grant access to each channel.
   - {pattern: "fire.>", subscribe: token, publish: token, publish_to: channel}
   - {pattern: "state:*", subscribe: token, publish: token, class: state}
+  - {pattern: "answer:*", subscribe: token, publish: token, class: state, state_age: 24h} # streamed answers, which are deleted after a day without use
   - {pattern: ">", subscribe: token, publish: token, publish_to: channel, class: history}
 applications:
   # The HTTP and gRPC API. The key is in secrets/api.key.

@@ -10,7 +10,6 @@ import (
 	"hawser/actors"
 	"hawser/actors/ports"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/ring"
 	handoverv1 "hawser/proto/support/handover/v1"
 )
 
@@ -29,9 +28,6 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "open") })
 	up.awaitCluster(ctx)
 	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "nats") })
-	if began := time.Unix(0, state.GetPausedAt()); time.Since(began) > ring.MaxPause/2 {
-		up.deps.Fabric.Absence().Suspect(began) // the node may have been evicted; the pause was announced earlier
-	}
 	defer up.deps.Actors.HoldTicks()() // the first tick repeats the subscriptions that have failed
 	imported, err := up.system.Import(state.GetActors())
 	if err != nil {

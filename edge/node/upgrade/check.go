@@ -14,7 +14,10 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/feed"
 	"hawser/cluster/membership"
+	"hawser/cluster/ring"
+	"hawser/cluster/tenants"
 	"hawser/edge/node/backends"
 	"hawser/edge/node/config"
 	"hawser/edge/node/machine"
@@ -42,6 +45,9 @@ func Check(cfg config.Config, running handover.Request, version string) error {
 	if !maps.Equal(running.Versions, stateVersions) {
 		return fmt.Errorf("%w: the running release writes its state in format %v, but version %s reads format %v",
 			handover.ErrUnsupported, running.Versions, version, stateVersions)
+	}
+	if err := checkStoredSecrets(cfg); err != nil {
+		return err
 	}
 	if cfg.Source == config.Awaited {
 		return errors.New(
@@ -73,6 +79,21 @@ func Check(cfg config.Config, running handover.Request, version string) error {
 		return err
 	}
 	return backends.PrecompileFilters(cfg)
+}
+
+// checkStoredSecrets returns an error if the stored settings or a tenant have a placeholder as a secret.
+// The new process would refuse the clients that the running node serves.
+func checkStoredSecrets(cfg config.Config) error {
+	if _, err := cfg.WithSaved(); err != nil && cfg.Source == config.Awaited {
+		return err
+	}
+	saved, _ := feed.ReadSaved(cfg.Node.DataDir, ring.Tenants) // a cluster without tenants has no copy
+	for _, record := range saved.GetTenants() {
+		if err := tenants.FromRecord(record).CheckPlaceholders(); err != nil {
+			return fmt.Errorf(`tenant %s: %w; replace the secret with "hawser tenant set"`, record.GetName(), err)
+		}
+	}
+	return nil
 }
 
 // checkRollback returns an error unless this binary could start again with its current

@@ -127,6 +127,7 @@ func (up *Upgrader) stopSessionChanges(ctx context.Context) error {
 	if err := up.deps.Access.Gate.Close(ctx); err != nil {
 		return fmt.Errorf("cannot finish the changes to sessions that are in progress: %w", err)
 	}
+	up.deps.Access.Save() // the lifetimes of tokens are otherwise saved only periodically
 	return nil
 }
 

@@ -108,6 +108,9 @@ func (h *Handover) IsSettling(now time.Time, failure error) bool {
 // After a normal start, the deadline is in the past.
 func (h *Handover) SettlesBy() time.Time { return h.inheritedAt.Add(settleWait) }
 
+// PausedAt returns the time at which the previous process stopped serving. It must be called before Upgrader.Adopt.
+func (h *Handover) PausedAt() time.Time { return time.Unix(0, h.previous.GetPausedAt()) }
+
 // inheritState returns the state of the previous binary, or nil if the process was started normally.
 func (h *Handover) inheritState(cfg config.Config) (inherited *handoverv1.Process, err error) {
 	h.process.withState(func(state *handoverv1.Process) {

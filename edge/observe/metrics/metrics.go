@@ -257,7 +257,6 @@ func New(r prometheus.Registerer) *Metrics {
 	proofs := f.counterVec("edge", "stream_commands_total",
 		"Number of HTTP requests that carried commands for an event stream (SSE). "+
 			"Requests accepted with the stream's secret are labeled kind=\"secret\". "+
-			"Requests that were accepted without a secret are labeled kind=\"name\". "+
 			"Requests with a wrong or missing secret are labeled kind=\"rejected\".",
 		"kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))

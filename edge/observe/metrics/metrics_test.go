@@ -30,7 +30,7 @@ func TestCounts(t *testing.T) {
 	m.Refused(admission.RefuseOrigin)
 	m.Refused(admission.RefuseEarly)
 	m.Secured(true)
-	m.StreamCommand("name")
+	m.StreamCommand("secret")
 	m.Handshake(time.Millisecond, true)
 	m.Wrote(16, 1600, true)
 	m.Read(7)
@@ -65,7 +65,7 @@ func TestCounts(t *testing.T) {
 		"hawser_edge_refused_total full":            0,
 		"hawser_edge_tls_handshakes_total resumed":  1,
 		"hawser_edge_tls_handshakes_total full":     0,
-		"hawser_edge_stream_commands_total name":    1,
+		"hawser_edge_stream_commands_total secret":  1,
 		"hawser_edge_early_data_total taken":        1,
 		"hawser_edge_early_data_total refused":      1,
 		"hawser_edge_handshakes_total":              1,

@@ -6,6 +6,7 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/status"
@@ -106,9 +107,14 @@ func errorOf(k kind, e *clientv1.Error) *protocol.Error {
 	code := errorCodeOf(k, e)
 	isRefresh := k == kindRefresh || k == kindRelist || k == kindSubRefresh
 	needsNewerToken := isRefresh && code == errorTokenExpired
-	isTemporary := e.Temporary || code == errorInternal || needsNewerToken
+	// The server cannot make a Centrifugo client fetch a new connection token. The error is temporary, so that the
+	// client keeps retrying until its next scheduled refresh.
+	awaitsRefresh := k == kindSubscribe && isWithdrawn(e) && code == errorPermissionDenied
+	isTemporary := e.Temporary || code == errorInternal || needsNewerToken || awaitsRefresh
 	return &protocol.Error{Code: code, Message: e.Message, Temporary: isTemporary}
 }
+
+func isWithdrawn(e *clientv1.Error) bool { return strings.HasPrefix(e.Message, session.TokenWithdrawn) }
 
 func errorCodeOf(k kind, e *clientv1.Error) uint32 {
 	switch {
@@ -122,7 +128,7 @@ func errorCodeOf(k kind, e *clientv1.Error) uint32 {
 		return errorInternal
 	case k == kindRPC: // the code may come from the service, and the protocol leaves codes from 400 to applications
 		return e.Code
-	case e.Temporary:
+	case e.Temporary && !isWithdrawn(e):
 		return errorInternal
 	}
 	switch e.Code {

@@ -115,6 +115,10 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 	}
 }
 
+// errRevoked answers a connect command whose token the backend has revoked. Clients discard their token only after this
+// error, and would otherwise reconnect with it until it expires.
+var errRevoked = &clientv1.Error{Code: statusTokenExpired, Message: "the token was revoked"}
+
 // refuseConnect reports why the connect command failed. Clients take a rejected token from the
 // close code, and all other reasons from the error.
 func (t *translator) refuseConnect(clientID uint32, e *clientv1.Error, out *ports.Translation) {

@@ -116,7 +116,7 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 }
 
 // VerifySubscription implements ports.Dialect.
-func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, error)) {
+func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, ports.Identity, error)) {
 	d.verifier.VerifyCentrifugoSubscription(c.Tenant, c.User, c.Channel, c.Token,
 		func(s auth.CentrifugoSubscription, err error) {
 			if err == nil {
@@ -125,7 +125,7 @@ func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permi
 			if err == nil && !isForClient(c.Token, c.Session) {
 				err = errOtherClient
 			}
-			done(session.Permit{Data: s.Info}, err)
+			done(session.Permit{Data: s.Info}, s.Identity, err)
 		})
 }
 

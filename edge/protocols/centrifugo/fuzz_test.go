@@ -64,9 +64,6 @@ func checkMessage(t *testing.T, d *Dialect, message []byte) {
 			for i := 0; i < len(out.Commands); i++ {
 				tr.ToClient(ports.Reply{Message: responseTo(out.Commands[i], succeed)}, out)
 			}
-			if out.Async != nil {
-				out.Async(func(resume func(*ports.Translation)) { resume(out) })
-			}
 			answers := 0
 			for _, m := range out.Messages {
 				if checkReply(t, d, m).Id != 0 {

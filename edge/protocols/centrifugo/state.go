@@ -62,7 +62,7 @@ type savedCall struct {
 }
 
 // AppendState implements ports.Translator. It fails while the connection is opening or closing,
-// and while the translator itself is verifying a token.
+// and while a subscription is being refreshed, which release 0.7.0 could not continue.
 func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 	if t.phase != phaseNew && t.phase != phaseOpen {
 		return dst, false

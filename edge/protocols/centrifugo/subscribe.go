@@ -6,6 +6,7 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 )
@@ -204,6 +205,9 @@ func (t *translator) handleEnded(channel string, e *clientv1.Error, out *ports.T
 		t.pushUnsubscribe(channel, unsubscribeByServer, e.Message, out)
 	case known != nil && known.byServer:
 		out.Close = cause.MissedPublications
+	case e.Message == session.SubscriptionExpired && known == nil: // expireSubscriptions was first, and reports the end
+	case e.Message == session.SubscriptionExpired:
+		t.pushUnsubscribe(channel, unsubscribeExpired, "subscription expired", out)
 	default:
 		t.pushUnsubscribe(channel, unsubscribeInsufficientState, e.Message, out)
 	}

@@ -7,10 +7,9 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
-	"hawser/actors/session"
-	"hawser/edge/auth"
 	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/cause"
+	clientv1 "hawser/proto/client/v1"
 )
 
 // subscription is what the translator must remember about a subscription. An ordinary
@@ -118,7 +117,8 @@ func (t *translator) limitMarks(out *ports.Translation) {
 	}
 }
 
-// expireSubscriptions ends the subscriptions that the client has not refreshed in time.
+// expireSubscriptions ends the subscriptions that the client has not refreshed in time. The session does this too,
+// but it does not know the expiry of a subscription that was carried over from release 0.7.0.
 func (t *translator) expireSubscriptions(out *ports.Translation) {
 	t.removeSubscriptions(func(s subscription) bool {
 		// A subscribe call in flight may replace the subscription, so its result is awaited.
@@ -150,33 +150,21 @@ func (t *translator) refreshSubscription(id uint32, r *protocol.SubRefreshReques
 		t.fail(id, errorPermissionDenied, "the client has no expiring subscription to this channel", out)
 		return
 	}
-	c, d, user, earlier := &call{clientID: id, kind: kindSubRefresh, channel: s.channel}, t.dialect, s.user, out.Async
-	t.track(c)
-	out.Async = func(resume func(func(*ports.Translation))) {
-		verify := func(before func(*ports.Translation)) {
-			d.verifier.VerifyCentrifugoSubscription(d.tenant(), user, r.Channel, r.Token, func(s auth.CentrifugoSubscription, err error) {
-				resume(func(out *ports.Translation) {
-					before(out)
-					t.handleSubRefreshed(c, unixMilli(s.Expires), err, out)
-				})
-			})
-		}
-		if earlier == nil {
-			verify(func(*ports.Translation) {})
-		} else { // the message has several of these commands, but may resume only once
-			earlier(verify)
-		}
-	}
+	refresh := &clientv1.Refresh{Channel: s.channel, Token: r.Token}
+	t.run(&call{clientID: id, kind: kindSubRefresh, channel: s.channel},
+		&clientv1.ClientMessage{Body: &clientv1.ClientMessage_Refresh{Refresh: refresh}}, out)
 }
 
-func (t *translator) handleSubRefreshed(c *call, expires int64, err error, out *ports.Translation) {
-	defer t.releaseWork()
-	t.takeCall(c.id)
+func (t *translator) handleSubRefreshed(c *call, m *clientv1.ServerMessage, out *ports.Translation) {
 	reply := &protocol.Reply{Id: c.clientID}
-	if err != nil {
-		reply.Error = errorOf(c.kind, session.ErrorMessageFor(0, err).GetError())
+	if e := m.GetError(); e != nil {
+		reply.Error = errorOf(c.kind, e)
 		t.send(reply, out)
 		return
+	}
+	var expires int64
+	if ms := m.GetRefreshed().GetExpiresMs(); ms != 0 {
+		expires = out.Now.UnixMilli() + int64(ms)
 	}
 	if s := t.findSubscription(c.channel); s != nil && s.expires != 0 {
 		t.setSubscription(subscription{channel: s.channel, user: s.user, expires: expires})

@@ -39,7 +39,7 @@ func TestTokenRestrictionsWithoutNamespaces(t *testing.T) {
 			t.Errorf("connection token with %s: got the error %v", option, err)
 		}
 		d.VerifySubscription(ports.Credential{Tenant: "demo", User: "ann", Channel: "news", Token: sign(`{"sub":"ann","channel":"news",` + option + `}`)},
-			func(_ session.Permit, err error) { results <- err })
+			func(_ session.Permit, _ ports.Identity, err error) { results <- err })
 		if err := <-results; (err == nil) != isAccepted {
 			t.Errorf("subscription token with %s: got the error %v", option, err)
 		}

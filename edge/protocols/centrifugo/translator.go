@@ -140,6 +140,8 @@ func (t *translator) ToClient(r ports.Reply, out *ports.Translation) {
 		t.handleRestored(c, r.Message, out)
 	case c.kind == kindSubscribe:
 		t.handleSubscribed(c, r.Message, out)
+	case c.kind == kindSubRefresh:
+		t.handleSubRefreshed(c, r.Message, out)
 	case c.kind == kindExpire:
 		t.pushUnsubscribe(c.channel, unsubscribeExpired, "subscription expired", out)
 	default:
@@ -166,11 +168,14 @@ func (t *translator) translatePush(m *clientv1.ServerMessage, out *ports.Transla
 			t.send(&protocol.Reply{Push: &protocol.Push{Refresh: &protocol.Refresh{Expires: expires, Ttl: ttl}}}, out)
 		}
 	case *clientv1.ServerMessage_Disconnect:
+		code := cause.Code(body.Disconnect.Code)
+		if t.phase == phaseConnecting && code == cause.TokenExpired && t.work.opening.result == nil {
+			t.refuseConnect(t.work.opening.clientID, errRevoked, out)
+		}
 		t.phase = phaseClosing
 		if t.work != nil {
 			out.Farewell = t.work.farewell
 		}
-		code := cause.Code(body.Disconnect.Code)
 		takesExplanation := code == cause.Kicked || code == cause.TokenExpired
 		if t.isExplained(out.Now) && takesExplanation {
 			out.Farewell = &t.work.explanation.Farewell

@@ -15,6 +15,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	"hawser/edge/auth"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -268,8 +269,13 @@ func TestSubscriptionExpires(t *testing.T) {
 	s.step(s.translator.Heartbeat, "< {}")
 	s.now = s.now.Add(time.Second)
 	s.step(s.translator.Heartbeat, "< {}", `> {"id":4,"unsubscribe":{"channel":"a"}}`)
+	// The session may notice the expiry at the same time, but the client must hear of it only once.
+	expired := fmt.Sprintf(`{"unsubscribed":{"channel":"a","error":{"code":409,"message":%q,"temporary":true}}}`,
+		session.SubscriptionExpired)
+	s.server(expired)
 	s.server(`{"id":4,"unsubscribed":{"channel":"a"}}`,
 		`< {"push":{"channel":"a","unsubscribe":{"code":2501,"reason":"subscription expired"}}}`)
+	s.server(expired)
 	s.wantIdle()
 }
 

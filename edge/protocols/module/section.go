@@ -36,6 +36,8 @@ type Summary struct {
 	Name string // the name of the product
 	// AdmitsClients is true if clients can connect without a key from the auth section.
 	AdmitsClients bool
+	// Authenticates is true if the section has its own way to identify or authorize clients.
+	Authenticates bool
 	// Decides is true if rules with the access level "app" work without hooks.
 	Decides bool
 	// AddsChannels is true if channels exist even without a configured rule.

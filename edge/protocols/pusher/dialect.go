@@ -123,7 +123,7 @@ var explanations = map[cause.Code]string{
 	cause.Replaced:     "a newer connection has replaced this connection",
 	cause.Shutdown:     "the node is stopping",
 	cause.Moved:        "this node is releasing its clients; reconnect to reach another node",
-	cause.TokenExpired: "the login from the connect hook has expired, or the app's credentials have changed",
+	cause.TokenExpired: "the login has expired or was revoked, or the app's credentials have changed",
 	cause.PongTimeout:  "the client did not answer a ping",
 	cause.TooBig:       "a message exceeded edge.max_message_bytes",
 	cause.SlowConsumer: "the client read its events too slowly",

@@ -27,6 +27,8 @@ func (t *translator) ToClient(reply ports.Reply, out *ports.Translation) {
 		out.Send(newEvent(eventPong, "", emptyData))
 	case *clientv1.ServerMessage_Unsubscribed:
 		switch e := body.Unsubscribed.GetError(); {
+		case t.app() == nil: // its rules were removed with it
+			out.Close = cause.Forbidden
 		case e.GetTemporary(): // Pusher clients subscribe again only after they reconnect
 			out.Close = cause.MissedPublications
 		case e != nil: // the server has ended the subscription

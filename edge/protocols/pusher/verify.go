@@ -52,10 +52,10 @@ func (d *Dialect) identify(c ports.Credential) (id ports.Identity, err error) {
 // VerifySubscription implements ports.Dialect. Every permit allows publishing, because the
 // translator applies the app's current settings to each client event. A client cannot subscribe
 // without a signature, so the subscribe hook would never run if a signature replaced it.
-func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, error)) {
+func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, ports.Identity, error)) {
 	p, err := d.permit(c)
 	p.NeedsHook = true
-	done(p, err)
+	done(p, ports.Identity{}, err)
 }
 
 func (d *Dialect) permit(c ports.Credential) (session.Permit, error) {

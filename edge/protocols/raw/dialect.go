@@ -46,8 +46,8 @@ func (*dialect) Verify(_ ports.Credential, done func(ports.Identity, error)) {
 }
 
 // VerifySubscription implements ports.Dialect.
-func (*dialect) VerifySubscription(_ ports.Credential, done func(session.Permit, error)) {
-	done(session.Permit{}, errNoTokens)
+func (*dialect) VerifySubscription(_ ports.Credential, done func(session.Permit, ports.Identity, error)) {
+	done(session.Permit{}, ports.Identity{}, errNoTokens)
 }
 
 // Farewell implements ports.Dialect. It uses only standard codes, because the codes from 4000 belong

@@ -32,7 +32,7 @@ func (l *blockList) entries() (all []*clusterv1.Block) {
 // Import merges the entries from a backup, enforces them and writes them to disk. Newer entries
 // take precedence, so a block that was lifted after the backup stays lifted.
 func (a *Lists) Import(ctx context.Context, blocks, revocations, kicks []*clusterv1.Block) {
-	defer a.saveLists()
+	defer a.Save()
 	a.Gate.Run(func() {
 		a.applyBlocks(blocks)
 		if a.Grants != nil {
@@ -47,7 +47,7 @@ func (a *Lists) Import(ctx context.Context, blocks, revocations, kicks []*cluste
 // SyncWith merges the lists of the given node and writes them to disk. It reports whether all lists
 // were received.
 func (a *Lists) SyncWith(ctx context.Context, peers Peers, node string) bool {
-	defer a.saveLists()
+	defer a.Save()
 	_, err := a.Fetch(ctx, peers, node)
 	return err == nil
 }

@@ -82,6 +82,8 @@ func (a *Lists) HandleBlocks(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
 	switch g := a.Grants; {
 	case g != nil && len(ask.GetRemovalsDigest()) > 0:
 		return a.handleSync(&g.removals.blockList, ask.GetRemovalsDigest(), ask.GetAfter())
+	case g != nil && len(ask.GetLifetimesDigest()) > 0:
+		return a.handleSync(&g.lifetimes.blockList, ask.GetLifetimesDigest(), ask.GetAfter())
 	case g != nil && ask.GetTokens():
 		return a.handleSync(&g.tokens.blockList, ask.GetDigest(), ask.GetAfter())
 	case g != nil && ask.GetChannels():

@@ -4,9 +4,11 @@
 //   - A blocked user cannot connect to any node until the block expires or is lifted.
 //   - A grant proves that the backend subscribed a session to a channel. The grant is
 //     revoked when the backend ends the subscription, so that a resumed session cannot
-//     restore the subscription.
+//     restore the subscription. The same entry withdraws the channel from all older tokens and approvals.
 //   - A user's tokens are revoked, by their issue time, when the backend demands a new token.
-//     The demand is permanent unless the backend says when those tokens expire. An operator can lift it.
+//     The demand is permanent, unless an operator lifts it.
+//   - The lifetimes of the accepted tokens show which demands a cutoff can replace without rejecting a
+//     token that is in use. They also date the tokens that have an expiry, but no issue time.
 //   - A kicked session is a session that an operator or the backend has ended. It cannot be
 //     resumed.
 //   - A removal is a disconnect that is kept for the nodes that were marked as down, because their
@@ -27,10 +29,10 @@
 //
 //	list         per tenant  in total  at the limit
 //	blocks       10,000      150,000   a new block is rejected with error 429
-//	revocations  50,000      200,000   a cutoff replaces the oldest entries
-//	tokens       50,000      200,000   a cutoff replaces the oldest entries
+//	revocations  500,000     1,000,000 a cutoff replaces the oldest entries
+//	tokens       500,000     1,000,000 a new demand is rejected with error 429
+//	lifetimes                100,000   a new entry applies to all tenants
 //	kicks        50,000      200,000   a cutoff replaces the oldest entries
 //	removals     50,000      200,000   as above; a node that has missed them asks the tenant's clients to reconnect
-//	resumes                  65,536    a session that is resumed while the node is behind may escape a removal
 //	lockouts                 1,000     a new user replaces another in the report
 package access

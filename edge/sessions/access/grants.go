@@ -34,7 +34,10 @@ type Grants struct {
 	tokens  *revocationList
 	// removals holds the disconnects that a node has missed because it was marked as down.
 	removals *revocationList
-	resumes  doubtfulResumes
+
+	lifetimes *lifetimeList
+	retention retentionLimits // immutable
+	started   time.Time       // immutable
 
 	lockouts lockouts
 	// trustedAt records when this node last accepted an expired resume token without
@@ -56,14 +59,17 @@ const (
 // window argument is the resume window.
 func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
 	g := &Grants{
-		sealer:  sealer,
-		tokens:  newRevocationList("revoked tokens", dir, tokensFile),
-		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile),
-		kicked:  newRevocationList("kicked sessions", dir, kicksFile),
+		sealer:    sealer,
+		tokens:    newDemandList(dir),
+		lifetimes: newLifetimeList(dir),
+		retention: defaultRetention,
+		started:   time.Now(),
+		revoked:   newRevocationList("revoked subscriptions", dir, revocationsFile),
+		kicked:    newRevocationList("kicked sessions", dir, kicksFile),
 	}
+	g.revoked.perTenant, g.revoked.capacity = maxRetainedPerTenant, maxRetained
 	g.removals = newRevocationList("removals", dir, removalsFile)
-	g.removals.isValid = isRemoval
-	g.tokens.holdsDemands = true
+	g.removals.admit = isRemoval
 	g.SetWindow(window)
 	return g
 }
@@ -108,10 +114,8 @@ func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 	if l.size == 0 {
 		return 0, 0
 	}
-	ofSession, _ := l.get(s.Tenant, keyInTenant("", s.Session, s.Channel))
-	ofUser, _ := l.get(s.Tenant, keyInTenant(s.User, "", s.Channel))
 	cutoff := l.cutoffsOf(s.Tenant).grant
-	revoked = max(ofSession.since, ofUser.since, cutoff)
+	revoked = max(l.revocationOf(s), cutoff)
 	if t := l.tenants[s.Tenant]; t != nil && cutoff > 0 {
 		// Use the midpoint between the tenant's cutoff time and its newest revocation. The
 		// midpoint is later than the cutoff times on other nodes, but earlier than any
@@ -253,7 +257,6 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 	case isEnded: // a node that closes a connection records a kick, so this client has not been told
 		return ports.ResumeState{}, &ports.EndedError{Tenant: s.Tenant, User: s.User, At: endedAt}
 	}
-	g.resumes.record(s)
 	_, cutoff := g.revoked.checkSession(s.Tenant, s.Session)
 	if s.Issued.UnixMilli() <= max(cutoff, kickCutoff, removalCutoff) {
 		// The session may have been revoked. Allow it to resume only if it is still known

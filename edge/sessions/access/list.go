@@ -30,7 +30,7 @@ type blockList struct {
 	name                string // name of the list in log messages
 	perTenant, capacity int    // maximum number of entries per tenant and in total
 	file                listFile
-	holdsDemands        bool // the entries are token demands, which expire at their UntilMs
+	keepsBoth           bool // two entries with the same key merge into one with the higher value of each time
 
 	mu       sync.Mutex
 	tenants  map[string]*tenantEntries // guarded by mu, as are all fields below
@@ -123,7 +123,7 @@ func (l *blockList) get(tenant, key string) (e entry, found bool) {
 func (l *blockList) put(b *clusterv1.Block) bool {
 	tenant, key, e := b.GetTenant(), keyOfEntry(b), listEntryOf(b)
 	if known, found := l.get(tenant, key); found {
-		if l.holdsDemands && !e.lifted && !known.lifted { // neither of two demands may weaken the other
+		if l.keepsBoth {
 			e.since, e.until = max(e.since, known.since), max(e.until, known.until)
 			b = blockOf(tenant, key, e)
 		}

@@ -20,8 +20,8 @@ import (
 const (
 	// syncInterval is how often a node syncs its lists with a randomly chosen peer.
 	syncInterval = 20 * time.Second
-	// MaxSyncAttempts is the maximum number of nodes whose lists a node fetches after an absence.
-	MaxSyncAttempts = 5
+	// maxSyncAttempts is the maximum number of nodes that Sync asks.
+	maxSyncAttempts = 5
 )
 
 // Nodes use these topics to exchange their lists. Each topic is appended to the NATS
@@ -62,6 +62,8 @@ type Deps struct {
 	// earliest time of one that the node has missed during an absence, or zero. Neither may block, and both may be nil.
 	IsCurrent   func() bool
 	BehindSince func() time.Time
+	// IsServing reports whether the node serves its clients. It must not block. If it is nil, IsCurrent is used.
+	IsServing func() bool
 	// IsDiskStalled reports whether the other nodes continue without this one because of its disk. It may be nil.
 	IsDiskStalled func() bool
 }
@@ -88,6 +90,9 @@ func New(d Deps) *Lists {
 	if d.IsCurrent == nil {
 		d.IsCurrent = func() bool { return true }
 	}
+	if d.IsServing == nil {
+		d.IsServing = d.IsCurrent
+	}
 	if d.IsDiskStalled == nil {
 		d.IsDiskStalled = func() bool { return false }
 	}
@@ -95,7 +100,7 @@ func New(d Deps) *Lists {
 		d.BehindSince = func() time.Time { return time.Time{} }
 	}
 	if d.Grants != nil {
-		d.Grants.lockouts.log, d.Grants.resumes.isCurrent = d.Logger, d.IsCurrent
+		d.Grants.lockouts.log = d.Logger
 	}
 	return &Lists{Deps: d, blocks: blocks}
 }
@@ -107,7 +112,7 @@ func (a *Lists) activeLists() []*blockList {
 	}
 	return []*blockList{
 		&a.blocks.blockList, &a.Grants.revoked.blockList, &a.Grants.kicked.blockList, &a.Grants.tokens.blockList,
-		&a.Grants.removals.blockList,
+		&a.Grants.removals.blockList, &a.Grants.lifetimes.blockList,
 	}
 }
 
@@ -132,6 +137,7 @@ func (a *Lists) Load() {
 		check(g.kicked.file.path, g.kicked.load(now))
 		check(g.tokens.file.path, g.tokens.load(now))
 		check(g.removals.file.path, g.removals.load(now))
+		check(g.lifetimes.file.path, g.lifetimes.load(now))
 		check(a.snapshotPath(), a.loadKickSnapshot(now))
 	}
 }
@@ -166,8 +172,10 @@ func (a *Lists) logOverflow(l *blockList) {
 	case tenant == "":
 	case l == &a.blocks.blockList:
 		a.Logger.Warn("the list of blocked users is full; rejecting new blocks", "tenant", tenant)
+	case l == &a.Grants.tokens.blockList:
+		a.Logger.Warn("the list of revoked tokens is full; rejecting new token demands", "tenant", tenant)
 	default:
-		a.Logger.Warn("a revocation list is full; this tenant's older grants or resume tokens will be rejected even if they were not revoked",
+		a.Logger.Warn("a revocation list is full; this tenant's older tokens, grants or resume tokens will be rejected even if they were not revoked",
 			"list", l.name, "tenant", tenant)
 	}
 }
@@ -180,20 +188,21 @@ func (a *Lists) Run(ctx context.Context, peers Peers) {
 		if a.Grants != nil {
 			a.Grants.extendRevocations(a.System, now)
 			a.Grants.expireRemovals(now)
-			a.Grants.expireTokenDemands(now)
-			a.Grants.resumes.expire()
+			a.Grants.lifetimes.expire(now)
+			a.Grants.replaceOldEntries(now)
 		}
 		if others := peers.OtherNodes(); len(others) > 0 {
 			_, _ = a.Fetch(ctx, peers, others[rand.IntN(len(others))]) // the next tick tries another node
 		}
-		a.saveLists()
+		a.Save()
 	}
 	for _, l := range a.activeLists() {
 		a.checkSaved(l.file.path, l.compact())
 	}
 }
 
-func (a *Lists) saveLists() {
+// Save writes the new entries of all lists to disk.
+func (a *Lists) Save() {
 	for _, l := range a.activeLists() {
 		a.saveList(l)
 	}
@@ -213,10 +222,9 @@ type Stats struct {
 	Removals int `metric:"hawser_node_removals"`
 	// Number of times that a user could not be blocked because too many users were already blocked.
 	BlocksRejected uint64 `metric:"hawser_node_blocks_rejected_total"`
-	// Number of entries removed from the list of revoked subscriptions, revoked tokens, kicked sessions or removals
-	// because the list was full. Only entries less than 24 hours old are counted. To stay safe, the node
-	// then rejects all of the tenant's older grants, tokens or resume tokens, including ones that were
-	// never revoked.
+	// Number of entries that did not fit in the list of revoked subscriptions, revoked tokens, kicked sessions or
+	// removals. A token demand is then refused. The other lists replace their oldest entries, which are counted if
+	// they are less than 24 hours old, and the node rejects all of the tenant's older grants, tokens or resume tokens.
 	RevocationsReplaced uint64 `metric:"hawser_node_revocations_overflow_total"`
 	// Number of failed attempts to save the lists of blocked users, revoked subscriptions and kicked sessions to the
 	// data directory.

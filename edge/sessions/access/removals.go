@@ -90,7 +90,7 @@ func (a *Lists) HandleRemoval(ask *clusterv1.ChangeAsk) (sessions int) {
 	if a.Grants == nil {
 		return 0
 	}
-	defer a.saveLists()
+	defer a.Save()
 	entries, now := []*clusterv1.Block{ask.GetForAbsent()}, time.Now()
 	convertTimes(entries, ask.GetSentMs(), now)
 	a.Grants.removals.merge(entries, now)
@@ -117,22 +117,33 @@ func (a *Lists) applyMissedRemovals(ctx context.Context, blocks []*clusterv1.Blo
 	for _, b := range g.removals.merge(blocks, now) {
 		a.enforceRemoval(ctx, b)
 	}
-	if len(overflowed) == 0 {
-		return
+	if len(overflowed) > 0 {
+		a.Logger.Warn("this node has missed more disconnects than the list of removals can hold; asking the tenants' clients to reconnect",
+			"tenants", len(overflowed), "connections", a.reconnect(overflowed))
 	}
-	if overflowed[allTenants] {
+}
+
+// ReconnectAll makes all clients log in again. A node that was absent for longer than MaxAbsence must call it.
+func (a *Lists) ReconnectAll() {
+	if closed := a.reconnect(map[string]bool{allTenants: true}); closed > 0 {
+		a.Logger.Warn("this node was absent for longer than the other nodes keep their disconnects; asking all clients to reconnect",
+			"connections", closed)
+	}
+}
+
+// reconnect closes the connections of the given tenants, which may include allTenants, and returns their number.
+func (a *Lists) reconnect(tenants map[string]bool) (closed int) {
+	if tenants[allTenants] {
 		for _, c := range a.System.Snapshot() {
-			overflowed[c.Tenant()] = true
+			tenants[c.Tenant()] = true
 		}
 	}
-	for tenant := range overflowed {
+	for tenant := range tenants {
 		a.ClearDecisions(tenant, "", "") // the removed users are unknown, and must not reconnect with a cached approval
 	}
-	closed := a.System.CloseSelected(cause.TokenExpired, func(tenant string, _ codec.Protocol) bool {
-		return overflowed[tenant] || overflowed[allTenants]
+	return a.System.CloseSelected(cause.TokenExpired, func(tenant string, _ codec.Protocol) bool {
+		return tenants[tenant] || tenants[allTenants]
 	})
-	a.Logger.Warn("this node has missed more disconnects than the list of removals can hold; asking the tenants' clients to reconnect",
-		"tenants", len(overflowed), "connections", closed)
 }
 
 // findMissedCutoffs returns the tenants for which a new cutoff may replace removals from after the given time.
@@ -187,9 +198,6 @@ func (a *Lists) findRemoved(b *clusterv1.Block, before time.Time) (sessions []st
 		if !hasOtherUser && s.Opened.Before(before) {
 			sessions = append(sessions, s.Session)
 		}
-	}
-	if r.GetAction() == clusterv1.Removal_ACTION_END {
-		sessions = append(sessions, a.Grants.resumes.findEnded(b)...)
 	}
 	slices.Sort(sessions)
 	return slices.DeleteFunc(slices.Compact(sessions), func(s string) bool { return slices.Contains(r.GetExcept(), s) })

@@ -88,7 +88,7 @@ func TestRemovalRejectsOnlyEarlierTokens(t *testing.T) {
 		if at := stored.Removal.LocalMs; at < now.UnixMilli() || at > time.Now().UnixMilli() {
 			t.Errorf("skew %v: got the local time %d, want about %d", skew, at, now.UnixMilli())
 		}
-		a.saveLists()
+		a.Save()
 		digest := a.Grants.removals.digest()
 		a = newRemovalLists(dir, true)
 		a.Load()
@@ -125,16 +125,6 @@ func TestOnlyAnUninformedClientIsToldOfItsRemoval(t *testing.T) {
 		if _, got := errors.AsType[*ports.EndedError](err); got != want || err == nil {
 			t.Errorf("session %s: got %v, want a refusal that tells the client: %v", s.Session, err, want)
 		}
-	}
-}
-
-func TestRemovalFindsSessionsThatResumedDuringAnAbsence(t *testing.T) {
-	a, now := newRemovalLists(t.TempDir(), false), time.Now()
-	isAccepted(a, tokenOf("ann", "old", now.Add(-time.Second)))
-	isAccepted(a, tokenOf("ann", "later", now.Add(kickMargin+time.Second)))
-	isAccepted(a, tokenOf("bob", "bobs", now.Add(-time.Second)))
-	if got := a.Grants.resumes.findEnded(storeEnd(a, "ann", now)); !slices.Equal(got, []string{"old"}) {
-		t.Errorf("got the sessions %v, want only the old one", got)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"hawser/actors/ports"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
 )
@@ -54,14 +55,15 @@ const (
 // an affected session. Nodes keep extending UntilMs as long as such a session exists. An
 // entry is active if it revokes a subscription and its UntilMs is still in the future.
 //
-// The list of token demands differs: the backend chooses UntilMs, and an entry expires at that time.
+// A token demand is active forever.
 type revocationList struct {
 	blockList
-	isValid func(*clusterv1.Block) bool // immutable
+	// admit reports whether an entry is valid, and may correct it. It is immutable.
+	admit func(*clusterv1.Block) bool
 }
 
 func newRevocationList(name, dir, file string) *revocationList {
-	return &revocationList{isValid: isRevocation, blockList: blockList{
+	return &revocationList{admit: isRevocation, blockList: blockList{
 		name:      name,
 		perTenant: maxRevocationsPerTenant,
 		capacity:  maxRevocations,
@@ -95,10 +97,9 @@ func isSessionID(session string) bool {
 
 // load reads the list's file and enforces the size limits.
 func (l *revocationList) load(now time.Time) error {
-	err := l.readFile(l.isValid)
+	err := l.readFile(l.admit)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.removeExpired(now)
 	l.removeCovered(allTenants, now)
 	for tenant := range l.tenants {
 		l.enforceLimits(tenant, now)
@@ -114,10 +115,7 @@ func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoke
 	for _, b := range blocks {
 		tenant, key := b.GetTenant(), keyOfEntry(b)
 		known, _ := l.get(tenant, key)
-		if l.isExpired(listEntryOf(b), now) {
-			continue
-		}
-		if !l.isValid(b) || l.cutoffsOf(tenant).isRedundant(key, listEntryOf(b), now) || !l.put(b) {
+		if !l.admit(b) || l.cutoffsOf(tenant).isRedundant(key, listEntryOf(b), now) || !l.put(b) {
 			continue
 		}
 		if isCutoff(key) {
@@ -128,21 +126,6 @@ func (l *revocationList) merge(blocks []*clusterv1.Block, now time.Time) (revoke
 		l.enforceLimits(tenant, now)
 	}
 	return revoked
-}
-
-// isExpired reports whether e is a token demand whose tokens have all expired.
-func (l *revocationList) isExpired(e entry, now time.Time) bool {
-	return l.holdsDemands && e.until <= now.UnixMilli()
-}
-
-// removeExpired removes the expired token demands, which need no cutoff. The caller holds mu.
-func (l *revocationList) removeExpired(now time.Time) {
-	if !l.holdsDemands {
-		return
-	}
-	for tenant := range l.tenants {
-		l.removeIf(tenant, func(_ string, e entry) bool { return l.isExpired(e, now) })
-	}
 }
 
 // cutoffs holds the times up to which a tenant's individual revocations have been replaced
@@ -204,9 +187,6 @@ func (l *revocationList) removeCovered(tenant string, now time.Time) {
 // whole list is full, entries are removed only from tenants that use more than an equal
 // share. The caller holds mu.
 func (l *revocationList) enforceLimits(tenant string, now time.Time) {
-	if l.sizeOf(tenant) > l.perTenant || l.size > l.capacity {
-		l.removeExpired(now)
-	}
 	if l.sizeOf(tenant) > l.perTenant {
 		l.shrink(tenant, l.perTenant-l.perTenant/20, now)
 	}
@@ -269,15 +249,14 @@ func (l *revocationList) shrink(tenant string, keep int, now time.Time) {
 	l.putCutoffs(tenant, c)
 	before := l.size
 	l.removeCovered(tenant, now)
-	isRoutine := l.holdsDemands && c.grant <= now.Add(-recentCutoff).UnixMilli()
-	if c.grant > 0 && !isRoutine || c.resume > now.Add(-recentCutoff).UnixMilli() {
+	if c.grant > 0 || c.resume > now.Add(-recentCutoff).UnixMilli() {
 		l.overflow.add(tenant, before-l.size)
 	}
 }
 
 // recentCutoff is the age below which replacing entries with a resumeCutoff entry is
 // reported as an overflow. Replacing older entries is routine and affects only connections
-// that have been open for at least that long. The same age applies to the cutoff of token demands.
+// that have been open for at least that long.
 const recentCutoff = 24 * time.Hour
 
 // removeIdleTenants removes the least recently active tenants until the list has shrunk to
@@ -298,6 +277,13 @@ func (l *revocationList) removeIdleTenants(target int, now time.Time) {
 	l.overflow.add(allTenants, before-l.size)
 	l.putCutoffs(allTenants, c)
 	l.removeCovered(allTenants, now)
+}
+
+// revocationOf returns the time of the latest entry that ends a subscription, or 0. The caller holds mu.
+func (l *revocationList) revocationOf(s ports.GrantScope) int64 {
+	ofSession, _ := l.get(s.Tenant, keyInTenant("", s.Session, s.Channel))
+	ofUser, _ := l.get(s.Tenant, keyInTenant(s.User, "", s.Channel))
+	return max(ofSession.since, ofUser.since)
 }
 
 // findIf returns the matching entries of all tenants in no particular order. It skips

@@ -11,8 +11,7 @@ import (
 
 const (
 	tokensFile = "tokens.jsonl" // in node.data_dir
-	// tokensChannel takes the place of the channel in an entry that revokes a user's tokens. Only the
-	// backend can give such an entry an expiry, because a token can have any lifetime.
+	// tokensChannel takes the place of the channel in an entry that revokes a user's tokens.
 	tokensChannel = "tokens"
 	// liftMargin keeps a lifted entry from outranking a later demand from a node whose clock is behind.
 	liftMargin = time.Minute
@@ -41,13 +40,9 @@ func (g *Grants) HasTokenDemand(tenant, user string) bool {
 	return found
 }
 
-// demandOf returns the user's entry unless it has expired. The caller holds g.tokens.mu.
+// demandOf returns the user's entry. The caller holds g.tokens.mu.
 func (g *Grants) demandOf(tenant, user string) (e entry, found bool) {
-	e, found = g.tokens.get(tenant, keyInTenant(user, "", tokensChannel))
-	if !found || g.tokens.isExpired(e, time.Now()) {
-		return entry{}, false
-	}
-	return e, true
+	return g.tokens.get(tenant, keyInTenant(user, "", tokensChannel))
 }
 
 func (g *Grants) isDemandLifted(tenant, user string) bool {
@@ -57,30 +52,18 @@ func (g *Grants) isDemandLifted(tenant, user string) bool {
 	return e.lifted
 }
 
-func (g *Grants) expireTokenDemands(now time.Time) {
-	g.tokens.mu.Lock()
-	defer g.tokens.mu.Unlock()
-	g.tokens.removeExpired(now)
-}
-
-// RevokeTokens makes this node reject the user's tokens from before atMs. The demand expires at untilMs,
-// or never if that is 0. Both are Unix milliseconds. RevokeTokens closes the connections that depend on
-// the tokens, even if the demand has already expired, and returns their number after it has written the
+// RevokeTokens makes this node reject the user's tokens from before atMs, which is in Unix milliseconds. It
+// closes the connections that depend on the tokens, and returns their number after it has written the
 // entry to disk. It also reports whether the user is known to have tokens without iat.
-func (a *Lists) RevokeTokens(tenant, user string, atMs, untilMs int64) (sessions int, lacksIssueTime bool) {
+func (a *Lists) RevokeTokens(tenant, user string, atMs int64) (sessions int, lacksIssueTime bool) {
 	isRepeat := false
 	if g := a.Grants; g != nil {
-		demand := newTokenDemand(tenant, user, atMs)
-		if untilMs > atMs {
-			demand.UntilMs = untilMs
-		}
-		isRepeat = len(g.tokens.merge([]*clusterv1.Block{demand}, time.Now())) == 0
+		isRepeat = len(g.tokens.merge([]*clusterv1.Block{newTokenDemand(tenant, user, atMs)}, time.Now())) == 0
 		defer a.saveList(&g.tokens.blockList)
 	}
 	return a.enforceTokenDemand(tenant, user, atMs, isRepeat)
 }
 
-// newTokenDemand returns a permanent demand.
 func newTokenDemand(tenant, user string, atMs int64) *clusterv1.Block {
 	return &clusterv1.Block{Tenant: tenant, User: user, Channel: tokensChannel, SinceMs: atMs, UntilMs: math.MaxInt64}
 }
@@ -123,9 +106,6 @@ func (a *Lists) enforceTokenDemand(tenant, user string, atMs int64, isRepeat boo
 	sessions, lacksIssueTime = a.System.CloseRevoked(tenant, user, time.UnixMilli(atMs), isRepeat)
 	if g == nil {
 		return sessions, lacksIssueTime
-	}
-	if g.TokensRevokedAt(tenant, user).IsZero() { // an expired demand locks nobody out
-		return sessions, false
 	}
 	if lacksIssueTime {
 		g.lockouts.add(tenant, user)

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"hawser/actors/session"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -16,7 +19,7 @@ import (
 func TestTokensStayRevoked(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	g := NewGrants(plainSealer{}, time.Minute, dir)
-	g.tokens.perTenant = 20
+	limitRetention(g, 20, 100)
 	for i := range int64(50) {
 		g.tokens.merge([]*clusterv1.Block{{
 			Tenant:  "demo",
@@ -26,6 +29,7 @@ func TestTokensStayRevoked(t *testing.T) {
 			UntilMs: math.MaxInt64,
 		}}, now)
 	}
+	g.replaceOldEntries(now)
 	if err := g.tokens.save(); err != nil {
 		t.Fatal(err)
 	}
@@ -50,12 +54,15 @@ func TestLiftedDemand(t *testing.T) {
 		Grants:  NewGrants(plainSealer{}, time.Minute, dir),
 		Logger:  slog.New(slog.DiscardHandler),
 	})
-	a.Grants.tokens.perTenant = 20
+	limitRetention(a.Grants, 20, 100)
 	demand := func(user int64, atMs int64) {
 		a.Grants.tokens.merge([]*clusterv1.Block{newTokenDemand("demo", fmt.Sprint(user), atMs)}, now)
 	}
 	for i := range int64(50) {
 		demand(i, 1000*(i+1))
+	}
+	if a.Grants.replaceOldEntries(now); a.Grants.HasTokenDemand("demo", "0") {
+		t.Fatal("no cutoff has replaced the oldest demand")
 	}
 	for _, user := range []int64{0, 49} {
 		if !a.LiftTokenDemand("demo", fmt.Sprint(user)) {
@@ -90,77 +97,114 @@ func TestLockoutsAreLimited(t *testing.T) {
 	}
 }
 
-// TestOnlyRecentDemandsOverflow expects an alert only if the cutoff can reject a short-lived token.
-func TestOnlyRecentDemandsOverflow(t *testing.T) {
-	for age, want := range map[time.Duration]bool{time.Hour: true, 25 * time.Hour: false} {
-		g, now := NewGrants(plainSealer{}, time.Minute, t.TempDir()), time.Now()
-		g.tokens.perTenant = 20
-		for i := range int64(21) {
-			g.tokens.merge([]*clusterv1.Block{newTokenDemand("demo", fmt.Sprint(i), now.Add(-age).UnixMilli()+i)}, now)
-		}
-		if _, overflowed := g.tokens.entryCounts(); (overflowed > 0) != want {
-			t.Errorf("demands from %v ago: got an overflow of %d", age, overflowed)
-		}
-		if g.HasTokenDemand("demo", "0") || !g.HasTokenDemand("demo", "20") {
-			t.Errorf("demands from %v ago: want only the oldest entries replaced", age)
-		}
-	}
+// limitRetention makes a tenant's list long and full at the given sizes, and ends the time of learning.
+func limitRetention(g *Grants, long, full int) {
+	g.retention = retentionLimits{longPerTenant: long, long: 1000 * long, fullPerTenant: full, full: 1000 * full}
+	g.started = time.Now().Add(-2 * learningTime)
 }
 
-func newExpiringDemand(user string, at time.Time, d time.Duration) *clusterv1.Block {
-	b := newTokenDemand("demo", user, at.UnixMilli())
-	b.UntilMs = at.Add(d).UnixMilli()
-	return b
+func newToken(kind session.CredentialKind, issued time.Time, lifetime time.Duration) session.Credential {
+	c := session.Credential{Kind: kind, IssuedMs: issued.Unix() * 1000}
+	if lifetime != 0 {
+		c.Expires = uint32(issued.Add(lifetime).Unix())
+	}
+	return c
 }
 
-// TestExpiredDemandsLeaveNoTrace passes ten times the limit through the list, and then replays the demands as a sync does.
-func TestExpiredDemandsLeaveNoTrace(t *testing.T) {
-	g, now := NewGrants(plainSealer{}, time.Minute, t.TempDir()), time.Now()
-	g.tokens.perTenant = 20
-	var all []*clusterv1.Block
-	for i := range 200 {
-		at := now.Add(time.Duration(i-300) * time.Minute)
-		all = append(all, newExpiringDemand(fmt.Sprint(i), at, 16*time.Minute))
-		g.tokens.merge(all[i:], at)
-	}
-	if at := g.TokensRevokedAt("demo", "199"); !at.IsZero() || g.HasTokenDemand("demo", "199") {
-		t.Errorf("got %v from an expired demand or a cutoff", at)
-	}
-	g.expireTokenDemands(now)
-	g.tokens.merge(all, now)
-	if size, overflowed := g.tokens.entryCounts(); size != 0 || overflowed != 0 {
-		t.Errorf("got %d entries and an overflow of %d, want none", size, overflowed)
-	}
+func undated(c session.Credential) session.Credential {
+	c.IssuedMs = 0
+	return c
 }
 
-// TestDemandsNeverShorten merges a long demand and a later short one in both orders, and restarts after the short one.
-func TestDemandsNeverShorten(t *testing.T) {
-	now := time.Now()
-	short := newExpiringDemand("ann", now.Add(-time.Minute), 2*time.Minute)
-	for _, long := range []*clusterv1.Block{
-		newTokenDemand("demo", "ann", now.Add(-time.Hour).UnixMilli()),
-		newExpiringDemand("ann", now.Add(-time.Hour), 3*time.Hour),
+// TestDemandsNeitherReviveNorLockOut logs out ten times as many users as a long list has, beside users with every
+// kind of token who never log out.
+func TestDemandsNeitherReviveNorLockOut(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, test := range []struct {
+		lifetime           time.Duration
+		isUndated, fillsUp bool
+	}{
+		{lifetime: 15 * time.Minute},
+		{lifetime: 10 * day},
+		{lifetime: 90 * day, fillsUp: true},
+		{lifetime: 0, fillsUp: true},
+		{lifetime: time.Hour, isUndated: true, fillsUp: true},
 	} {
-		var digests [][]byte
-		for _, order := range [][]*clusterv1.Block{{long, short}, {short, long}} {
-			dir := t.TempDir()
-			g := NewGrants(plainSealer{}, time.Minute, dir)
-			g.tokens.merge(order, now)
-			if err := g.tokens.save(); err != nil {
-				t.Fatal(err)
+		a := New(Deps{Grants: NewGrants(plainSealer{}, time.Minute, t.TempDir()), Logger: slog.New(slog.DiscardHandler)})
+		g, now := a.Grants, time.Now()
+		limitRetention(g, 20, 100)
+		var valid []session.Credential // of the users who never log out
+		revoked, refused := map[string]time.Time{}, 0
+		for i := range 200 {
+			now = now.Add(4 * time.Hour)
+			token := newToken(session.ConnectionToken, now, test.lifetime)
+			if test.isUndated {
+				token = undated(token)
 			}
-			g = NewGrants(plainSealer{}, time.Minute, dir)
-			if err := g.tokens.load(now.Add(time.Hour)); err != nil {
-				t.Fatal(err)
+			g.lifetimes.record("demo", token, now)
+			valid = slices.DeleteFunc(append(valid, token), func(c session.Credential) bool {
+				return c.Expires != 0 && int64(c.Expires) <= now.Unix()
+			})
+			if user := fmt.Sprint(i); a.CheckDemand("demo", user) == nil {
+				g.tokens.merge([]*clusterv1.Block{newTokenDemand("demo", user, now.UnixMilli())}, now)
+				revoked[user] = time.UnixMilli(now.UnixMilli())
+			} else {
+				refused++
 			}
-			got := g.tokens.entries()
-			if len(got) != 1 || got[0].GetSinceMs() != short.GetSinceMs() || got[0].GetUntilMs() != long.GetUntilMs() {
-				t.Errorf("got %v from %v, want the later time and the later expiry", got, order)
+			g.lifetimes.expire(now)
+			g.replaceOldEntries(now)
+			if at := g.TokensRevokedAt("demo", "ann"); !at.IsZero() && at.UnixMilli() > valid[0].IssuedMs {
+				t.Fatalf("%+v: the cutoff %v rejects the token %+v of another user", test, at, valid[0])
 			}
-			digests = append(digests, g.tokens.digest())
+			for user, at := range revoked {
+				if got := g.TokensRevokedAt("demo", user); got.Before(at) {
+					t.Fatalf("%+v: the demand of %v has become one of %v", test, at, got)
+				}
+			}
 		}
-		if !slices.Equal(digests[0], digests[1]) {
-			t.Errorf("the digest depends on the order of %v and %v", long, short)
+		if size, overflowed := g.tokens.entryCounts(); (refused > 0) != test.fillsUp || int(overflowed) != refused || size > 100 {
+			t.Errorf("%+v: got %d entries, %d refusals and an overflow of %d", test, size, refused, overflowed)
 		}
+		if a.CheckDemand("other", "ann") != nil || test.fillsUp && a.CheckDemand("demo", "0") != nil {
+			t.Errorf("%+v: a demand that needs no room of this tenant was refused", test)
+		}
+	}
+}
+
+// TestWithdrawalsLockNobodyOut ends ten times as many subscriptions as a long list has, while tokens live for ten days.
+func TestWithdrawalsLockNobodyOut(t *testing.T) {
+	g, now := NewGrants(plainSealer{}, time.Minute, t.TempDir()), time.Now()
+	limitRetention(g, 20, 100)
+	const lifetime = 240 * time.Hour
+	for i := range 200 {
+		now = now.Add(4 * time.Hour)
+		g.lifetimes.record("demo", newToken(session.ConnectionToken, now, lifetime), now)
+		ask := &clusterv1.ChangeAsk{Tenant: "demo", User: fmt.Sprint(i), Unsubscribe: []string{"room"}}
+		g.revoked.merge(g.newRevocations(ask, now), now)
+		g.replaceOldEntries(now)
+		oldest := newToken(session.ConnectionToken, now.Add(-lifetime), lifetime)
+		if at := g.WithdrawnAt(annInRoom, oldest); !at.IsZero() {
+			t.Fatalf("at %v, the cutoff %v rejects a valid token of another user", now, at)
+		}
+	}
+	if size, _ := g.revoked.entryCounts(); size > 65 {
+		t.Errorf("the list has %d entries, want those of the last ten days", size)
+	}
+}
+
+// TestDemandsHaveNoExpiry reads and receives the demands with for_ms that release 0.7.0 has written.
+func TestDemandsHaveNoExpiry(t *testing.T) {
+	dir, at := t.TempDir(), time.Now().Add(-time.Hour).UnixMilli()
+	line := fmt.Sprintf(`{"tenant":"demo","user":"ann","until_ms":%d,"since_ms":%d,"channel":"tokens"}`+"\n", at+1, at)
+	if err := os.WriteFile(filepath.Join(dir, tokensFile), []byte(line), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := New(Deps{DataDir: dir, Grants: NewGrants(plainSealer{}, time.Minute, dir)})
+	a.Load()
+	received := &clusterv1.Block{Tenant: "demo", User: "bob", Channel: tokensChannel, SinceMs: at, UntilMs: at + 1}
+	a.Grants.tokens.merge([]*clusterv1.Block{received}, time.Now())
+	entries := a.Grants.tokens.entries()
+	if len(entries) != 2 || entries[0].UntilMs != math.MaxInt64 || entries[1].UntilMs != math.MaxInt64 {
+		t.Errorf("got %v, want two permanent demands", entries)
 	}
 }

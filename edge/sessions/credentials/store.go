@@ -177,7 +177,7 @@ func refusalIn(set *tenants.Set, tenant string) cause.Code {
 	switch t := set.Get(tenant); {
 	case !set.Known():
 		return cause.Overload
-	case t != nil && t.Suspended:
+	case t != nil && t.IsSuspended():
 		return cause.TenantSuspended
 	case set.Removed(tenant):
 		return cause.TenantRemoved
@@ -195,7 +195,7 @@ func Closures(old, next *tenants.Set) map[string]cause.Code {
 		switch {
 		case after == nil:
 			causes[before.Name] = cause.TenantRemoved
-		case after.Suspended && (before == nil || !before.Suspended) && causes[after.Name] == 0:
+		case after.IsSuspended() && (before == nil || !before.IsSuspended()) && causes[after.Name] == 0:
 			causes[after.Name] = cause.TenantSuspended
 		case old.Known() && after.Auth.HasKeys() && (before == nil || !before.Auth.HasKeys()) && causes[after.Name] == 0:
 			causes[after.Name] = cause.TokenExpired

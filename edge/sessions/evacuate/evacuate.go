@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"hawser/actors"
+	"hawser/cluster/health"
 	"hawser/cluster/home"
+	"hawser/cluster/membership"
 	"hawser/cluster/ring"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
@@ -27,7 +29,9 @@ type Deps struct {
 	Web      *http.Client         // client for the admin endpoints of other nodes
 	Log      *slog.Logger
 
-	// IsOverloadShared reports whether an overload appears to affect much of the cluster.
+	// IsLate reports whether an overload of this node or of a core node can explain a failure.
+	IsLate func() bool
+	// IsOverloadShared reports whether the leader has found that many nodes are late.
 	IsOverloadShared func() bool
 	// IsStranded reports whether this node's core node cannot deliver, and no other has accepted this node yet.
 	IsStranded func() bool
@@ -126,28 +130,32 @@ const (
 	// recoveryWait is how long a node that is likely to recover keeps its clients. Moving them would cost the
 	// cluster much more than the recovery does, and would prolong an overload.
 	recoveryWait = time.Minute
-	// maxRecoveryWait limits the total wait, which is extended while many nodes are overloaded. Without the
-	// extension, they would all move their clients to the few healthy nodes at once.
-	maxRecoveryWait = 5 * time.Minute
 )
 
 func (e *Evacuator) stepLoop(ctx context.Context) {
-	deliveredAt := time.Now()
-	waitingSince := deliveredAt
+	waitingSince := time.Now()
 	var faultAt time.Time // zero while the node delivers
 	for range ticks.Each(ctx, home.EvacuationStep) {
 		now, delivers := time.Now(), e.deps.Delivers()
 		if delivers {
-			deliveredAt, faultAt = now, time.Time{}
+			faultAt = time.Time{}
 		} else if faultAt.IsZero() {
 			faultAt = e.estimateFaultStart(now)
 		}
-		if delivers || e.deps.IsOverloadShared() {
+		if delivers || e.deps.IsLate() && !e.isSingledOut() && !e.lastSurvey().IsCutOff {
 			waitingSince = now
 		}
-		mayWait := now.Sub(waitingSince) < recoveryWait && now.Sub(deliveredAt) < maxRecoveryWait
+		mayWait := now.Sub(waitingSince) < recoveryWait
 		e.step(faultAt, !delivers && mayWait && !e.Active() && e.mayRecover())
 	}
+}
+
+// isSingledOut reports whether the leader has reduced this node's weight or evicted it. The leader does neither
+// because of an overload that many nodes share, in which they would all move their clients to the few others. The
+// first node to be late may have lost weight before the others followed.
+func (e *Evacuator) isSingledOut() bool {
+	record := e.deps.View().Node(e.deps.Self)
+	return record.GetHealthPermille() < health.Full && !e.deps.IsOverloadShared() || membership.HasGone(record)
 }
 
 // estimateFaultStart returns when the fault that the node has just noticed began.
@@ -161,11 +169,18 @@ func (e *Evacuator) estimateFaultStart(now time.Time) time.Time {
 // mayRecover reports whether a node that cannot deliver is likely to recover by itself. A client node that still
 // hears its core node is not if both are in a minority, or if it cannot switch to a core node that is ready.
 func (e *Evacuator) mayRecover() bool {
-	e.mu.Lock()
-	survey := e.survey
-	e.mu.Unlock()
+	survey, isLate, recovers := e.lastSurvey(), e.deps.IsLate(), e.deps.Recovers()
+	if isLate && recovers { // the node hears its core node, and is too slow to survey or to reach the others
+		return true
+	}
 	isStranded := survey.Outlook == home.BetterNode && e.deps.IsStranded()
-	return e.deps.Recovers() && !survey.IsCutOff && !isStranded
+	return (isLate || recovers) && !survey.IsCutOff && !isStranded
+}
+
+func (e *Evacuator) lastSurvey() home.Survey {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.survey
 }
 
 func (e *Evacuator) step(faultAt time.Time, waits bool) {
@@ -180,13 +195,14 @@ func (e *Evacuator) step(faultAt time.Time, waits bool) {
 		e.survey = home.Survey{}
 	}
 	plan := e.rules.Step(time.Now(), faultAt, e.survey, e.deps.Conns)
-	active, outlook := e.rules.Active(), e.survey.Outlook
+	active, survey := e.rules.Active(), e.survey
 	e.mu.Unlock()
 
 	switch was := e.active.Swap(active); {
 	case active && !was:
 		e.deps.Log.Info("evacuation started: this node cannot deliver messages and is moving its clients to other nodes", "node", e.deps.Self,
-			"connections", len(e.deps.Conns()), "other_node_ready", outlook == home.BetterNode)
+			"connections", len(e.deps.Conns()), "other_node_ready", survey.Outlook == home.BetterNode,
+			"cut_off", survey.IsCutOff, "late", e.deps.IsLate())
 	case was && !active:
 		e.deps.Log.Info("evacuation ended", "node", e.deps.Self, "delivers", delivers)
 	}

@@ -17,6 +17,7 @@ import (
 	"hawser/cluster/home"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 )
 
@@ -24,17 +25,29 @@ import (
 // all other nodes when NATS fails.
 const maxChecks = 16
 
+// lateCutOffs is the number of consecutive surveys that must find a late node cut off. Such a node may notice
+// only after the timeout that a connection was accepted.
+const lateCutOffs = 3
+
 // surveyLoop periodically checks the other nodes while this node cannot deliver messages.
 func (e *Evacuator) surveyLoop(ctx context.Context) {
 	var last time.Time
+	cutOffs := 0 // consecutive surveys that have found this node cut off
 	for range ticks.Each(ctx, home.EvacuationStep) {
 		isWaiting := e.waiting.Load()
 		if !isWaiting && !e.failing.Load() || time.Since(last) < home.SurveyEvery {
 			continue
 		}
 		last = time.Now()
-		view := e.deps.View()
-		survey := home.NewSurvey(view, e.checkPeers(ctx, e.choosePeers(view, isWaiting)))
+		view, isLate := e.deps.View(), e.deps.IsLate()
+		timeout := lateness.Extend(home.SurveyEvery, isLate)
+		survey := home.NewSurvey(view, e.checkPeers(ctx, e.choosePeers(view, isWaiting), timeout))
+		if cutOffs++; !survey.IsCutOff {
+			cutOffs = 0
+		}
+		if isLate && isWaiting && cutOffs < lateCutOffs {
+			survey.IsCutOff = false
+		}
 		e.mu.Lock()
 		e.survey = survey
 		e.mu.Unlock()
@@ -60,8 +73,8 @@ func (e *Evacuator) choosePeers(view *ring.View, isWaiting bool) []*clusterv1.No
 }
 
 // checkPeers checks the readiness of the given nodes.
-func (e *Evacuator) checkPeers(ctx context.Context, others []*clusterv1.Node) map[string]home.PeerState {
-	ctx, cancel := context.WithTimeout(ctx, home.SurveyEvery)
+func (e *Evacuator) checkPeers(ctx context.Context, others []*clusterv1.Node, timeout time.Duration) map[string]home.PeerState {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	results := make([]home.PeerState, len(others))
 	var checks sync.WaitGroup

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/membership"
 	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 )
 
@@ -38,7 +39,7 @@ func (e *Evacuator) relayLoop(ctx context.Context) {
 			if !hasFailedBefore {
 				failingSince[node] = began
 			}
-			isLinkBroken := hasFailedBefore && time.Since(since) >= brokenLinkAfter
+			isLinkBroken := hasFailedBefore && time.Since(since) >= lateness.Extend(brokenLinkAfter, e.deps.IsLate())
 			if isLinkBroken || cannotDeliver || membership.HasGone(view.Node(node)) {
 				e.deps.Log.Info("closing connections that are relayed to an unreachable node",
 					"node", e.deps.Self, "peer", node, "err", err)

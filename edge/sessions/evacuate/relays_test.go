@@ -31,6 +31,7 @@ func TestUnreachableHome(t *testing.T) {
 	for name, c := range map[string]struct {
 		probe                       func(ctx context.Context, elapsed time.Duration) error
 		isDown, isPaused, isFailing bool
+		isLate                      bool
 		want                        time.Duration // 0 if the clients stay
 	}{
 		"the link drops packets":   {probe: silent, want: 10 * time.Second},
@@ -39,6 +40,7 @@ func TestUnreachableHome(t *testing.T) {
 		"this node is cut off":     {probe: silent, isFailing: true, want: 4 * time.Second},
 		"the home node upgrades":   {probe: silent, isPaused: true},
 		"the home node stalls":     {probe: stalling},
+		"this node is late":        {probe: silent, isLate: true, want: 37 * time.Second},
 		"this node stalls":         {probe: stalledHere},
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
@@ -57,6 +59,7 @@ func TestUnreachableHome(t *testing.T) {
 					}
 					return ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{home}})
 				},
+				IsLate:     func() bool { return c.isLate },
 				RelayHomes: func() []string { return []string{"home"} },
 				Probe:      func(ctx context.Context, _, _ string) error { return c.probe(ctx, time.Since(began)) },
 				CloseRelays: func(string) {

@@ -37,6 +37,7 @@ func (g *Guide) step(v *ring.View, now time.Time) {
 	for _, guest := range g.Guests() {
 		guests = append(guests, home.RelayedClient[*actors.Conn](guest))
 	}
+	g.rules.IsOverloaded = g.Loads.isOverloaded()
 	for _, due := range g.rules.Step(now, v, g.Self, g.Loads.loadOf, guests) {
 		m := &clientv1.Move{Url: v.Node(g.Self).GetPublicUrl(), Node: g.Self, WithinMs: uint32(g.Within().Milliseconds()), Reason: "rebalance"}
 		if due.Must {

@@ -6,6 +6,7 @@ import (
 	"hawser/cluster/home"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/lateness"
 )
 
 // Loads wraps home.Loads so that it is safe for concurrent use.
@@ -15,6 +16,7 @@ type Loads struct {
 	LocalSessions func() int // current number of sessions on this node
 	HasSession    func(tenant, session string) bool
 	Pools         Pools
+	Lateness      *lateness.Meter // may be nil
 
 	mu      sync.Mutex
 	reports home.Loads // guarded by mu
@@ -38,6 +40,16 @@ func (l *Loads) loadOf(node string) (sessions, most int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.reports.Of(node)
+}
+
+// isOverloaded reports whether this node or much of the cluster is late.
+func (l *Loads) isOverloaded() bool { return l.Lateness.IsLate() || l.IsOverloadShared() }
+
+// IsOverloadShared reports whether much of the cluster was late at the time of the leader's last report.
+func (l *Loads) IsOverloadShared() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.reports.IsOverloaded()
 }
 
 // drainDestination returns the node that a session moves to during a drain.
@@ -75,5 +87,10 @@ func (l *Loads) lookup(v *ring.View, s home.Session) string {
 }
 
 func (l *Loads) entry(s home.Session) home.Entry {
-	return home.Entry{Self: l.self, Own: l.LocalSessions(), HasSession: s.Node == l.self && l.HasSession(s.Tenant, s.ID)}
+	return home.Entry{
+		Self:       l.self,
+		Own:        l.LocalSessions(),
+		HasSession: s.Node == l.self && l.HasSession(s.Tenant, s.ID),
+		IsLate:     l.Lateness.IsLate(),
+	}
 }

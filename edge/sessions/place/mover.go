@@ -27,9 +27,6 @@ type Mover struct {
 	Changed     func() <-chan struct{} // returns a channel that is closed when the ring changes
 	Loads       *Loads
 	Within      func() time.Duration // returns the cluster.move_within setting
-	// CheckPeers returns once the node knows whether messages are still reaching it. A node notices a cut only
-	// after seconds, and the clients that it moved meanwhile would not be told of their gap.
-	CheckPeers func(context.Context)
 	// Tunnels returns the number of clients that this node relays to their home nodes.
 	Tunnels       func() int
 	Guests        func() []transport.Guest // clients that other nodes relay to this node; may be nil
@@ -58,11 +55,8 @@ func (m *Mover) Run(ctx context.Context) {
 	ticker := time.NewTicker(home.MoveStep)
 	defer ticker.Stop()
 	for {
-		steps := m.awaitPeers(ctx)
 		changed, v := m.Changed(), m.View()
-		for range steps {
-			m.step(ctx, v, time.Now())
-		}
+		m.step(ctx, v, time.Now())
 		step := ticker.C
 		if !home.HasMoves(v.State) {
 			step = nil
@@ -75,19 +69,6 @@ func (m *Mover) Run(ctx context.Context) {
 		}
 	}
 }
-
-// awaitPeers calls CheckPeers while the node is moving sessions. It returns the number of steps that are then
-// due, so that a slow peer does not lower the rate.
-func (m *Mover) awaitPeers(ctx context.Context) (steps int) {
-	began := time.Now()
-	if m.previous.Pending > 0 || m.previous.Rebalance != "" {
-		m.CheckPeers(ctx)
-	}
-	return 1 + int(min(time.Since(began), maxStepBacklog)/home.MoveStep)
-}
-
-// maxStepBacklog limits the time for which a Mover makes up after it has waited.
-const maxStepBacklog = 3 * time.Second
 
 // leaveRetryInterval is the minimum time between attempts to report that the node has left
 // the placement ring. The report fails while the cluster has no leader.

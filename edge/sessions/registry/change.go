@@ -37,6 +37,11 @@ func (r *Registry) Change(
 		// Any node may have cached the backend's authorization decisions for the user.
 		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession())
 	}
+	if ask.GetRevokeTokensMs() != 0 {
+		if err := r.Access.CheckDemand(ask.GetTenant(), ask.GetUser()); err != nil {
+			return &clusterv1.ChangeAnswer{Refusals: []*clusterv1.ChangeAnswer_Refusal{newRefusal("", "", err)}}, nil
+		}
+	}
 	ask.Withdrawn = r.Access.NewRevocations(ask)
 	to := r.audience()
 	if removal := removalOf(ask); removal != nil && len(to.absent) > 0 {
@@ -90,6 +95,9 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 
 // handleChange applies a change to the matching sessions on this node.
 func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
+	if purge := ask.GetPurge(); purge != nil {
+		return r.handlePurge(purge)
+	}
 	if len(ask.GetUnsubscribe()) > 0 || ask.GetKickMembers() || ask.GetRevokeTokensMs() != 0 || ask.GetRemoval() != nil {
 		r.settle(ask.GetTenant(), ask.GetUser(), ask.GetSession())
 	}
@@ -100,7 +108,7 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 		}
 	}
 	if at := ask.GetRevokeTokensMs(); at != 0 {
-		sessions, lacksIssueTime := r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at, ask.GetRevokeUntilMs())
+		sessions, lacksIssueTime := r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at)
 		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions), TokensRevoked: true, TokensLackIat: lacksIssueTime}
 	}
 	if ask.GetLiftTokenDemand() {
@@ -140,8 +148,9 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 	}
 	if ask.GetRefresh() {
 		change.Renew = &actors.Renewal{
-			Claims:  ask.GetClaims(),
-			Expires: time.Duration(min(ask.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond,
+			Claims:   ask.GetClaims(),
+			IsPublic: ask.GetHasPublicClaims(),
+			Expires:  time.Duration(min(ask.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond,
 		}
 	}
 	if len(ask.GetSubscribe()) == 0 { // the backend's earlier authorization decisions may no longer apply
@@ -156,19 +165,23 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 	sessions, unchanged := r.System.Change(ctx, change)
 	answer := &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	for _, u := range unchanged {
-		refusal := &clusterv1.ChangeAnswer_Refusal{
-			Session: u.Session,
-			Channel: u.Channel,
-			Code:    500,
-			Message: "internal error; see the node's log for details",
-		}
-		var status ports.StatusError
-		if errors.As(u.Err, &status) {
-			refusal.Code, refusal.Message, refusal.Temporary = status.Status()
-		}
-		answer.Refusals = append(answer.Refusals, refusal)
+		answer.Refusals = append(answer.Refusals, newRefusal(u.Session, u.Channel, u.Err))
 	}
 	return answer
+}
+
+func newRefusal(session, channel string, err error) *clusterv1.ChangeAnswer_Refusal {
+	refusal := &clusterv1.ChangeAnswer_Refusal{
+		Session: session,
+		Channel: channel,
+		Code:    500,
+		Message: "internal error; see the node's log for details",
+	}
+	var status ports.StatusError
+	if errors.As(err, &status) {
+		refusal.Code, refusal.Message, refusal.Temporary = status.Status()
+	}
+	return refusal
 }
 
 // handleChannels lists the channels that have subscribers on this node.

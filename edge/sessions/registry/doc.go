@@ -16,6 +16,7 @@
 // A change fails if a member of the ring does not respond. It succeeds without a node that is marked as down, unless
 // that node's peer heartbeats arrive. Such a node may still have its connections, so every change that takes access away
 // leaves an entry in the access lists. Package absence makes the node fetch them before it delivers anything.
+// A purge waits for the same nodes, but leaves no entry, because a node that returns drops all its caches.
 //
 // # Goroutines
 //

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -11,11 +12,12 @@ import (
 	"golang.org/x/time/rate"
 
 	"hawser/edge/protocols"
+	"hawser/edge/transport/turnstile"
 	"hawser/proto/support/refusals"
 )
 
 // MaxHeld is the maximum number of refused sockets that are held open until their request
-// arrives. It is also the burst size of the rate limiter for these sockets.
+// arrives.
 const MaxHeld = 2000
 
 // Recorder counts refusals. Its methods must be cheap, safe for concurrent use, and
@@ -40,11 +42,17 @@ type Admission struct {
 	tenant        func(name string) *Tenant // may be nil
 	catchingUp    func() bool               // may be nil
 	refusesClient func(canMove bool) bool   // may be nil
+	isBehind      func() bool               // may be nil
 	limiter       Limiter                   // may be nil
 	recorder      Recorder
 	log           *slog.Logger
 	refusals      *refusals.Log
 	created       time.Time
+
+	turnstile         *turnstile.Turnstile // immutable
+	refusedHandshakes *rate.Limiter        // immutable; limits the TLS handshakes of refused sockets
+	callers           callers
+	dropped           DroppedHandshakes
 
 	proxyLogged sync.Once
 
@@ -62,7 +70,6 @@ type Admission struct {
 	slots        Slots              // guarded by mu; assigns retry times to rate-limited clients
 	conns        int                // guarded by mu
 	held         int                // guarded by mu; number of refused sockets that are held open; not included in a.conns
-	holdLimiter  *rate.Limiter      // guarded by mu; limits how often refused sockets are held open
 	tenantBucket *rate.Limiter      // guarded by mu; like bucket, but only for registered tenants; see admitTenant
 	perTenant    map[string]int     // guarded by mu; number of sockets of each registered tenant
 	perIP        map[netip.Addr]int // guarded by mu; empty unless MaxConnsPerIP is set
@@ -92,6 +99,12 @@ type Config struct {
 	// RefusesClient reports whether a new client must try another node, because this one cannot deliver messages.
 	// canMove is false for a client that cannot follow a move request. The field may be nil.
 	RefusesClient func(canMove bool) bool
+	// IsBehind reports whether new clients must be refused because the node may have missed the removal of a user or
+	// a key. The field may be nil.
+	IsBehind func() bool
+	// MaxWait and CatchUp are the arguments of turnstile.New.
+	MaxWait time.Duration
+	CatchUp func(context.Context)
 }
 
 // New returns an Admission with no connections.
@@ -99,8 +112,10 @@ func New(c Config, r Recorder, log *slog.Logger) *Admission {
 	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, endpoints: c.Endpoints, recorder: r, log: log,
 		created: time.Now(), refusals: refusals.NewLog(log), perIP: make(map[netip.Addr]int), limiter: c.Limiter, perTenant: make(map[string]int)}
 	a.heldFiles = a.files + (c.Files-a.files)/4 // refused sockets that are held open may use a quarter of the reserved descriptors
-	a.catchingUp, a.refusesClient, a.raw = c.IsCatchingUp, c.RefusesClient, c.Raw
+	a.catchingUp, a.refusesClient, a.isBehind, a.raw = c.IsCatchingUp, c.RefusesClient, c.IsBehind, c.Raw
 	a.isBackend, a.isGateway, a.tenant = c.IsBackend, c.IsGateway, c.Tenant
+	a.turnstile = turnstile.New(c.MaxWait, c.CatchUp)
+	a.refusedHandshakes = rate.NewLimiter(refusedHandshakesPerSecond, refusedHandshakesBurst)
 	a.SetRequests(c.Paths, c.PassHeaders)
 	a.Set(c.Limits)
 	return a
@@ -113,8 +128,14 @@ func (a *Admission) SetRequests(paths, passHeaders []string) {
 	a.requests.Store(&requestRules{paths, passHeaders})
 }
 
-// Drain causes all new sockets to be refused.
-func (a *Admission) Drain() { a.draining.Store(true) }
+// Turnstile returns the turnstile at which new clients wait.
+func (a *Admission) Turnstile() *turnstile.Turnstile { return a.turnstile }
+
+// Drain causes all new sockets to be refused, and also those that are waiting for their turn. It stops the turnstile.
+func (a *Admission) Drain() {
+	a.draining.Store(true)
+	a.turnstile.Close()
+}
 
 // Draining reports whether Drain was called.
 func (a *Admission) Draining() bool { return a.draining.Load() }
@@ -126,11 +147,10 @@ func (a *Admission) Set(l Limits) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.limits = l
-	a.bucket, a.tenantBucket, a.holdLimiter = nil, nil, rate.NewLimiter(MaxHeld, MaxHeld)
+	a.bucket, a.tenantBucket = nil, nil
 	if l.AcceptRate > 0 {
 		a.bucket = rate.NewLimiter(rate.Limit(l.AcceptRate), l.AcceptBurst)
 		a.tenantBucket = rate.NewLimiter(rate.Limit(l.AcceptRate), l.AcceptBurst)
-		a.holdLimiter = rate.NewLimiter(rate.Limit(l.AcceptRate), MaxHeld)
 	}
 }
 
@@ -173,13 +193,10 @@ func (a *Admission) countAddr(remote netip.Addr) netip.Addr {
 // canHoldRefused reports whether a refused socket may stay open until its request arrives.
 // Waiting for the request lets the server respond in a format that the client understands.
 // If canHoldRefused returns true, the caller must call Release.
-//
-// Reading a request consumes resources, so a rate limit applies to the sockets that are
-// held open. Otherwise refused clients could bypass the accept rate limit.
 func (a *Admission) canHoldRefused(descriptor int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.files > 0 && descriptor >= a.heldFiles || a.held >= MaxHeld || !a.holdLimiter.Allow() {
+	if a.files > 0 && descriptor >= a.heldFiles || a.held >= MaxHeld {
 		return false
 	}
 	a.held++

@@ -41,8 +41,8 @@ func (a *Admission) checkDialect(r *http.Request, m protocols.Match) (Request, *
 	if a.isCatchingUp() {
 		return Request{HTTP: r}, refuseCatchingUp
 	}
-	if a.RefusesClient(false) {
-		return Request{HTTP: r}, RefuseNotReady
+	if refusal := a.CheckNewClient(false); refusal != nil {
+		return Request{HTTP: r}, refusal
 	}
 	if m.Reject != nil {
 		return Request{HTTP: r}, RefuseDialect
@@ -61,7 +61,8 @@ func (a *Admission) checkDialect(r *http.Request, m protocols.Match) (Request, *
 // the client's dialect. The frames are nil if the client must receive an HTTP error instead.
 func (a *Admission) dialectRefusal(r *http.Request, refusal *Refusal) (upgrade Request, frames []byte) {
 	code := refusal.Close
-	if refusal == RefuseDraining || refusal == refuseCatchingUp { // after an HTTP error, pusher-js waits for its connect timeout, which exceeds the presence grace period
+	// After an HTTP error, pusher-js waits for its connect timeout, which exceeds the presence grace period.
+	if refusal == RefuseDraining || refusal == refuseCatchingUp || refusal == refuseBehind {
 		code = cause.Overload
 	}
 	if code == 0 {

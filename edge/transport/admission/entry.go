@@ -23,6 +23,11 @@ type Entry struct {
 	viaProxy    bool       // the peer is a configured proxy
 	from        netip.Addr // the best known client address, for logging
 	refusal     *Refusal   // if set, the refusal to send once the request has arrived
+
+	// These fields are set only if the socket uses TLS.
+	caller              caller
+	hasTurn             bool // the socket has taken a turn for its TLS handshake
+	hasRefusedHandshake bool // the socket has been charged to Admission.refusedHandshakes
 }
 
 // NodeUnavailable reports whether the socket was refused because the node is full or draining.
@@ -76,10 +81,16 @@ func (a *Admission) applyClientLimit(in *Entry, client netip.Addr) {
 // parsed. An earlier refusal from Enter or ApplyProxyHeader takes precedence over the one
 // that is passed in.
 func (a *Admission) Refuse(in *Entry, r *http.Request, refusal *Refusal) []byte {
-	refusal = cmp.Or(in.refusal, refusal)
-	a.recordRefusal(r, refusal, func() netip.Addr { return in.from })
+	refusal = a.recordEntryRefusal(in, r, refusal)
 	a.countDowngraded(r, refusal)
 	return a.finalResponse(r, refusal)
+}
+
+// recordEntryRefusal is like Refuse, but returns the refusal that has taken precedence instead of a response.
+func (a *Admission) recordEntryRefusal(in *Entry, r *http.Request, refusal *Refusal) *Refusal {
+	refusal = cmp.Or(in.refusal, refusal)
+	a.recordRefusal(r, refusal, func() netip.Addr { return in.from })
+	return refusal
 }
 
 // countDowngraded counts a refused request if it began as a WebSocket handshake and a proxy has removed the upgrade.

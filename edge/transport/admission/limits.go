@@ -8,8 +8,8 @@ import (
 
 // Default values for Limits.
 const (
-	DefaultMaxConns   = 100_000
-	DefaultAcceptRate = 2000
+	DefaultMaxConns    = 100_000
+	DefaultAcceptBurst = 2000
 )
 
 // Limits controls which connections a node accepts. The limits can be changed at run time.
@@ -21,7 +21,7 @@ type Limits struct {
 	// as one address. 0 means no limit.
 	MaxConnsPerIP int
 	// AcceptRate is the maximum number of new sockets per second, and AcceptBurst is the
-	// burst size. Both default to 2000. An AcceptRate of 0 means no limit.
+	// burst size. An AcceptRate of 0, the default, means no limit. AcceptBurst defaults to 2000.
 	AcceptRate, AcceptBurst int
 	// Origins lists the web origins that may connect, in the syntax of origin.Rule. If it
 	// is empty, only pages on the same host may connect.
@@ -36,7 +36,7 @@ type Limits struct {
 
 // DefaultLimits returns Limits with all default values.
 func DefaultLimits() Limits {
-	return Limits{MaxConns: DefaultMaxConns, AcceptRate: DefaultAcceptRate, AcceptBurst: DefaultAcceptRate}
+	return Limits{MaxConns: DefaultMaxConns, AcceptBurst: DefaultAcceptBurst}
 }
 
 // Validate returns an error that describes the first invalid field, including its value and

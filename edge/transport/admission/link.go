@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"hawser/proto/names"
 )
@@ -20,6 +21,10 @@ type Link struct {
 	client    netip.Addr // the client's address; invalid if the address must be read from each request
 	forwarded bool       // the client's address is in X-Forwarded-For
 	viaProxy  bool
+	caller    caller
+
+	hasTurn    atomic.Bool // no stream has used the turn of the TLS handshake yet
+	hasRequest atomic.Bool // the first request has arrived
 
 	mu      sync.Mutex
 	in      Entry // guarded by mu, except for its refusal field; Counted is true while the HTTP connection itself uses a slot
@@ -29,7 +34,8 @@ type Link struct {
 
 // NewLink returns a Link that takes over the admission slot of the given Entry.
 func (a *Admission) NewLink(in Entry) *Link {
-	l := &Link{admission: a, client: in.from, forwarded: in.Forwarded, viaProxy: in.viaProxy, in: in}
+	l := &Link{admission: a, client: in.from, forwarded: in.Forwarded, viaProxy: in.viaProxy, caller: in.caller, in: in}
+	l.hasTurn.Store(in.hasTurn)
 	if l.forwarded {
 		l.client = netip.Addr{}
 	}
@@ -53,6 +59,9 @@ func (l *Link) Client(r *http.Request) netip.Addr {
 // on such a connection. Because the connection never becomes usable for other requests, every
 // response instructs the client to close it.
 func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
+	if a := l.admission; l.caller != 0 && !l.hasRequest.Swap(true) && (a.isUrgent(r) || a.IsBackend(r)) {
+		a.recordUrgent(&l.in)
+	}
 	if l.in.refusal == nil {
 		return nil
 	}
@@ -63,23 +72,30 @@ func (l *Link) Check(w http.ResponseWriter, r *http.Request) *Refusal {
 	return l.in.refusal
 }
 
-// Enter counts a new WebSocket or event stream, or returns the reason for refusing it. When it
-// ends, the caller must pass the returned address to Admission.Leave and then call Exit.
+// Enter counts a new WebSocket or event stream and waits for its turn, or returns the reason for refusing it.
+// When it ends, the caller must pass the returned address to Admission.Leave and then call Exit.
 func (l *Link) Enter(request *Request, client netip.Addr) (remote netip.Addr, refusal *Refusal) {
 	a := l.admission
 	in, refusal := l.countStream(client)
-	if tenant, canResume := a.limitedTenant(request); refusal == nil && tenant != "" {
-		if refusal = a.admitTenant(&in, tenant, canResume); refusal != nil {
-			a.Leave(in.Remote)
-			l.Exit()
-		}
+	if refusal != nil {
+		return netip.Addr{}, refusal
+	}
+	if tenant, canResume := a.limitedTenant(request); tenant != "" {
+		refusal = a.admitTenant(&in, tenant, canResume)
+	}
+	if refusal == nil {
+		refusal = l.awaitTurn(&in, request.HTTP)
+	}
+	if refusal != nil {
+		a.Leave(in.Remote)
+		l.Exit()
 	}
 	return in.Remote, refusal
 }
 
 // countStream applies the node's limits to a new WebSocket or event stream.
 func (l *Link) countStream(client netip.Addr) (in Entry, refusal *Refusal) {
-	in = Entry{Counted: true}
+	in = Entry{Counted: true, caller: l.caller}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

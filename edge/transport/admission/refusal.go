@@ -90,6 +90,7 @@ var (
 	RefuseEarly         = NewRefusal(425, "early_data", "TLS early data is not accepted for this request; retry after the TLS handshake completes", 0)
 	RefuseOrigin        = NewRefusal(403, "origin", "this origin is not allowed to connect; see edge.origins", 0).withCloseCode(cause.Forbidden)
 	RefuseSubprotocol   = NewRefusal(400, "subprotocol", "Sec-WebSocket-Protocol must include hawser.v1.json or hawser.v1.proto", 0)
+	RefuseOverloaded    = NewRefusal(503, "overloaded", "this node cannot serve new connections as fast as they arrive; retry later", 1).withCloseCode(cause.Overload)
 	RefuseMoved         = NewRefusal(307, "moved", "this session belongs to another node; connect to the URL in the Location header", 0).withCloseCode(cause.Moved)
 	RefuseNotReady      = NewRefusal(503, "not_ready", "this node is not ready to deliver messages", 1)
 	RefuseSaturated     = NewRefusal(503, "saturated", "health check failed: this node has reached its connection or rate limit, and another node has capacity", 1)
@@ -99,7 +100,7 @@ var (
 var Refusals = []*Refusal{RefuseFull, RefuseRate, RefusePerIP, RefuseDraining, RefuseHeaderTimeout, RefuseHeaderTooBig,
 	RefuseBadRequest, RefusePlaintext, RefuseNotFound, RefuseMethod, RefuseNotWebSocket, RefuseKey, RefuseTenant,
 	RefusePath, RefusePrefix, RefuseEarly, RefuseOrigin, RefuseSubprotocol, RefuseDialect, RefuseLogin,
-	RefuseLoginUnavailable, RefuseTenantLimit, RefuseMoved, RefuseNotReady, RefuseSaturated}
+	RefuseLoginUnavailable, RefuseTenantLimit, RefuseOverloaded, RefuseMoved, RefuseNotReady, RefuseSaturated}
 
 // Error implements error.
 func (r *Refusal) Error() string { return r.Message }

@@ -17,6 +17,8 @@ import (
 var advice = map[string]string{
 	RefuseFull.Reason: "raise edge.max_connections and the open file limit, or add nodes",
 	RefuseRate.Reason: "this is normal while many clients reconnect; otherwise, raise edge.accept_rate",
+	RefuseOverloaded.Reason: "this is normal while many clients reconnect, and the clients try again; " +
+		"if it continues, add CPU time to this node and the core nodes, or add nodes",
 	RefusePerIP.Reason: "raise edge.max_connections_per_ip; if the address belongs to a proxy, " +
 		"add it to edge.forwarded_from or edge.proxy_protocol_from",
 	RefuseDraining.Reason: "this is normal during a drain or a shutdown, and the client tries again",
@@ -36,7 +38,7 @@ var advice = map[string]string{
 	RefuseLogin.Reason:            "check the device's credentials, and the connect hook of its raw path",
 	RefuseLoginUnavailable.Reason: `run "hawser doctor", which names a hook that fails`,
 	RefuseTenantLimit.Reason:      `raise the limit with "hawser tenant set"`,
-	"stream_secret":               `update the client's SDK, or set edge.stream_secret to "optional"`,
+	"stream_secret":               "update the client's SDK, because each command for an event stream must include the stream's secret",
 }
 
 // forwardUpgrades is the advice for a handshake that a proxy has turned into an ordinary request.

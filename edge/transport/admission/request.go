@@ -88,7 +88,11 @@ func (a *Admission) Route(head []byte, in *Entry) (Request, *Refusal) {
 	} else {
 		a.logUntrustedProxy(in.from, r.Header)
 	}
-	if a.IsBackend(r) {
+	isBackend := a.IsBackend(r)
+	if in.caller != 0 && (isBackend || a.isUrgent(r)) {
+		a.recordUrgent(in)
+	}
+	if isBackend {
 		a.admitBackend(in)
 	} else if in.refusal != nil && bypassesLimits(r, in.refusal) {
 		a.admitExtra(in, sender)
@@ -144,8 +148,8 @@ func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 		return Request{HTTP: r}, refusal
 	}
 	rawProtocol, allowed, isRaw := a.matchRaw(path)
-	if a.RefusesClient(!isRaw) {
-		return Request{HTTP: r}, RefuseNotReady
+	if refusal := a.CheckNewClient(!isRaw); refusal != nil {
+		return Request{HTTP: r}, refusal
 	}
 	if refusal := a.checkOrigin(r, tenant); refusal != nil {
 		return Request{HTTP: r}, refusal
@@ -174,9 +178,20 @@ var refuseCatchingUp = RefuseNotReady.withMessage(
 
 func (a *Admission) isCatchingUp() bool { return a.catchingUp != nil && a.catchingUp() }
 
-// RefusesClient returns the result of Config.RefusesClient.
-func (a *Admission) RefusesClient(canMove bool) bool {
-	return a.refusesClient != nil && a.refusesClient(canMove)
+var refuseBehind = RefuseNotReady.withMessage(
+	"this node is out of contact with its cluster and may have missed the removal of a user or a key; " +
+		"reconnect to reach another node",
+)
+
+// CheckNewClient returns a refusal if a new client must try another node. See Config.RefusesClient and Config.IsBehind.
+func (a *Admission) CheckNewClient(canMove bool) *Refusal {
+	switch {
+	case a.isBehind != nil && a.isBehind():
+		return refuseBehind
+	case a.refusesClient != nil && a.refusesClient(canMove):
+		return RefuseNotReady
+	}
+	return nil
 }
 
 // isEarly reports whether a proxy received the request as TLS early data, which can be

@@ -14,9 +14,12 @@ const saturationHold = 2 * time.Second
 
 // Saturated reports whether the node is at its connection limit or has recently refused a
 // client for lack of capacity. Such refusals are caused by the connection limit, the open
-// file limit or the accept rate.
+// file limit, the accept rate or the turnstile.
 func (a *Admission) Saturated(now time.Time) bool {
 	if last := a.lastShed.Load(); last != 0 && now.Sub(a.created)-time.Duration(last) < saturationHold {
+		return true
+	}
+	if a.turnstile.IsOverloaded() { // clients that give up are never refused
 		return true
 	}
 	a.mu.Lock()
@@ -27,7 +30,7 @@ func (a *Admission) Saturated(now time.Time) bool {
 // recordShedding updates the state that the Saturated and Responses methods report. It does
 // nothing unless the client was refused for lack of capacity.
 func (a *Admission) recordShedding(r *Refusal) {
-	if r.Reason == RefuseFull.Reason || r.Reason == RefuseRate.Reason {
+	if r.Reason == RefuseFull.Reason || r.Reason == RefuseRate.Reason || r == RefuseOverloaded {
 		a.lastShed.Store(max(1, int64(time.Since(a.created))))
 		a.responses.Add(1)
 	}

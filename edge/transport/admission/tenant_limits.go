@@ -52,6 +52,7 @@ func (a *Admission) limitedTenant(request *Request) (tenant string, canResume bo
 // Another tenant's socket that found no token is still admitted if the remaining handshakes of
 // the registered tenants are within the accept rate.
 func (a *Admission) admitTenant(in *Entry, tenant string, canResume bool) *Refusal {
+	a.callers.setTenant(in.caller, strings.Clone(tenant))
 	a.mu.Lock()
 	sockets, free := a.perTenant[tenant], math.MaxInt32
 	if a.limits.MaxConns > 0 {
@@ -68,7 +69,6 @@ func (a *Admission) admitTenant(in *Entry, tenant string, canResume bool) *Refus
 		a.bucket.AllowN(now, -1)
 	}
 	if !in.Counted && withinRate {
-		a.holdLimiter.AllowN(now, -1)
 		in.refusal = a.countHeld(in)
 	}
 	if in.Counted {

@@ -44,9 +44,11 @@ type reply struct {
 	CommandSet uint32 `json:"command_set,omitempty"`
 }
 
-// isOutdated reports whether the binary is older than the previous release. Releases 0.5.0 and 0.6.0 differ
+// isOutdated reports whether the binary is older than the previous release. Releases 0.5.0 to 0.7.0 differ
 // only in their versions.
-func (r reply) isOutdated() bool { return r.CommandSet == 0 || strings.HasPrefix(r.Release, "v0.5.") }
+func (r reply) isOutdated() bool {
+	return r.CommandSet == 0 || strings.HasPrefix(r.Release, "v0.5.") || strings.HasPrefix(r.Release, "v0.6.")
+}
 
 const (
 	// checkTimeout limits the run time of the new binary during a check.
@@ -107,8 +109,8 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 
 // outdatedError is not ErrUnsupported, because the cluster would also refuse the node after a restart.
 func outdatedError(path string) error {
-	return fmt.Errorf("%s is hawser 0.5.0 or earlier, but this release can roll back only to 0.6.0; "+
-		"roll every node back to 0.6.0 first", path)
+	return fmt.Errorf("%s is hawser 0.6.0 or earlier, but this release can roll back only to 0.7.0; "+
+		"roll every node back to 0.7.0 first", path)
 }
 
 // Answer is the new binary's side of Check. It reads the request from in, and writes the result of

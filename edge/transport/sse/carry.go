@@ -28,7 +28,8 @@ func (d *Direct) Export() *handoverv1.EventStream {
 		state.Replies = append(state.Replies, pending.frame)
 	}
 	if in := d.inbox; in != nil {
-		state.Name, state.Tenant, state.Secret, state.UsesSecret = in.name, in.tenant, in.secret, in.usesSecret.Load()
+		state.Name, state.Tenant, state.Secret = in.name, in.tenant, in.secret
+		state.UsesSecret = true // the stream also needs its secret after a rollback to 0.7.0
 		if !in.protocol.Text() {
 			state.Secret, state.BinarySecret = "", in.secret
 		}
@@ -66,7 +67,6 @@ func Import(state *handoverv1.EventStream) (d *Direct, err error) {
 	if d.inbox.secret == "" {
 		return nil, errors.New("sse: the state of an event stream lacks its secret")
 	}
-	d.inbox.usesSecret.Store(state.GetUsesSecret())
 	return d, nil
 }
 

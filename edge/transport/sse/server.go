@@ -2,9 +2,9 @@ package sse
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -13,8 +13,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/time/rate"
 
 	"hawser/edge/transport/admission"
 )
@@ -57,7 +55,6 @@ type Recorder interface {
 type Config struct {
 	Node            string // ID of this node
 	MaxMessageBytes int    // maximum size of the commands in one request
-	RequireSecret   bool   // reject commands that do not include the stream's secret
 }
 
 // Deps holds the dependencies of a Server. All fields except Forwarder are required.
@@ -66,7 +63,6 @@ type Deps struct {
 	Engine    Engine
 	Forwarder Forwarder // nil if there are no other nodes
 	Recorder  Recorder
-	Logger    *slog.Logger
 }
 
 // Server serves the event streams of a node.
@@ -76,13 +72,10 @@ type Server struct {
 	engine    Engine
 	others    Forwarder
 	recorder  Recorder
-	log       *slog.Logger
 
 	config   atomic.Pointer[Config] // replaced by Reload
 	largest  atomic.Int64           // the highest MaxMessageBytes so far
 	handlers atomic.Int64           // number of open streams that net/http writes
-
-	secretWarning rate.Sometimes // rate limiter for warnings about accepted commands without a secret
 
 	mu  sync.Mutex
 	all map[string]*inbox // guarded by mu; the streams that accept commands, by name
@@ -90,8 +83,8 @@ type Server struct {
 
 // New returns a Server with no open event streams.
 func New(c Config, d Deps) *Server {
-	s := &Server{admission: d.Admission, engine: d.Engine, others: d.Forwarder, recorder: d.Recorder, log: d.Logger,
-		secretWarning: rate.Sometimes{Interval: time.Hour}, all: make(map[string]*inbox)}
+	s := &Server{admission: d.Admission, engine: d.Engine, others: d.Forwarder, recorder: d.Recorder,
+		all: make(map[string]*inbox)}
 	s.Reload(c)
 	return s
 }
@@ -152,7 +145,7 @@ func (s *Server) servePost(w http.ResponseWriter, r *http.Request, tenant string
 		s.admission.Reject(w, r, refuseBadBody)
 	case name == "":
 		s.serve(w, r, tenant, body, nil)
-	case !hasSecret && !matchesOpener(name, r):
+	case !hasSecret:
 		s.recorder.StreamCommand(ProofRejected)
 		s.admission.Reject(w, r, refuseNoSecret)
 	default:
@@ -166,14 +159,11 @@ func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, n
 	if errors.Is(err, ErrNoStream) && node != "" && node != s.config.Load().Node && s.others != nil {
 		err = s.others.Command(r.Context(), node, tenant, name, body)
 	}
-	_, _, hasSecret := cutSecret(body)
 	switch {
 	case err == nil:
 		w.WriteHeader(http.StatusNoContent)
 	case !errors.Is(err, ErrNoStream):
 		s.admission.Reject(w, r, refuseBusy)
-	case s.config.Load().RequireSecret && !hasSecret: // infer why the commands were rejected, because the node serving the stream does not report a reason
-		s.admission.Reject(w, r, refuseNoSecret)
 	default:
 		s.admission.Reject(w, r, refuseNoStream)
 	}
@@ -213,15 +203,15 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 		s.postpone(w, r, admission.RefuseDraining)
 		return
 	}
-	if s.admission.RefusesClient(f == nil) {
-		s.postpone(w, r, admission.RefuseNotReady)
+	if refusal := s.admission.CheckNewClient(f == nil); refusal != nil {
+		s.postpone(w, r, refusal)
 		return
 	}
 	if err := errors.Join(control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Time{})); err != nil {
 		s.postpone(w, r, refuseBusy)
 		return
 	}
-	name := newName(s.config.Load().Node, r)
+	name := s.config.Load().Node + "." + rand.Text()
 	_, path, _ := s.admission.ReadPath(r) // ServeHTTP has already validated the path
 	request := admission.Request{HTTP: r, Tenant: tenant, Path: path, Protocol: admission.StreamProtocol(r),
 		Token: admission.Bearer(r.Header.Get("Authorization"))}

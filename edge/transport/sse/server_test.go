@@ -49,7 +49,7 @@ func (e *slowEngine) Serve(nc net.Conn, _ admission.Request, _ netip.Addr) error
 func TestCommandsComeInOrder(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		e := &slowEngine{ready: make(chan struct{})}
-		s := New(Config{Node: "n1", MaxMessageBytes: 1 << 10}, Deps{Admission: new(admission.Admission), Engine: e, Recorder: e, Logger: slog.New(slog.DiscardHandler)})
+		s := New(Config{Node: "n1", MaxMessageBytes: 1 << 10}, Deps{Admission: new(admission.Admission), Engine: e, Recorder: e})
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		w := page{httptest.NewRecorder()}
@@ -57,12 +57,12 @@ func TestCommandsComeInOrder(t *testing.T) {
 		r.Header.Set("Accept", admission.TypeLines)
 		go s.serve(w, r, "demo", []byte("first"), nil) // exits when ctx is done
 		synctest.Wait()
-		var opened struct{ Stream string }
+		var opened struct{ Stream, Secret string }
 		if err := json.Unmarshal(w.Body.Bytes(), &opened); err != nil {
 			t.Fatal(err)
 		}
 		second := make(chan error, 1)
-		go func() { second <- s.Command("demo", opened.Stream, []byte("second")) }()
+		go func() { second <- s.Command("demo", opened.Stream, []byte("secret="+opened.Secret+"\nsecond")) }()
 		synctest.Wait()
 		close(e.ready)
 		for _, want := range []string{"first", "second"} {

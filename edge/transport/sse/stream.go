@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"unique"
 
 	"hawser/edge/frame"
@@ -38,8 +37,6 @@ type inbox struct {
 	name, tenant, secret string
 	protocol             codec.Protocol
 	receiver             Receiver
-
-	usesSecret atomic.Bool // set once a command includes the secret; later commands must also include it
 }
 
 // open writes the first event, which contains the event stream's name and secret. For a GET

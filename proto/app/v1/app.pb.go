@@ -1956,17 +1956,15 @@ type RefreshRequest struct {
 	// milliseconds. If the value is 0, the expiry does not change.
 	ExpiresMs uint64 `protobuf:"varint,4,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	// The new claims, a JSON object of at most 1 KiB. If absent, the claims do
-	// not change. If auth.public_claims or auth.app_claims is set, the new claims
-	// are filtered in the same way as a token's claims. Otherwise, all claims
-	// are public.
+	// not change. As for a token, only the claims that auth.public_claims or
+	// auth.app_claims lists are kept.
 	Claims []byte `protobuf:"bytes,5,opt,name=claims,proto3" json:"claims,omitempty"`
 	// If true, the user's existing tokens stop working. The user's connections are
 	// closed with code 4401, and the clients resume their sessions with new tokens.
 	// It requires "user", and cannot be combined with "expires_ms" or "claims".
 	NewToken bool `protobuf:"varint,6,opt,name=new_token,json=newToken,proto3" json:"new_token,omitempty"`
-	// How long the revoked tokens can still be valid, in milliseconds: their lifetime
-	// plus auth.leeway. The nodes forget the demand after that time, which is at most
-	// 366 days. If the value is 0, the demand is permanent. It requires "new_token".
+	// It has no effect, because a revoked token never becomes valid again. It
+	// requires "new_token".
 	ForMs         uint64 `protobuf:"varint,7,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -268,9 +268,8 @@ type ConnectDecision struct {
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	// The user ID. If it is empty, the user ID from the token applies.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	// The user's claims, as a JSON object. If auth.public_claims or
-	// auth.app_claims is set, the claims are filtered in the same way as a token's
-	// claims. Otherwise, all claims are public and are limited to 1 KiB in total.
+	// The user's claims, as a JSON object. As for a token, only the claims that
+	// auth.public_claims or auth.app_claims lists are kept.
 	// If the field is absent, the token's claims apply.
 	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
 	// How long the decision is valid, in milliseconds. A client with a token must

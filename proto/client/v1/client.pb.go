@@ -1298,6 +1298,9 @@ type Subscribed struct {
 	// True if the channel is a state channel. State messages follow instead of
 	// publications, and they carry the position. Since 1.4.
 	State bool `protobuf:"varint,5,opt,name=state,proto3" json:"state,omitempty"`
+	// Milliseconds until the subscription token expires, or 0 if the subscription
+	// does not depend on one. The client renews the token with Refresh. Since 1.8.
+	ExpiresMs uint64 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	// Set in a push if the backend has subscribed the client. The client sends
 	// the grant in Subscribe to restore the subscription on the session's next
 	// connection. Since 1.3.
@@ -1369,6 +1372,13 @@ func (x *Subscribed) GetState() bool {
 		return x.State
 	}
 	return false
+}
+
+func (x *Subscribed) GetExpiresMs() uint64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
 }
 
 func (x *Subscribed) GetGrant() string {
@@ -1787,10 +1797,13 @@ func (x *Stream) GetEnd() bool {
 	return false
 }
 
-// Refresh replaces the connection's token before it expires.
+// Refresh replaces a token before it expires.
 type Refresh struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Token string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// If set, the token is a subscription token, and renews the subscription to
+	// this channel. Otherwise, it replaces the connection's token. Since 1.8.
+	Channel       string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1828,6 +1841,13 @@ func (*Refresh) Descriptor() ([]byte, []int) {
 func (x *Refresh) GetToken() string {
 	if x != nil {
 		return x.Token
+	}
+	return ""
+}
+
+func (x *Refresh) GetChannel() string {
+	if x != nil {
+		return x.Channel
 	}
 	return ""
 }
@@ -3555,7 +3575,13 @@ type State struct {
 	More bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
 	// The numbered updates that the state includes after this message. Only writers
 	// that have used "increment" or "append" are listed. Since 1.6.
-	Applied       []*Applied `protobuf:"bytes,7,rep,name=applied,proto3" json:"applied,omitempty"`
+	Applied []*Applied `protobuf:"bytes,7,rep,name=applied,proto3" json:"applied,omitempty"`
+	// In the first part of a snapshot, the offset of the channel's last purge or
+	// else of its first update. Nothing that was stored before it remains. It is 0
+	// if the channel has neither, or if the offset is unknown. Since 1.8.
+	StartSeq uint64 `protobuf:"varint,8,opt,name=start_seq,json=startSeq,proto3" json:"start_seq,omitempty"`
+	// True if start_seq is the offset of a purge. Since 1.8.
+	Purged        bool `protobuf:"varint,9,opt,name=purged,proto3" json:"purged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3637,6 +3663,20 @@ func (x *State) GetApplied() []*Applied {
 		return x.Applied
 	}
 	return nil
+}
+
+func (x *State) GetStartSeq() uint64 {
+	if x != nil {
+		return x.StartSeq
+	}
+	return 0
+}
+
+func (x *State) GetPurged() bool {
+	if x != nil {
+		return x.Purged
+	}
+	return false
 }
 
 // Applied lets a client that displays its pending updates stop doing so at the
@@ -3791,14 +3831,16 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x0e\n" +
 	"\x02is\x18\x02 \x01(\tR\x02is\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\tR\x06values\x12\x18\n" +
-	"\anumbers\x18\x04 \x03(\tR\anumbers\"\xca\x01\n" +
+	"\anumbers\x18\x04 \x03(\tR\anumbers\"\xe9\x01\n" +
 	"\n" +
 	"Subscribed\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vrecoverable\x18\x02 \x01(\bR\vrecoverable\x126\n" +
 	"\bposition\x18\x03 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x1c\n" +
 	"\trecovered\x18\x04 \x01(\bR\trecovered\x12\x14\n" +
-	"\x05state\x18\x05 \x01(\bR\x05state\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\bR\x05state\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\x06 \x01(\x04R\texpiresMs\x12\x14\n" +
 	"\x05grant\x18\x0f \x01(\tR\x05grant\"'\n" +
 	"\vUnsubscribe\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\"W\n" +
@@ -3825,9 +3867,10 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\"6\n" +
 	"\x06Stream\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\rR\bmessages\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"\x1f\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"9\n" +
 	"\aRefresh\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\"*\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\"*\n" +
 	"\tRefreshed\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\x01 \x01(\x04R\texpiresMs\"\x06\n" +
@@ -3951,7 +3994,7 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\bnumbered\x18\x02 \x01(\bR\bnumbered\"?\n" +
 	"\x06Access\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x1b\n" +
-	"\tread_only\x18\x02 \x01(\bR\breadOnly\"\xe9\x01\n" +
+	"\tread_only\x18\x02 \x01(\bR\breadOnly\"\x9e\x02\n" +
 	"\x05State\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x10\n" +
@@ -3959,7 +4002,9 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\bsnapshot\x18\x04 \x01(\bR\bsnapshot\x12-\n" +
 	"\x03ops\x18\x05 \x03(\v2\x1b.hawser.client.v1.OperationR\x03ops\x12\x12\n" +
 	"\x04more\x18\x06 \x01(\bR\x04more\x123\n" +
-	"\aapplied\x18\a \x03(\v2\x19.hawser.client.v1.AppliedR\aapplied\"9\n" +
+	"\aapplied\x18\a \x03(\v2\x19.hawser.client.v1.AppliedR\aapplied\x12\x1b\n" +
+	"\tstart_seq\x18\b \x01(\x04R\bstartSeq\x12\x16\n" +
+	"\x06purged\x18\t \x01(\bR\x06purged\"9\n" +
 	"\aApplied\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\tR\x06writer\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06numberB!Z\x1fhawser/proto/client/v1;clientv1b\x06proto3"

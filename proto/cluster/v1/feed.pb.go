@@ -83,7 +83,9 @@ type Heartbeat struct {
 	// True if the node has stopped serving because its link to another node is broken.
 	StandsAside bool `protobuf:"varint,28,opt,name=stands_aside,json=standsAside,proto3" json:"stands_aside,omitempty"`
 	// ID of the other node whose NATS server the node uses. Release 0.4.0 omits this field.
-	CoreNode      string `protobuf:"bytes,29,opt,name=core_node,json=coreNode,proto3" json:"core_node,omitempty"`
+	CoreNode string `protobuf:"bytes,29,opt,name=core_node,json=coreNode,proto3" json:"core_node,omitempty"`
+	// True while the node is too slow to keep its own deadlines. Release 0.7.0 omits this field.
+	Late          bool `protobuf:"varint,30,opt,name=late,proto3" json:"late,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -321,6 +323,13 @@ func (x *Heartbeat) GetCoreNode() string {
 	return ""
 }
 
+func (x *Heartbeat) GetLate() bool {
+	if x != nil {
+		return x.Late
+	}
+	return false
+}
+
 // Settings lets the leader compare the configurations of nodes without learning their values.
 type Settings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -335,6 +344,13 @@ type Settings struct {
 	BackendPorts *BackendPorts `protobuf:"bytes,4,opt,name=backend_ports,json=backendPorts,proto3" json:"backend_ports,omitempty"`
 	// The version of the stored settings that the node uses, or 0 if it uses its files.
 	StoredVersion uint64 `protobuf:"varint,5,opt,name=stored_version,json=storedVersion,proto3" json:"stored_version,omitempty"`
+	// True if the node has no channel rules and requires grants. The digests omit both that and a
+	// single rule that allows everything, which is the default of release 0.7.0. That release does
+	// not set this field.
+	HasClosedDefault *bool `protobuf:"varint,6,opt,name=has_closed_default,json=hasClosedDefault,proto3,oneof" json:"has_closed_default,omitempty"`
+	// A digest of the state_age of all state rules. The digest of the channels treats a rule without
+	// an age as release 0.7.0 does, which has the default 720h and does not set this field.
+	StateAges     *uint64 `protobuf:"fixed64,7,opt,name=state_ages,json=stateAges,proto3,oneof" json:"state_ages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -400,6 +416,20 @@ func (x *Settings) GetBackendPorts() *BackendPorts {
 func (x *Settings) GetStoredVersion() uint64 {
 	if x != nil {
 		return x.StoredVersion
+	}
+	return 0
+}
+
+func (x *Settings) GetHasClosedDefault() bool {
+	if x != nil && x.HasClosedDefault != nil {
+		return *x.HasClosedDefault
+	}
+	return false
+}
+
+func (x *Settings) GetStateAges() uint64 {
+	if x != nil && x.StateAges != nil {
+		return *x.StateAges
 	}
 	return 0
 }
@@ -1659,9 +1689,11 @@ type Loads struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// ID and Raft term of the sending node. The message with the higher term takes precedence.
-	From          string      `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	Term          uint64      `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
-	Nodes         []*NodeLoad `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	From  string      `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	Term  uint64      `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Nodes []*NodeLoad `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// True while much of the cluster is late. Release 0.7.0 omits this field.
+	Overloaded    bool `protobuf:"varint,5,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1722,6 +1754,13 @@ func (x *Loads) GetNodes() []*NodeLoad {
 		return x.Nodes
 	}
 	return nil
+}
+
+func (x *Loads) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
+	}
+	return false
 }
 
 // NodeLoad is one entry of Loads.
@@ -1891,7 +1930,7 @@ var File_cluster_v1_feed_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\x80\b\n" +
+	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\x94\b\n" +
 	"\tHeartbeat\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -1926,16 +1965,22 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\tsaturated\x18\x1a \x01(\bR\tsaturated\x127\n" +
 	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\x12!\n" +
 	"\fstands_aside\x18\x1c \x01(\bR\vstandsAside\x12\x1b\n" +
-	"\tcore_node\x18\x1d \x01(\tR\bcoreNode\"\xbb\x02\n" +
+	"\tcore_node\x18\x1d \x01(\tR\bcoreNode\x12\x12\n" +
+	"\x04late\x18\x1e \x01(\bR\x04late\"\xb8\x03\n" +
 	"\bSettings\x12B\n" +
 	"\adigests\x18\x01 \x03(\v2(.hawser.cluster.v1.Settings.DigestsEntryR\adigests\x12\x19\n" +
 	"\bkeyed_by\x18\x02 \x01(\tR\akeyedBy\x12'\n" +
 	"\x0fpending_restart\x18\x03 \x03(\tR\x0ependingRestart\x12D\n" +
 	"\rbackend_ports\x18\x04 \x01(\v2\x1f.hawser.cluster.v1.BackendPortsR\fbackendPorts\x12%\n" +
-	"\x0estored_version\x18\x05 \x01(\x04R\rstoredVersion\x1a:\n" +
+	"\x0estored_version\x18\x05 \x01(\x04R\rstoredVersion\x121\n" +
+	"\x12has_closed_default\x18\x06 \x01(\bH\x00R\x10hasClosedDefault\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"state_ages\x18\a \x01(\x06H\x01R\tstateAges\x88\x01\x01\x1a:\n" +
 	"\fDigestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"d\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01B\x15\n" +
+	"\x13_has_closed_defaultB\r\n" +
+	"\v_state_ages\"d\n" +
 	"\fBackendPorts\x12\x10\n" +
 	"\x03api\x18\x01 \x01(\bR\x03api\x12\x12\n" +
 	"\x04nats\x18\x02 \x01(\bR\x04nats\x12.\n" +
@@ -2042,13 +2087,16 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\bsince_ms\x18\b \x01(\x03R\asinceMs\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\x04R\aversion\x12\x12\n" +
 	"\x04from\x18\x06 \x01(\tR\x04from\x12\x14\n" +
-	"\x05heard\x18\a \x01(\bR\x05heard\"\x81\x01\n" +
+	"\x05heard\x18\a \x01(\bR\x05heard\"\xa1\x01\n" +
 	"\x05Loads\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x121\n" +
-	"\x05nodes\x18\x04 \x03(\v2\x1b.hawser.cluster.v1.NodeLoadR\x05nodes\"\x87\x01\n" +
+	"\x05nodes\x18\x04 \x03(\v2\x1b.hawser.cluster.v1.NodeLoadR\x05nodes\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\x05 \x01(\bR\n" +
+	"overloaded\"\x87\x01\n" +
 	"\bNodeLoad\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\bsessions\x18\x02 \x01(\rR\bsessions\x12\x12\n" +
@@ -2126,6 +2174,7 @@ func file_cluster_v1_feed_proto_init() {
 		return
 	}
 	file_cluster_v1_ring_proto_init()
+	file_cluster_v1_feed_proto_msgTypes[1].OneofWrappers = []any{}
 	file_cluster_v1_feed_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -77,7 +77,7 @@ func (x Removal_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Removal_Action.Descriptor instead.
 func (Removal_Action) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{8, 0}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{9, 0}
 }
 
 // SessionState is a snapshot of a session's connection. Since 1.3.
@@ -583,16 +583,17 @@ func (x *ChannelsAnswer) GetConnections() uint64 {
 // ChangeAsk forwards a backend's request to change sessions to the node that hosts them. It is
 // sent on _hw.node.<id>.change. Since 1.3.
 type ChangeAsk struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	User        string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	Session     string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`         // alternative to user
-	Subscribe   []string               `protobuf:"bytes,4,rep,name=subscribe,proto3" json:"subscribe,omitempty"`     // channels
-	Unsubscribe []string               `protobuf:"bytes,5,rep,name=unsubscribe,proto3" json:"unsubscribe,omitempty"` // channels
-	ExpiresMs   uint64                 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
-	Claims      []byte                 `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
-	Refresh     bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`    // if true, apply expires_ms and claims
-	Withdrawn   []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // blocks that keep the client from restoring the ended subscriptions
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	User            string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Session         string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`         // alternative to user
+	Subscribe       []string               `protobuf:"bytes,4,rep,name=subscribe,proto3" json:"subscribe,omitempty"`     // channels
+	Unsubscribe     []string               `protobuf:"bytes,5,rep,name=unsubscribe,proto3" json:"unsubscribe,omitempty"` // channels
+	ExpiresMs       uint64                 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	Claims          []byte                 `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
+	HasPublicClaims bool                   `protobuf:"varint,30,opt,name=has_public_claims,json=hasPublicClaims,proto3" json:"has_public_claims,omitempty"` // auth.public_claims does not apply to claims; release 0.7.0 ignores this
+	Refresh         bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`                                           // if true, apply expires_ms and claims
+	Withdrawn       []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                        // blocks that keep the client from restoring the ended subscriptions
 	// Release 0.3.0 and earlier ignore the following fields.
 	Data        []byte `protobuf:"bytes,10,opt,name=data,proto3" json:"data,omitempty"`                                   // sent to Centrifugo clients with each new subscription
 	KickMembers bool   `protobuf:"varint,11,opt,name=kick_members,json=kickMembers,proto3" json:"kick_members,omitempty"` // close the connections that have the user only in a presence channel
@@ -615,9 +616,8 @@ type ChangeAsk struct {
 	// The entry from which the nodes that are marked as down learn of this request.
 	ForAbsent *Block `protobuf:"bytes,19,opt,name=for_absent,json=forAbsent,proto3" json:"for_absent,omitempty"`
 	SentMs    int64  `protobuf:"varint,20,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"` // the sender's clock in Unix milliseconds, if for_absent is set
-	// If not 0, the demand of revoke_tokens_ms expires at this time in Unix milliseconds. Release 0.6.0
-	// ignores the field, and keeps the demand permanently.
-	RevokeUntilMs int64 `protobuf:"varint,21,opt,name=revoke_until_ms,json=revokeUntilMs,proto3" json:"revoke_until_ms,omitempty"`
+	// Asks the node to apply a purge. Such a request has no other field, so release 0.7.0 does nothing.
+	Purge         *StoredPurge `protobuf:"bytes,22,opt,name=purge,proto3" json:"purge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -699,6 +699,13 @@ func (x *ChangeAsk) GetClaims() []byte {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *ChangeAsk) GetHasPublicClaims() bool {
+	if x != nil {
+		return x.HasPublicClaims
+	}
+	return false
 }
 
 func (x *ChangeAsk) GetRefresh() bool {
@@ -792,9 +799,79 @@ func (x *ChangeAsk) GetSentMs() int64 {
 	return 0
 }
 
-func (x *ChangeAsk) GetRevokeUntilMs() int64 {
+func (x *ChangeAsk) GetPurge() *StoredPurge {
 	if x != nil {
-		return x.RevokeUntilMs
+		return x.Purge
+	}
+	return nil
+}
+
+// StoredPurge describes a purge that a channel's stream has stored.
+type StoredPurge struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Channel string                 `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	// The stream's epoch, and the sequence number of the purge's last marker. Both are empty for a state channel.
+	Epoch         string `protobuf:"bytes,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Marker        uint64 `protobuf:"varint,4,opt,name=marker,proto3" json:"marker,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredPurge) Reset() {
+	*x = StoredPurge{}
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredPurge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredPurge) ProtoMessage() {}
+
+func (x *StoredPurge) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredPurge.ProtoReflect.Descriptor instead.
+func (*StoredPurge) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *StoredPurge) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *StoredPurge) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *StoredPurge) GetEpoch() string {
+	if x != nil {
+		return x.Epoch
+	}
+	return ""
+}
+
+func (x *StoredPurge) GetMarker() uint64 {
+	if x != nil {
+		return x.Marker
 	}
 	return 0
 }
@@ -818,7 +895,7 @@ type Removal struct {
 
 func (x *Removal) Reset() {
 	*x = Removal{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +907,7 @@ func (x *Removal) String() string {
 func (*Removal) ProtoMessage() {}
 
 func (x *Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +920,7 @@ func (x *Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Removal.ProtoReflect.Descriptor instead.
 func (*Removal) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Removal) GetAction() Removal_Action {
@@ -916,7 +993,7 @@ type ChangeAnswer struct {
 
 func (x *ChangeAnswer) Reset() {
 	*x = ChangeAnswer{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1005,7 @@ func (x *ChangeAnswer) String() string {
 func (*ChangeAnswer) ProtoMessage() {}
 
 func (x *ChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1018,7 @@ func (x *ChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeAnswer) GetSessions() uint32 {
@@ -994,7 +1071,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1083,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1096,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Block) GetTenant() string {
@@ -1096,13 +1173,15 @@ type BlocksAsk struct {
 	Tokens   bool                   `protobuf:"varint,5,opt,name=tokens,proto3" json:"tokens,omitempty"`     // if true, select the users with revoked tokens instead; since 1.6
 	// Replaces digest to select the list of removals, so that release 0.5.0 returns nothing.
 	RemovalsDigest []byte `protobuf:"bytes,6,opt,name=removals_digest,json=removalsDigest,proto3" json:"removals_digest,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Replaces digest to select the lifetimes of the accepted tokens, so that release 0.7.0 returns nothing.
+	LifetimesDigest []byte `protobuf:"bytes,7,opt,name=lifetimes_digest,json=lifetimesDigest,proto3" json:"lifetimes_digest,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *BlocksAsk) Reset() {
 	*x = BlocksAsk{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1193,7 @@ func (x *BlocksAsk) String() string {
 func (*BlocksAsk) ProtoMessage() {}
 
 func (x *BlocksAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1206,7 @@ func (x *BlocksAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksAsk.ProtoReflect.Descriptor instead.
 func (*BlocksAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{11}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BlocksAsk) GetBlocks() []*Block {
@@ -1172,6 +1251,13 @@ func (x *BlocksAsk) GetRemovalsDigest() []byte {
 	return nil
 }
 
+func (x *BlocksAsk) GetLifetimesDigest() []byte {
+	if x != nil {
+		return x.LifetimesDigest
+	}
+	return nil
+}
+
 // BlocksAnswer reports how many connections the blocks closed, and contains a page of the
 // node's own blocks. Since 1.3.
 type BlocksAnswer struct {
@@ -1182,13 +1268,14 @@ type BlocksAnswer struct {
 	// Release 0.5.0 and earlier omit the following fields.
 	IsCurrent     bool  `protobuf:"varint,4,opt,name=is_current,json=isCurrent,proto3" json:"is_current,omitempty"` // the node has taken part in every removal that has succeeded
 	SentMs        int64 `protobuf:"varint,5,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"`          // the node's clock in Unix milliseconds
+	IsServing     bool  `protobuf:"varint,6,opt,name=is_serving,json=isServing,proto3" json:"is_serving,omitempty"` // the node serves its clients, even if it is not current; release 0.7.0 omits it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BlocksAnswer) Reset() {
 	*x = BlocksAnswer{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1287,7 @@ func (x *BlocksAnswer) String() string {
 func (*BlocksAnswer) ProtoMessage() {}
 
 func (x *BlocksAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1300,7 @@ func (x *BlocksAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksAnswer.ProtoReflect.Descriptor instead.
 func (*BlocksAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{12}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BlocksAnswer) GetSessions() uint32 {
@@ -1251,6 +1338,13 @@ func (x *BlocksAnswer) GetSentMs() int64 {
 	return 0
 }
 
+func (x *BlocksAnswer) GetIsServing() bool {
+	if x != nil {
+		return x.IsServing
+	}
+	return false
+}
+
 // ForwardAsk makes a node pass a request on to a node that the sender cannot reach. It is sent on
 // _hw.node.<id>.forward. Release 0.5.0 and earlier do not serve it.
 type ForwardAsk struct {
@@ -1264,7 +1358,7 @@ type ForwardAsk struct {
 
 func (x *ForwardAsk) Reset() {
 	*x = ForwardAsk{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[13]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1370,7 @@ func (x *ForwardAsk) String() string {
 func (*ForwardAsk) ProtoMessage() {}
 
 func (x *ForwardAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[13]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1383,7 @@ func (x *ForwardAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardAsk.ProtoReflect.Descriptor instead.
 func (*ForwardAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{13}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ForwardAsk) GetNode() string {
@@ -1324,7 +1418,7 @@ type ForwardAnswer struct {
 
 func (x *ForwardAnswer) Reset() {
 	*x = ForwardAnswer{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[14]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1430,7 @@ func (x *ForwardAnswer) String() string {
 func (*ForwardAnswer) ProtoMessage() {}
 
 func (x *ForwardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[14]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1443,7 @@ func (x *ForwardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardAnswer.ProtoReflect.Descriptor instead.
 func (*ForwardAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{14}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ForwardAnswer) GetResponse() []byte {
@@ -1376,7 +1470,7 @@ type ChannelsAnswer_Channel struct {
 
 func (x *ChannelsAnswer_Channel) Reset() {
 	*x = ChannelsAnswer_Channel{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[15]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1482,7 @@ func (x *ChannelsAnswer_Channel) String() string {
 func (*ChannelsAnswer_Channel) ProtoMessage() {}
 
 func (x *ChannelsAnswer_Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[15]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1525,7 @@ type ChangeAnswer_Refusal struct {
 
 func (x *ChangeAnswer_Refusal) Reset() {
 	*x = ChangeAnswer_Refusal{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[16]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1537,7 @@ func (x *ChangeAnswer_Refusal) String() string {
 func (*ChangeAnswer_Refusal) ProtoMessage() {}
 
 func (x *ChangeAnswer_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[16]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1550,7 @@ func (x *ChangeAnswer_Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAnswer_Refusal.ProtoReflect.Descriptor instead.
 func (*ChangeAnswer_Refusal) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{9, 0}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{10, 0}
 }
 
 func (x *ChangeAnswer_Refusal) GetSession() string {
@@ -1539,7 +1633,7 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vsubscribers\x18\x02 \x01(\rR\vsubscribersB\x0e\n" +
-	"\f_connections\"\xe9\x05\n" +
+	"\f_connections\"\xa9\x06\n" +
 	"\tChangeAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -1548,7 +1642,8 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\vunsubscribe\x18\x05 \x03(\tR\vunsubscribe\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\x06 \x01(\x04R\texpiresMs\x12\x16\n" +
-	"\x06claims\x18\a \x01(\fR\x06claims\x12\x18\n" +
+	"\x06claims\x18\a \x01(\fR\x06claims\x12*\n" +
+	"\x11has_public_claims\x18\x1e \x01(\bR\x0fhasPublicClaims\x12\x18\n" +
 	"\arefresh\x18\b \x01(\bR\arefresh\x126\n" +
 	"\twithdrawn\x18\t \x03(\v2\x18.hawser.cluster.v1.BlockR\twithdrawn\x12\x12\n" +
 	"\x04data\x18\n" +
@@ -1564,8 +1659,13 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aremoval\x18\x12 \x01(\v2\x1a.hawser.cluster.v1.RemovalR\aremoval\x127\n" +
 	"\n" +
 	"for_absent\x18\x13 \x01(\v2\x18.hawser.cluster.v1.BlockR\tforAbsent\x12\x17\n" +
-	"\asent_ms\x18\x14 \x01(\x03R\x06sentMs\x12&\n" +
-	"\x0frevoke_until_ms\x18\x15 \x01(\x03R\rrevokeUntilMs\"\x93\x03\n" +
+	"\asent_ms\x18\x14 \x01(\x03R\x06sentMs\x124\n" +
+	"\x05purge\x18\x16 \x01(\v2\x1e.hawser.cluster.v1.StoredPurgeR\x05purgeJ\x04\b\x15\x10\x16\"m\n" +
+	"\vStoredPurge\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\tR\x05epoch\x12\x16\n" +
+	"\x06marker\x18\x04 \x01(\x04R\x06marker\"\x93\x03\n" +
 	"\aRemoval\x129\n" +
 	"\x06action\x18\x01 \x01(\x0e2!.hawser.cluster.v1.Removal.ActionR\x06action\x12\x19\n" +
 	"\blocal_ms\x18\x02 \x01(\x03R\alocalMs\x12\x16\n" +
@@ -1604,21 +1704,24 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\asession\x18\x06 \x01(\tR\asession\x12\x18\n" +
 	"\achannel\x18\a \x01(\tR\achannel\x12\x16\n" +
 	"\x06tokens\x18\b \x01(\bR\x06tokens\x124\n" +
-	"\aremoval\x18\t \x01(\v2\x1a.hawser.cluster.v1.RemovalR\aremoval\"\xc8\x01\n" +
+	"\aremoval\x18\t \x01(\v2\x1a.hawser.cluster.v1.RemovalR\aremoval\"\xf3\x01\n" +
 	"\tBlocksAsk\x120\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x18.hawser.cluster.v1.BlockR\x06blocks\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1a\n" +
 	"\bchannels\x18\x04 \x01(\bR\bchannels\x12\x16\n" +
 	"\x06tokens\x18\x05 \x01(\bR\x06tokens\x12'\n" +
-	"\x0fremovals_digest\x18\x06 \x01(\fR\x0eremovalsDigest\"\xa8\x01\n" +
+	"\x0fremovals_digest\x18\x06 \x01(\fR\x0eremovalsDigest\x12)\n" +
+	"\x10lifetimes_digest\x18\a \x01(\fR\x0flifetimesDigest\"\xc7\x01\n" +
 	"\fBlocksAnswer\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x120\n" +
 	"\x06blocks\x18\x02 \x03(\v2\x18.hawser.cluster.v1.BlockR\x06blocks\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12\x1d\n" +
 	"\n" +
 	"is_current\x18\x04 \x01(\bR\tisCurrent\x12\x17\n" +
-	"\asent_ms\x18\x05 \x01(\x03R\x06sentMs\"N\n" +
+	"\asent_ms\x18\x05 \x01(\x03R\x06sentMs\x12\x1d\n" +
+	"\n" +
+	"is_serving\x18\x06 \x01(\bR\tisServing\"N\n" +
 	"\n" +
 	"ForwardAsk\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
@@ -1641,7 +1744,7 @@ func file_cluster_v1_inquiry_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_v1_inquiry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_cluster_v1_inquiry_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_cluster_v1_inquiry_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_cluster_v1_inquiry_proto_goTypes = []any{
 	(Removal_Action)(0),            // 0: hawser.cluster.v1.Removal.Action
 	(*SessionState)(nil),           // 1: hawser.cluster.v1.SessionState
@@ -1652,32 +1755,34 @@ var file_cluster_v1_inquiry_proto_goTypes = []any{
 	(*SubscribersAsk)(nil),         // 6: hawser.cluster.v1.SubscribersAsk
 	(*ChannelsAnswer)(nil),         // 7: hawser.cluster.v1.ChannelsAnswer
 	(*ChangeAsk)(nil),              // 8: hawser.cluster.v1.ChangeAsk
-	(*Removal)(nil),                // 9: hawser.cluster.v1.Removal
-	(*ChangeAnswer)(nil),           // 10: hawser.cluster.v1.ChangeAnswer
-	(*Block)(nil),                  // 11: hawser.cluster.v1.Block
-	(*BlocksAsk)(nil),              // 12: hawser.cluster.v1.BlocksAsk
-	(*BlocksAnswer)(nil),           // 13: hawser.cluster.v1.BlocksAnswer
-	(*ForwardAsk)(nil),             // 14: hawser.cluster.v1.ForwardAsk
-	(*ForwardAnswer)(nil),          // 15: hawser.cluster.v1.ForwardAnswer
-	(*ChannelsAnswer_Channel)(nil), // 16: hawser.cluster.v1.ChannelsAnswer.Channel
-	(*ChangeAnswer_Refusal)(nil),   // 17: hawser.cluster.v1.ChangeAnswer.Refusal
+	(*StoredPurge)(nil),            // 9: hawser.cluster.v1.StoredPurge
+	(*Removal)(nil),                // 10: hawser.cluster.v1.Removal
+	(*ChangeAnswer)(nil),           // 11: hawser.cluster.v1.ChangeAnswer
+	(*Block)(nil),                  // 12: hawser.cluster.v1.Block
+	(*BlocksAsk)(nil),              // 13: hawser.cluster.v1.BlocksAsk
+	(*BlocksAnswer)(nil),           // 14: hawser.cluster.v1.BlocksAnswer
+	(*ForwardAsk)(nil),             // 15: hawser.cluster.v1.ForwardAsk
+	(*ForwardAnswer)(nil),          // 16: hawser.cluster.v1.ForwardAnswer
+	(*ChannelsAnswer_Channel)(nil), // 17: hawser.cluster.v1.ChannelsAnswer.Channel
+	(*ChangeAnswer_Refusal)(nil),   // 18: hawser.cluster.v1.ChangeAnswer.Refusal
 }
 var file_cluster_v1_inquiry_proto_depIdxs = []int32{
 	2,  // 0: hawser.cluster.v1.SessionState.refusals:type_name -> hawser.cluster.v1.RefusedCommand
-	16, // 1: hawser.cluster.v1.ChannelsAnswer.channels:type_name -> hawser.cluster.v1.ChannelsAnswer.Channel
-	11, // 2: hawser.cluster.v1.ChangeAsk.withdrawn:type_name -> hawser.cluster.v1.Block
-	9,  // 3: hawser.cluster.v1.ChangeAsk.removal:type_name -> hawser.cluster.v1.Removal
-	11, // 4: hawser.cluster.v1.ChangeAsk.for_absent:type_name -> hawser.cluster.v1.Block
-	0,  // 5: hawser.cluster.v1.Removal.action:type_name -> hawser.cluster.v1.Removal.Action
-	17, // 6: hawser.cluster.v1.ChangeAnswer.refusals:type_name -> hawser.cluster.v1.ChangeAnswer.Refusal
-	9,  // 7: hawser.cluster.v1.Block.removal:type_name -> hawser.cluster.v1.Removal
-	11, // 8: hawser.cluster.v1.BlocksAsk.blocks:type_name -> hawser.cluster.v1.Block
-	11, // 9: hawser.cluster.v1.BlocksAnswer.blocks:type_name -> hawser.cluster.v1.Block
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	17, // 1: hawser.cluster.v1.ChannelsAnswer.channels:type_name -> hawser.cluster.v1.ChannelsAnswer.Channel
+	12, // 2: hawser.cluster.v1.ChangeAsk.withdrawn:type_name -> hawser.cluster.v1.Block
+	10, // 3: hawser.cluster.v1.ChangeAsk.removal:type_name -> hawser.cluster.v1.Removal
+	12, // 4: hawser.cluster.v1.ChangeAsk.for_absent:type_name -> hawser.cluster.v1.Block
+	9,  // 5: hawser.cluster.v1.ChangeAsk.purge:type_name -> hawser.cluster.v1.StoredPurge
+	0,  // 6: hawser.cluster.v1.Removal.action:type_name -> hawser.cluster.v1.Removal.Action
+	18, // 7: hawser.cluster.v1.ChangeAnswer.refusals:type_name -> hawser.cluster.v1.ChangeAnswer.Refusal
+	10, // 8: hawser.cluster.v1.Block.removal:type_name -> hawser.cluster.v1.Removal
+	12, // 9: hawser.cluster.v1.BlocksAsk.blocks:type_name -> hawser.cluster.v1.Block
+	12, // 10: hawser.cluster.v1.BlocksAnswer.blocks:type_name -> hawser.cluster.v1.Block
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_inquiry_proto_init() }
@@ -1692,7 +1797,7 @@ func file_cluster_v1_inquiry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_inquiry_proto_rawDesc), len(file_cluster_v1_inquiry_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -17,6 +17,6 @@
 // "hawser explain channel" follow from this declaration. The class tag is not enough to reject an
 // option in a rule of another class: checkState and checkHistory in edge/node/config do that.
 //
-// A default must never change, because the settings digests of different releases omit the options
-// that have their default value.
+// The settings digests of different releases omit the options that have their default value. If a
+// default changes, the digests must keep using the former one, as they do for state_age.
 package channelrule

@@ -57,6 +57,8 @@ func parseDefault(t reflect.Type, text string) (any, error) {
 	switch {
 	case text == "":
 		return reflect.Zero(t).Interface(), nil
+	case text == ForeverText:
+		return Forever, nil
 	case t == reflect.TypeFor[time.Duration]():
 		return time.ParseDuration(text)
 	case t == reflect.TypeFor[bytesize.Size]():

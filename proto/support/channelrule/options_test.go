@@ -19,7 +19,7 @@ func TestReleasedDefaults(t *testing.T) {
 	history.Class, history.Storage, history.HistoryMessages, history.HistoryChannels = History, OnFile, 256, 1_000_000
 	history.HistoryAge, history.HistoryBytes = 24*time.Hour, 256*bytesize.MiB
 	state.Class, state.Storage, state.PublishTo = State, OnFile, ToChannel
-	state.StateAge, state.StateBytes, state.StateLease = 720*time.Hour, 256*bytesize.MiB, 20*time.Second
+	state.StateAge, state.StateBytes, state.StateLease = Forever, 256*bytesize.MiB, 20*time.Second
 	for class, want := range map[Class]Rule{"": fire, History: history, State: state} {
 		if got := (Rule{Class: class}).Resolve(); got != want || got.Resolve() != want {
 			t.Errorf("class %q: got %+v, want %+v", class, got, want)

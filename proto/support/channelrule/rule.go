@@ -111,12 +111,13 @@ type Rule struct {
 	// exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
 	// the stream.
 	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" default:"1000000" class:"history" reload:"restart"`
-	// StateAge is how long a state channel is retained without updates. Default 720h. After
-	// that, all of its keys are deleted. Channels with subscribers are not deleted, and a
-	// channel is retained for at least half of this time after its last subscriber has left.
-	// With "forever", a channel is retained until it is purged. Use that for boards and documents.
+	// StateAge is how long a state channel is retained without updates. Default forever, which
+	// retains a channel until it is purged. Set an age for channels that are used only briefly,
+	// such as streamed answers. After that time, all keys of the channel are deleted. Channels
+	// with subscribers are not deleted, and a channel is retained for at least half of this time
+	// after its last subscriber has left.
 	// All keys that start with "state_" apply only to rules with "class: state".
-	StateAge time.Duration `yaml:"state_age,omitempty" range:"2m..87600h" accepts:"2m to 87600h, or forever" default:"720h" class:"state" reload:"restart"`
+	StateAge time.Duration `yaml:"state_age,omitempty" range:"2m..87600h" accepts:"2m to 87600h, or forever" default:"forever" class:"state" reload:"restart"`
 	// StateBytes is the storage for all state channels that match this rule. Default 256MiB.
 	// A channel takes up to twice the size of its keys plus 16 KiB, and the number of channels
 	// is limited to one per KiB. When three quarters of the storage are used, updates that add
@@ -140,9 +141,11 @@ type Rule struct {
 	// Number is the 1-based position of the configured rule that an effective rule is or derives
 	// from. It is 0 if there is no such rule.
 	Number int `yaml:"-"`
+	// IsDefault marks the rule that applies if the configuration has no channel rules.
+	IsDefault bool `yaml:"-"`
 }
 
-// Forever is the StateAge of channels that never expire. It is not 0, which selects the default.
+// Forever is the StateAge of channels that never expire. It is not 0, which means that the key is not set.
 const Forever time.Duration = math.MaxInt64
 
 // ForeverText is Forever in configuration syntax.

@@ -17,13 +17,22 @@ var (
 // FromMessage returns a Map with the keys of a snapshot that another Map has produced for
 // clients. The result has no deadlines, so it can be read but must not be used to plan updates.
 func FromMessage(snapshot *clientv1.State) *Map {
-	m := New(&statev1.Snapshot{Version: snapshot.Seq})
+	m := New(&statev1.Snapshot{Version: snapshot.Seq, StartSeq: snapshot.StartSeq, Purged: snapshot.Purged})
 	m.ApplyMessage(snapshot)
 	return m
 }
 
+// Message returns the snapshot for clients.
+func (m *Map) Message(channel, epoch string) *clientv1.State {
+	return &clientv1.State{Channel: channel, Incarnation: epoch, Seq: m.version, Snapshot: true, Ops: m.Read(nil),
+		Applied: m.AppliedSince(0), StartSeq: m.start, Purged: m.isPurged}
+}
+
 // ApplyMessage is like Apply, but takes a message that another Map has produced for clients.
 func (m *Map) ApplyMessage(s *clientv1.State) {
+	if m.version == 0 && !s.Snapshot {
+		m.StartAt(s.Seq)
+	}
 	for i, c := range changesOf(s.Ops) {
 		if m.applyChange(cmp.Or(s.Ops[i].Version, s.Seq), c) {
 			m.version = s.Seq

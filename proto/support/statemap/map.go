@@ -31,12 +31,14 @@ type Map struct {
 	version    uint64
 	floor      uint64 // oldest version after which all changes are known
 	progress   progressTable
+	start      uint64 // see Start
+	isPurged   bool
 }
 
 // New returns the Map that a snapshot describes. It is empty if s is nil.
 func New(s *statev1.Snapshot) *Map {
 	m := &Map{entries: make(map[string]*entry, len(s.GetEntries())), tombstones: map[string]*entry{}, owned: map[string]map[string]*entry{},
-		version: s.GetVersion(), floor: s.GetVersion()}
+		version: s.GetVersion(), floor: s.GetVersion(), start: s.GetStartSeq(), isPurged: s.GetPurged()}
 	m.due[lease].which = lease
 	m.progress = newProgressTable(s)
 	var version uint64
@@ -53,7 +55,7 @@ func New(s *statev1.Snapshot) *Map {
 
 // Snapshot returns the stored form of the Map.
 func (m *Map) Snapshot() *statev1.Snapshot {
-	s := &statev1.Snapshot{Version: m.version, Entries: make([]*statev1.Change, 0, len(m.entries))}
+	s := &statev1.Snapshot{Version: m.version, StartSeq: m.start, Purged: m.isPurged, Entries: make([]*statev1.Change, 0, len(m.entries))}
 	s.Progress, s.ProgressAfter = slices.Clone(m.progress.writers), new(m.progress.after)
 	var previous uint64
 	for at := m.live.Front(); at != nil; at = at.Next() {
@@ -71,6 +73,13 @@ func (m *Map) Version() uint64 { return m.version }
 
 // ForgetBefore makes ChangesSince reject the versions before the given one.
 func (m *Map) ForgetBefore(version uint64) { m.floor = max(m.floor, version) }
+
+// Start returns the sequence number of the channel's last purge or else of its first record, and whether
+// it is that of a purge. The number is 0 if it is unknown.
+func (m *Map) Start() (seq uint64, isPurge bool) { return m.start, m.isPurged }
+
+// StartAt records the sequence number of the channel's first record.
+func (m *Map) StartAt(seq uint64) { m.start = seq }
 
 // Len returns the number of keys.
 func (m *Map) Len() int { return len(m.entries) }

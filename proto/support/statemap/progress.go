@@ -123,7 +123,7 @@ func (p *Plan) nextProgress(u *clientv1.Update, w Writer) (*statev1.Progress, er
 	switch {
 	case u.Number <= last.GetNumber():
 		return nil, ErrRepeated
-	case last == nil && u.RetrySince != nil && sentAfter < p.base.progress.after:
+	case last == nil && u.RetrySince != nil && p.base.hasForgotten(sentAfter):
 		return nil, ErrForgotten
 	case u.After > last.GetNumber():
 		return nil, ErrTooEarly
@@ -135,6 +135,12 @@ func (p *Plan) nextProgress(u *clientv1.Update, w Writer) (*statev1.Progress, er
 		next.Tag = u.Writer[:tagBytes]
 	}
 	return next, nil
+}
+
+// hasForgotten reports whether the Map may have forgotten the writer of a record after the given version.
+func (m *Map) hasForgotten(version uint64) bool {
+	hasRestarted := version > 0 && (version < m.start || m.version == 0) // the record of the purge has been dropped
+	return version < m.progress.after || hasRestarted
 }
 
 func validateNumbering(u *clientv1.Update) error {

@@ -99,6 +99,27 @@ func TestForgottenWriters(t *testing.T) {
 	}
 }
 
+// TestRepeatAfterDroppedPurge repeats an update on a channel whose log no longer has the record of its purge.
+func TestRepeatAfterDroppedPurge(t *testing.T) {
+	for _, isWritten := range []bool{false, true} {
+		c, u := newChannel(), numbered(1, 1, set("k", "1"))
+		c.seq, u.RetrySince = 10, &clientv1.Position{Seq: 5}
+		if isWritten {
+			if err := c.update(Writer{}, set("other", "1")); err != nil {
+				t.Fatal(err)
+			}
+			c.StartAt(c.Version())
+		}
+		if err := c.send("", u); err != ErrForgotten {
+			t.Errorf("written %v: got %v, want ErrForgotten", isWritten, err)
+		}
+		u.RetrySince.Seq = 0
+		if err := c.send("", u); err != nil {
+			t.Errorf("written %v: got %v for a client that had seen an empty channel", isWritten, err)
+		}
+	}
+}
+
 func TestProgress(t *testing.T) {
 	c, u := newChannel(), numbered(1, 1, check("n", 0), increment("n", "1"))
 	u.IfPosition = new(clientv1.Position)

@@ -60,6 +60,9 @@ func (r *storageRun) sources() []source {
 		{250 * time.Millisecond, writes(r.record.quiet, 8, 100, 3)},
 		{400 * time.Millisecond, writes(r.record.bulk, 4, bulkBytes, 1)},
 		{700 * time.Millisecond, writes(r.record.boards, 1, 300, 2)},
+		{2 * time.Second, writes([]*channel{r.record.busy}, 1, keptPadding, 1)},
+		{500 * time.Millisecond, writes(r.record.purged, 1, 0, 1)},
+		{2 * time.Second, r.drawPurge},
 		{500 * time.Millisecond, func(rng *rand.Rand) func(context.Context) { return r.drawVisit(rng, false) }},
 		{100 * time.Millisecond, func(rng *rand.Rand) func(context.Context) { return r.drawVisit(rng, true) }},
 	}
@@ -84,6 +87,9 @@ func pickChannels(rng *rand.Rand, from []*channel, count int, skew float64) (pic
 // fillChannels writes to most channels. The others start empty.
 func (r *storageRun) fillChannels(ctx context.Context) error {
 	if err := r.awaitRecovery(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(r.fillKept(ctx), r.fillDormant(ctx)); err != nil {
 		return err
 	}
 	return eventually(ctx, func(ctx context.Context) error {

@@ -56,7 +56,7 @@ func (r *storageRun) checkStates(ctx context.Context, cursors []*cursor) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, c := range cursors {
-		if c.channel.kind != stateKind {
+		if c.channel.kind != stateKind || c.channel.isPurgeable {
 			continue
 		}
 		var response appv1.StateResponse

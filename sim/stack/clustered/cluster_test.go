@@ -44,7 +44,7 @@ const (
 const settings = `
 edge: {listen: "127.0.0.1:8080", engine: goroutine, shards: 2, max_channels: 1000, rate_burst: 2000}
 admin: {listen: "127.0.0.1:8090", tokens: ["sim:admin:%[2]x"]}
-applications: {listen: "127.0.0.1:8060", keys: ["sim:*:publish+read+users:%[2]x"]}
+applications: {listen: "127.0.0.1:8060", keys: ["sim:*:publish+read+users+purge:%[2]x"]}
 cluster: {placement: accept, listen: "127.0.0.1:8070"}
 auth: {allow_anonymous: true, hmac_secret: %[1]s, resume_secret: %[1]s-for-resuming}
 nats: {user: sim, password: %[1]s}
@@ -71,6 +71,8 @@ type member struct {
 	process atomic.Pointer[machine.Process] // nil while the node has crashed
 	frozen  atomic.Bool
 	disk    faultyDisk
+	// entryTime is outage.entryTime while the node runs late, and otherwise 0.
+	entryTime atomic.Int64
 }
 
 // isServing reports whether a load balancer would use the node.

@@ -3,6 +3,7 @@
 package clustered
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,13 +127,15 @@ func (c *connection) send(m *clientv1.ClientMessage) error {
 // subscribe requests the subscriptions that are not pending. The caller holds record.mu.
 func (c *connection) subscribe() error {
 	for i, cursor := range c.cursors {
-		if !c.isConnected || c.pending[cursor] {
+		if !c.isConnected || c.pending[cursor] || cursor.awaitsPurge && cursor.purge == cursor.channel.lastPurge {
 			continue
 		}
-		c.pending[cursor] = true
+		c.pending[cursor], cursor.awaitsPurge, cursor.purge = true, false, cursor.channel.lastPurge
 		command := &clientv1.Subscribe{Channel: cursor.channel.name}
 		if cursor.at.epoch != "" {
 			command.Since = &clientv1.Position{Incarnation: cursor.at.epoch, Seq: cursor.at.seq}
+		} else if cursor.channel.kind == keptKind {
+			command.Recover = "latest"
 		}
 		err := c.send(&clientv1.ClientMessage{
 			Id:   uint32(firstSubscribeID + i),
@@ -167,6 +170,11 @@ func (c *connection) handleFrame(payload []byte) error {
 	defer c.record.lock()()
 	messages, err := codec.DecodeServer(codec.Proto, payload)
 	for _, m := range messages {
+		name := cmp.Or(m.GetSubscribed().GetChannel(), m.GetPublication().GetChannel(), m.GetState().GetChannel())
+		if cursor := c.byName[name]; cursor != nil && cursor.channel.isPurgeable {
+			c.record.handlePurgeable(cursor, m)
+			continue
+		}
 		switch body := m.Body.(type) {
 		case *clientv1.ServerMessage_Connected:
 			c.isConnected = true

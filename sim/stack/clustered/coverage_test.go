@@ -20,8 +20,8 @@ func TestDefaultSeedsCoverAllIncidents(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"crash", "shut-down", "power-off", "freeze", "isolate", "fail-writes", "stall-disk", "keep-up",
-		"rolling restart in memory", "loss of all replicas in memory", "long outage with turnover",
+		"crash", "shut-down", "power-off", "freeze", "isolate", "fail-writes", "stall-disk", "keep-up", "run-late", "burst",
+		"kill of all core nodes after a raise", "rolling restart in memory", "loss of all replicas in memory", "long outage with turnover",
 		string(machine.ZeroedSector), string(machine.FlippedBit), string(machine.DeletedFile),
 		string(machine.ReplaceDirectory), string(machine.OverwriteAll), string(machine.OverwriteChanged),
 		"restore of 1, stopped: false", "restore of 1, stopped: true",
@@ -39,6 +39,14 @@ func describeKinds(p storagePlan, in incident) (kinds []string) {
 		if o.damage != nil {
 			kinds = append(kinds, string(o.damage.Harm))
 		}
+	}
+	if in.burst > 0 {
+		kinds = append(kinds, "burst")
+	}
+	isSpared := func(o outage) bool { return o.action != crash }
+	if in.isAfterRaise && in.restore == nil && !in.isRolling && len(in.outages) >= coreSize &&
+		!slices.ContainsFunc(in.outages, isSpared) {
+		kinds = append(kinds, "kill of all core nodes after a raise")
 	}
 	switch {
 	case in.restore != nil:

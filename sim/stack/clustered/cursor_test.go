@@ -4,9 +4,6 @@ package clustered
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
@@ -17,6 +14,10 @@ import (
 
 // noticeDelay covers an inquiry that waits for a replica, and a stream check that has to be repeated.
 const noticeDelay = 10 * time.Second
+
+// storedWithin is how long a call that has failed can wait in a route's socket. TCP doubles its pauses, so it sends
+// the write again within twice the longest outage.
+const storedWithin = time.Minute
 
 const timeFormat = time.TimeOnly + ".000"
 
@@ -38,6 +39,9 @@ type cursor struct {
 	skippedAt time.Time
 
 	keys map[string]bool // of a state channel
+
+	purge       *write // the channel's lastPurge when the subscription was requested
+	awaitsPurge bool   // the cursor does not subscribe until the channel has a newer purge
 
 	// These fields describe the current connection.
 	node         string
@@ -125,9 +129,6 @@ func (r *record) mayChangeEpoch(c *cursor, epoch string) bool {
 
 // countMissed returns how many messages the channel may have after the cursor's position.
 func (c *cursor) countMissed() (count int) {
-	// A call that has failed can wait in a route's socket. TCP doubles its pauses, so it sends the write again within
-	// twice the longest outage.
-	const storedWithin = time.Minute
 	for _, w := range c.channel.writes {
 		mayFollow := w.index >= c.next && w.index >= c.floor || w.ended.IsZero() || c.moved.Sub(w.ended) < storedWithin
 		if !c.received[w.index] && (c.isOwed(w) || !w.isConfirmed && mayFollow) {
@@ -139,14 +140,12 @@ func (c *cursor) countMissed() (count int) {
 
 func (r *record) handlePublication(c *cursor, p *clientv1.Publication) {
 	r.counts.Delivered++
-	text, _, _ := strings.Cut(strings.TrimPrefix(string(p.Data), `"`), " ")
-	id, _ := strconv.Atoi(text) // no call has the ID 0
-	index := slices.IndexFunc(c.channel.writes, func(w *write) bool { return w.id == id })
-	if index < 0 {
+	w := c.channel.findWrite(p.Data)
+	if w == nil {
 		r.ledger.Report("P1", "%v receives %.40q, which was never published there", c, p.Data)
 		return
 	}
-	w := c.channel.writes[index]
+	index := w.index
 	switch missing := c.firstMissing(index); {
 	case c.received[index] || p.Seq <= c.at.seq || w.isConfirmed && index < c.next:
 		r.ledger.Report("P1", "%v receives %v as number %d, which is twice or out of order", c, w, p.Seq)

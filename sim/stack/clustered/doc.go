@@ -1,7 +1,9 @@
 // Package clustered tests the default deployment in virtual time. Complete nodes with clustered, embedded
 // NATS run on a simulated network, while a schedule crashes and freezes nodes, stalls disks, breaks links and
 // changes the core nodes. A ledger checks what clients of each protocol receive. A second cluster meets faults of its
-// storage and overlapping outages, while clients resume quiet channels. The package contains only tests:
+// storage, overlapping outages and an overload, while clients resume quiet channels. There, purged data must stay
+// deleted, publications within all limits must stay readable, and only a loss may end an epoch. The package contains
+// only tests:
 //
 //	go test -tags slow ./sim/stack/clustered -timeout 0 -run TestSchedules -first-seed 1 -schedules 300
 //
@@ -25,6 +27,6 @@
 // # Goroutines
 //
 // One goroutine performs the steps or the incidents. Each client and each publisher has a goroutine, which the
-// run waits for. In the storage part, so does each call of the backend.
+// run waits for. In the storage part, so does each call of the backend and each node that runs late.
 // All of them are in one testing/synctest bubble, so a goroutine that a node leaks fails the schedule.
 package clustered

@@ -21,6 +21,8 @@ func (r *storageRun) performIncident(ctx context.Context, in incident) error {
 		}
 		return nil
 	}
+	r.record.suspendDurability(in.mayEndEpoch)
+	defer r.record.suspendDurability(false)
 	if in.restore != nil {
 		if err := r.saveStores(ctx, in); err != nil {
 			return fmt.Errorf("copying the stores: %w", err)
@@ -37,6 +39,7 @@ func (r *storageRun) performIncident(ctx context.Context, in incident) error {
 			return err
 		}
 	}
+	defer r.startBurst(ctx, in.burst)()
 	ticks.Sleep(ctx, in.length)
 	for _, i := range in.ends {
 		ticks.Sleep(ctx, in.outages[i].lag)
@@ -132,6 +135,8 @@ func (r *storageRun) beginOutage(ctx context.Context, o outage) (mend func() err
 	case failWrites:
 		m.disk.errno.Store(uintptr(o.errno))
 		return m.disk.mend, nil
+	case runLate:
+		return m.slowDown(ctx, o.entryTime), nil
 	case keepUp:
 		return func() error { return nil }, nil
 	}

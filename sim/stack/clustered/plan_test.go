@@ -38,6 +38,8 @@ type outage struct {
 	lag    time.Duration   // between the end of the outage that ends before this one and the end of this one
 	errno  syscall.Errno   // for failWrites
 	damage *machine.Damage // applied while the node is down, or at once for keepUp
+	// entryTime is how long the node takes to apply one committed entry of a stream, for runLate.
+	entryTime time.Duration
 }
 
 // A restoration returns the stores of an incident's nodes to a copy.
@@ -49,12 +51,14 @@ type restoration struct {
 
 // An incident is a set of outages. The cluster must recover before the next incident.
 type incident struct {
-	outages   []outage      // in the order of their beginning
-	ends      []int         // indexes of outages, in the order of their end
-	length    time.Duration // for how long all outages overlap
-	isRolling bool          // the outages do not overlap, and the cluster recovers after each
-	restore   *restoration
-	isLate    bool // clients that are not connected return only after the streams have reused their numbers
+	outages      []outage      // in the order of their beginning
+	ends         []int         // indexes of outages, in the order of their end
+	length       time.Duration // for how long all outages overlap
+	isRolling    bool          // the outages do not overlap, and the cluster recovers after each
+	burst        int           // publications that are sent at once when all outages have begun
+	restore      *restoration
+	isLate       bool // clients that are not connected return only after the streams have reused their numbers
+	isAfterRaise bool // the history_messages of keptRule is raised just before the incident
 
 	mayEndEpoch, mustEndEpoch bool // see judge
 }
@@ -106,6 +110,12 @@ func newStoragePlan(seed uint64) storagePlan {
 		p.incidents = append(p.incidents, next)
 	}
 	p.lingers = rng.IntN(3) == 0
+	for _, i := range rng.Perm(incidents)[:raises] {
+		p.incidents[i].isAfterRaise = true
+	}
+	overload := p.drawOverload(rng)
+	overload.stagger(rng)
+	p.incidents = append(p.incidents, overload)
 	return p
 }
 
@@ -229,7 +239,7 @@ func (p storagePlan) storage() string {
 }
 
 func (p storagePlan) layout() layout {
-	rules := fmt.Sprintf(quietRules, p.storage(), p.limit, p.historyBytes)
+	rules := fmt.Sprintf(quietRules, p.storage(), p.limit, p.historyBytes) + fmt.Sprintf(keptRule, keptLimit, keptBytes)
 	return layout{seed: p.seed, nodes: p.nodes, link: p.link, rules: rules, isShrunk: true, adapt: func(c *config.Config) {
 		c.NATS.DataConnections = 1 // all channels share a lane, so that fewer of them cause digests
 		if !p.lingers {
@@ -243,6 +253,9 @@ func (o outage) String() string {
 	if o.errno != 0 {
 		text += fmt.Sprintf(" (%v)", o.errno)
 	}
+	if o.entryTime != 0 {
+		text += fmt.Sprintf(" (%v per entry)", o.entryTime)
+	}
 	if d := o.damage; d != nil {
 		block := map[bool]string{false: "an older", true: "the newest"}[d.IsNewest]
 		text += fmt.Sprintf(" (%s in %s block of %s)", d.Harm, block, d.Stream)
@@ -252,6 +265,9 @@ func (o outage) String() string {
 
 func (in incident) String() string {
 	var phases []string
+	if in.isAfterRaise {
+		phases = append(phases, "raise the limit")
+	}
 	if r := in.restore; r != nil {
 		state := map[bool]string{false: "running", true: "stopped"}[r.isStopped]
 		phases = append(phases, fmt.Sprintf("copy while %s, wait %v", state, r.age))
@@ -267,6 +283,9 @@ func (in incident) String() string {
 	}
 	if in.isRolling {
 		return "in turn: " + strings.Join(phases, ", ")
+	}
+	if in.burst > 0 {
+		add(0, fmt.Sprint("burst of ", in.burst))
 	}
 	add(0, fmt.Sprint("hold for ", in.length))
 	if in.restore != nil {

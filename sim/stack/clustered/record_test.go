@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,10 +15,10 @@ import (
 	"hawser/sim/testbed/ledger"
 )
 
-// streamKind names one of the two streams of the storage part.
+// streamKind names one of the streams of the storage part.
 type streamKind string
 
-const historyKind, stateKind streamKind = "history", "state"
+const historyKind, stateKind, keptKind streamKind = "history", "state", "kept"
 
 // position is a comparable clientv1.Position.
 type position struct {
@@ -28,7 +30,7 @@ func (p position) String() string { return fmt.Sprintf("%s/%d", p.epoch, p.seq) 
 
 func (p position) precedes(q position) bool { return p.epoch == q.epoch && p.seq < q.seq }
 
-// A write is one publication or update. If it is not confirmed, it may take effect at any later time, or never.
+// A write is one publication, update or purge. If it is not confirmed, it may take effect at any later time, or never.
 type write struct {
 	channel *channel
 	index   int // in channel.writes
@@ -38,24 +40,41 @@ type write struct {
 
 	ended       time.Time // zero while the call is in progress
 	isConfirmed bool
+	isDurable   bool // it was confirmed, and no incident may lose it
+	isPurge     bool // set when the call ends
 	at          position
 }
 
 // channel is a quiet channel. It has at most one call in progress, so its confirmed writes have an order.
 type channel struct {
-	name string
-	kind streamKind
+	name        string
+	kind        streamKind
+	isPurgeable bool
 
 	// Guarded by record.mu.
-	writes []*write
-	saved  []*cursor           // the positions of clients that have left
-	newest *cursor             // the one that was saved last, or nil
-	parked *cursor             // the newest one when the incident began, or nil
-	states map[position]string // the keys that a client had at each position
+	writes    []*write
+	saved     []*cursor           // the positions of clients that have left
+	newest    *cursor             // the one that was saved last, or nil
+	parked    *cursor             // the newest one when the incident began, or nil
+	lastPurge *write              // the newest durable purge, or nil
+	states    map[position]string // the keys that a client had at each position
+}
+
+// findWrite returns the write that has the given data, or nil. The caller holds record.mu.
+func (c *channel) findWrite(data []byte) *write {
+	text, _, _ := strings.Cut(strings.TrimPrefix(string(data), `"`), " ")
+	id, _ := strconv.Atoi(text) // no call has the ID 0
+	if i := slices.IndexFunc(c.writes, func(w *write) bool { return w.id == id }); i >= 0 {
+		return c.writes[i]
+	}
+	return nil
 }
 
 // tally shows how much a run has checked.
-type tally struct{ Confirmed, Failed, Delivered, Recovered, Gaps, States, Epochs int }
+type tally struct {
+	Confirmed, Failed, Delivered, Recovered, Gaps, States, Epochs int
+	Purges, ReadsAfterPurge, Retained                             int
+}
 
 // record holds what the backend has written and what the clients have received. The ledger of the testbed cannot
 // do that, because its clients never return to an earlier position.
@@ -64,6 +83,9 @@ type record struct {
 	plan                        storagePlan
 	log                         *slog.Logger
 	quiet, boards, bulk, probes []*channel
+	kept, purged, dormant       []*channel
+	burst                       []*channel
+	busy                        *channel
 
 	ledger ledger.Ledger // holds only the violations
 
@@ -74,6 +96,9 @@ type record struct {
 	mayLose   bool                    // the current incident may end the epochs
 	lossEnded time.Time               // when the last such incident was over
 	counts    tally
+
+	isSuspended     bool // see suspendDurability
+	suspensionEnded time.Time
 }
 
 func newRecord(p storagePlan, log *slog.Logger) *record {
@@ -83,14 +108,27 @@ func newRecord(p storagePlan, log *slog.Logger) *record {
 		}
 		return all
 	}
+	purgeable := func(name string, pairs int) (all []*channel) {
+		for i := range pairs {
+			all = append(all, &channel{name: fmt.Sprint("kept:", name, i), kind: keptKind, isPurgeable: true},
+				&channel{name: fmt.Sprint("board:", name, i), kind: stateKind, isPurgeable: true})
+		}
+		return all
+	}
 	return &record{
 		plan:   p,
 		log:    log,
 		quiet:  channels("quiet:", historyKind, quietChannels),
 		boards: channels("board:", stateKind, boardChannels),
 		bulk:   channels("quiet:bulk", historyKind, bulkChannels),
-		probes: append(channels("quiet:probe", historyKind, 1), channels("board:probe", stateKind, 1)...),
-		epochs: map[streamKind][]string{},
+		probes: slices.Concat(channels("quiet:probe", historyKind, 1), channels("board:probe", stateKind, 1),
+			channels("kept:probe", keptKind, 1)),
+		burst:   channels("quiet:burst", historyKind, burstChannels),
+		kept:    channels("kept:", keptKind, keptChannels),
+		busy:    channels("kept:busy", keptKind, 1)[0],
+		purged:  purgeable("purged", purgedChannels),
+		dormant: purgeable("dormant", len(p.incidents)),
+		epochs:  map[streamKind][]string{},
 	}
 }
 
@@ -136,13 +174,21 @@ func (r *record) abandon(w *write) {
 
 func (r *record) confirm(w *write, node string, at *clientv1.Position) {
 	defer r.lock()()
-	w.ended, w.isConfirmed, w.at = time.Now(), true, position{at.GetIncarnation(), at.GetSeq()}
-	r.counts.Confirmed++
+	w.ended, w.at = time.Now(), position{at.GetIncarnation(), at.GetSeq()}
+	r.markConfirmed(w)
 	if w.at.epoch == "" || w.at.seq == 0 {
 		r.ledger.Report("position", "%s has confirmed a write to %s without a position", node, w.channel.name)
 		return
 	}
-	r.observeEpoch(w.channel.kind, w.at.epoch)
+	if w.channel.kind != keptKind { // the plan judges only the epochs of the streams that have its storage
+		r.observeEpoch(w.channel.kind, w.at.epoch)
+	}
+}
+
+// markConfirmed records the success of a call. The caller holds r.mu.
+func (r *record) markConfirmed(w *write) {
+	w.isConfirmed, w.isDurable = true, !r.isSuspended && w.began.After(r.suspensionEnded)
+	r.counts.Confirmed++
 }
 
 // observeEpoch reports a new epoch that no incident explains. The caller holds r.mu.

@@ -330,4 +330,139 @@ var regressions = []part{
 		},
 		withoutSDK: []int{0, 1, 2},
 	},
+	// A new subscriber received the keys of a purged channel from a node's cache (fixed in c5b47c83).
+	storagePlan{
+		seed: 1, nodes: 4,
+		link:  network.Link{Latency: 10 * time.Millisecond, Jitter: 5 * time.Millisecond, Bandwidth: 262144},
+		limit: 3, historyBytes: 67108864,
+		incidents: []incident{
+			{
+				outages: []outage{{action: crash, node: 0}}, ends: []int{0}, length: 20 * time.Second,
+				isAfterRaise: true,
+			},
+			{
+				outages: []outage{{action: shutDown, node: 1}}, ends: []int{0}, length: 1 * time.Second,
+				restore: &restoration{method: machine.OverwriteAll, age: 1 * time.Second}, isAfterRaise: true,
+			},
+			{
+				outages: []outage{
+					{
+						action: crash, node: 2,
+						damage: &machine.Damage{Harm: machine.ZeroedSector, Stream: "HW_hw_quiet*", IsNewest: true, Seed: 15625720616909828598},
+					},
+				},
+				ends: []int{0}, length: 500 * time.Millisecond,
+			},
+			{
+				outages: []outage{{action: shutDown, node: 0}}, ends: []int{0}, length: 1 * time.Second,
+				restore: &restoration{method: machine.OverwriteChanged, isStopped: true, age: 4 * time.Second},
+				isLate:  true, mayEndEpoch: true,
+			},
+			{
+				outages: []outage{
+					{
+						action: keepUp, node: 2,
+						damage: &machine.Damage{Harm: machine.ZeroedSector, Stream: "HW_hw_STATE_board*", IsNewest: true, Seed: 7724030728807186394},
+					},
+				},
+				ends: []int{0}, length: 20 * time.Second,
+			},
+			{outages: []outage{{action: freeze, node: 2}}, ends: []int{0}, length: 20 * time.Second},
+		},
+		damaged: 2,
+	},
+	// A rebuilt index lacked the oldest publications, which were within all limits (fixed in fd7e1668).
+	storagePlan{
+		seed: 2, nodes: 3,
+		link:  network.Link{Latency: 2 * time.Millisecond, Jitter: 1 * time.Millisecond, Bandwidth: 262144},
+		limit: 2, historyBytes: 196608,
+		incidents: []incident{
+			{
+				outages: []outage{{action: failWrites, node: 2, errno: syscall.ENOSPC}}, ends: []int{0},
+				length: 20 * time.Second,
+			},
+			{outages: []outage{{action: stallDisk, node: 2}}, ends: []int{0}, length: 8 * time.Second},
+			{
+				outages: []outage{
+					{action: shutDown, node: 0},
+					{action: shutDown, node: 1, delay: 6233 * time.Millisecond},
+					{action: shutDown, node: 2, delay: 2519 * time.Millisecond},
+				},
+				ends: []int{0, 1, 2}, length: 1 * time.Second,
+				restore: &restoration{method: machine.OverwriteChanged, age: 4 * time.Second}, isLate: true,
+				isAfterRaise: true, mayEndEpoch: true, mustEndEpoch: true,
+			},
+			{
+				outages: []outage{{action: shutDown, node: 0}}, ends: []int{0}, length: 1 * time.Second,
+				restore: &restoration{method: machine.ReplaceDirectory, age: 4 * time.Second},
+			},
+			{
+				outages: []outage{{action: crash, node: 1}, {action: crash, node: 2}, {action: crash, node: 0}},
+				ends:    []int{2, 0, 1}, length: 1 * time.Second,
+				restore:     &restoration{method: machine.OverwriteChanged, isStopped: true, age: 4 * time.Second},
+				mayEndEpoch: true, mustEndEpoch: true,
+			},
+			{
+				outages: []outage{
+					{action: shutDown, node: 2},
+					{action: shutDown, node: 1, lag: 2629 * time.Millisecond},
+					{action: shutDown, node: 0, lag: 4726 * time.Millisecond},
+				},
+				ends: []int{0, 1, 2}, length: 1 * time.Second, isAfterRaise: true,
+			},
+		},
+		damaged: 1,
+	},
+	// A node whose writes failed returned a purged publication to a backend (fixed in c5b47c83).
+	storagePlan{
+		seed: 3, nodes: 4,
+		link:  network.Link{Latency: 100 * time.Microsecond, Jitter: 50 * time.Microsecond, Bandwidth: 1048576},
+		limit: 4, historyBytes: 196608, wideNode: 2,
+		incidents: []incident{
+			{
+				outages: []outage{
+					{action: freeze, node: 2},
+					{action: shutDown, node: 0},
+					{action: powerOff, node: 1, delay: 2169 * time.Millisecond},
+				},
+				ends: []int{0, 1, 2}, length: 4 * time.Second, isLate: true, mayEndEpoch: true,
+			},
+			{
+				outages: []outage{
+					{
+						action: crash, node: 0,
+						damage: &machine.Damage{Harm: machine.ZeroedSector, Stream: "HW_hw_quiet*", Seed: 16725308793757988455},
+					},
+				},
+				ends: []int{0}, length: 2 * time.Second, isAfterRaise: true,
+			},
+			{
+				outages: []outage{{action: shutDown, node: 1}}, ends: []int{0}, length: 1 * time.Second,
+				restore: &restoration{method: machine.OverwriteChanged, age: 1 * time.Second}, isLate: true,
+				isAfterRaise: true, mayEndEpoch: true,
+			},
+			{
+				outages: []outage{
+					{action: shutDown, node: 1},
+					{action: shutDown, node: 2, lag: 4004 * time.Millisecond},
+					{action: shutDown, node: 0, delay: 4831 * time.Millisecond},
+					{action: shutDown, node: 3},
+				},
+				ends: []int{0, 1, 2, 3}, length: 1 * time.Second,
+			},
+			{
+				outages: []outage{{action: failWrites, node: 0, errno: syscall.EIO}}, ends: []int{0},
+				length: 30 * time.Second,
+			},
+			{
+				outages: []outage{
+					{action: shutDown, node: 1},
+					{action: shutDown, node: 0},
+					{action: shutDown, node: 2},
+					{action: shutDown, node: 3},
+				},
+				ends: []int{2, 3, 1, 0}, length: 1 * time.Second, isRolling: true,
+			},
+		},
+	},
 }

@@ -40,7 +40,7 @@ func (r *record) checkCursors(cursors []*cursor, isStrict bool) error {
 		if !c.isSubscribed {
 			return fmt.Errorf("%v is not subscribed", c)
 		}
-		if c.channel.kind == stateKind {
+		if c.channel.kind != historyKind {
 			continue
 		}
 		due := c.due
@@ -101,8 +101,10 @@ func (r *storageRun) startResidents(ctx context.Context, rng *rand.Rand) {
 		if i == r.plan.wideNode {
 			channels = slices.Concat(r.record.quiet[quietChannels/10:], r.record.boards)
 		}
+		channels = append(channels, r.record.purged...) // the node then has them in its caches
 		c := &resident{home: home, cursors: r.record.loadCursors(rng, channels, false)}
 		r.residents = append(r.residents, c)
+		r.staying.Go(func() { r.awaitPurges(ctx, home) })
 		r.staying.Go(func() {
 			for ticks.Sleep(ctx, rand.N(2*pollInterval)) {
 				if !r.holdsClients.Load() && home.isServing() {

@@ -33,6 +33,8 @@ type storageRun struct {
 	holdsClients atomic.Bool // no client may connect
 	isRush       atomic.Bool // the clients that left when the incident began are returning
 
+	raised int // how much history_messages has been raised; owned by the goroutine that performs the incidents
+
 	residents []*resident // immutable after startResidents
 	staying   sync.WaitGroup
 }
@@ -74,7 +76,7 @@ func (r *storageRun) followPlan(ctx context.Context) error {
 	for i, in := range r.plan.incidents {
 		r.log.Info("an incident begins", "incident", in)
 		fmt.Printf("%s incident %d begins\n", time.Now().Format(timeFormat), i+1)
-		if err := r.performAndCheck(ctx, in, rng); err != nil {
+		if err := r.performAndCheck(ctx, i, rng); err != nil {
 			return fmt.Errorf("incident %d: %w", i+1, err)
 		}
 	}
@@ -82,9 +84,20 @@ func (r *storageRun) followPlan(ctx context.Context) error {
 }
 
 // performAndCheck checks all clients before the next incident, whose gaps would hide a silent loss.
-func (r *storageRun) performAndCheck(ctx context.Context, in incident, rng *rand.Rand) error {
-	before := r.record.currentEpochs()
+func (r *storageRun) performAndCheck(ctx context.Context, index int, rng *rand.Rand) error {
+	in, before := r.plan.incidents[index], r.record.currentEpochs()
+	if err := r.purgeDormant(ctx, index, rng); err != nil {
+		return err
+	}
+	if in.isAfterRaise {
+		if err := r.raiseLimit(ctx); err != nil {
+			return fmt.Errorf("raising history_messages: %w", err)
+		}
+	}
 	if err := r.performWithTraffic(ctx, in, rng); err != nil {
+		return err
+	}
+	if err := errors.Join(r.checkPurges(ctx, rng), r.checkRetention(ctx)); err != nil {
 		return err
 	}
 	if err := r.checkClients(ctx, rng); err != nil {

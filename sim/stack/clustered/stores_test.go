@@ -21,6 +21,7 @@ const blockBytes, raftLogBytes = 32 << 10, 64 << 10
 type storeHooks interface {
 	FailWrites(errorOf func(path string) error)
 	ShrinkStores(blockBytes, logBytes uint64)
+	DelayEntries(wait func(server string, entries int))
 }
 
 // hookStores must be called before the first node starts.
@@ -32,6 +33,7 @@ func (c *cluster) hookStores(isShrunk bool) error {
 	if isShrunk {
 		hooks.ShrinkStores(blockBytes, raftLogBytes)
 	}
+	hooks.DelayEntries(c.delayEntries)
 	hooks.FailWrites(func(path string) error {
 		for _, m := range c.nodes {
 			if strings.HasPrefix(path, m.Disk+string(filepath.Separator)) {

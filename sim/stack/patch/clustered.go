@@ -13,9 +13,9 @@ import (
 
 const natsModule = "github.com/nats-io/nats-server/v2"
 
-// natsEdits pass the listeners for clients and routes, the dial of a route and the writes to block files to the
-// functions that natsHooks declares. They also make two sizes variable. The same edits apply to every version that
-// package embedded accepts.
+// natsEdits pass the listeners for clients and routes, the dial of a route, the writes to block files and the committed
+// entries of streams to the functions that natsHooks declares. They also make two sizes variable. The same edits apply
+// to every version that package embedded accepts.
 var natsEdits = []Edit{
 	{"server/server.go", `natsListen("tcp", hp)`, `hawserListen(s.getOpts().ServerName, hp)`},
 	{"server/route.go", `natsListen("tcp", hp)`, `hawserListen(opts.ServerName, hp)`},
@@ -32,6 +32,8 @@ var natsEdits = []Edit{
 		"$\nif hawserBlockBytes > 0 {\nfsCfg.BlockSize = hawserBlockBytes\n}"},
 	{"server/jetstream_cluster.go", "nb > compactSizeMin || mset.getCLFS() > pclfs",
 		"$ || hawserLogBytes > 0 && nb > hawserLogBytes"},
+	{"server/jetstream_cluster.go", "if maxApplied, err := js.applyStreamEntries(",
+		"hawserBeforeApply(s.Name(), len(ce.Entries))\n$"},
 	// If a failed write keeps a Raft group from starting, 2.15.3 leaks the goroutine of the group's log.
 	{"server/raft.go", "n, err := s.initRaftNode(accName, cfg, labels)",
 		"$\nif fs, ok := cfg.Log.(*fileStore); ok && err != nil {\nfs.stop(false, false)\n}"},
@@ -47,8 +49,11 @@ var (
 	hawserDial   func(server, address string, timeout time.Duration) (net.Conn, error)
 
 	hawserWriteError                 = func(path string) error { return nil }
+	hawserBeforeApply                = func(server string, entries int) {}
 	hawserBlockBytes, hawserLogBytes uint64
 )
+
+func (*Server) DelayEntries(wait func(server string, entries int)) { hawserBeforeApply = wait }
 
 func (*Server) FailWrites(errorOf func(path string) error) { hawserWriteError = errorOf }
 

@@ -19,7 +19,7 @@ const (
 	// moveWithin is how long before its report a move may have begun.
 	moveWithin = 10 * time.Second
 	// copyWithin is how long after a move the new connection may still deliver what the old one has delivered. A node
-	// cannot recognize a delay of up to 3 seconds in transit, and may then hold its deliveries for 10 (absence.MaxHold).
+	// cannot recognize a delay of up to 3 seconds in transit, and may then hold its deliveries during a brief absence.
 	copyWithin = 15 * time.Second
 	// everything is above all numbers.
 	everything = math.MaxUint64
@@ -44,7 +44,7 @@ type Deliveries struct {
 	Lost     uint64 `json:"lost"`     // not received, without the client's knowledge
 	Repeated uint64 `json:"repeated"` // received twice or out of order
 	// Excused counts the confirmed publications without history that were not received, although no guarantee
-	// was violated: the client was notified or was moving, or an exception applied. A Checkpoint counts them.
+	// was violated: the client was notified, or an exception applied. A Checkpoint counts them.
 	Excused uint64 `json:"excused,omitempty"`
 }
 
@@ -85,6 +85,7 @@ type Account struct {
 	mayHave    uint64    // a forbidden client may still receive the numbers up to this one
 	advanced   time.Time // when the client's position last changed
 	warnings   []period  // when the client knew that it could miss publications without history
+	gapAt      time.Time // when the client was last told of a gap
 	moves      []period
 	overlap    overlap   // of the latest move
 	since      time.Time // when the client last subscribed
@@ -199,11 +200,16 @@ func (a *Account) setStatus(subscribed, degraded bool) {
 	}
 }
 
-// Moved records that an SDK has moved to another node without an interruption.
+// Moved records that an SDK has moved to another node without an interruption. That excuses no loss, and it excuses
+// a repeated publication only if the client has been told of a gap.
 func (a *Account) Moved() {
 	defer a.lock()()
 	now := time.Now()
-	a.moves = append(a.moves, period{now.Add(-moveWithin), now.Add(time.Second)})
+	move := period{now.Add(-moveWithin), now.Add(time.Second)}
+	if a.gapAt.Before(move.from) {
+		return
+	}
+	a.moves = append(a.moves, move)
 	a.overlap = overlap{at: now, last: a.feed.started}
 }
 
@@ -222,7 +228,7 @@ func (a *Account) Gap() {
 			"was told of a gap after publication %d, although it missed at most %d and the history retains %d",
 			a.sequence.Last, missed, f.Retained)
 	}
-	a.mayLack, a.advanced = f.started, time.Now()
+	a.mayLack, a.advanced, a.gapAt = f.started, time.Now(), time.Now()
 }
 
 // countStragglers returns how many unconfirmed numbers up to the given one have not arrived. The history may have

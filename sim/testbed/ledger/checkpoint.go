@@ -97,7 +97,7 @@ func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
 		if p.n > confirmed || a.client.Forbidden != "" {
 			break
 		}
-		if a.sequence.Has(p.n) || slices.ContainsFunc(a.moves, p.overlaps) {
+		if a.sequence.Has(p.n) {
 			continue
 		}
 		requires := func(e *exception) bool {

@@ -36,6 +36,11 @@ page("apps/authentication.md", async (p) => {
   eve.subscribe("doc:1", null, { join: ({ claims }) => p.show(claims) });
   await p.expect({ name: "Eve" });
 
+  const room = hw.subscribe("room:42", null);
+  await room.ready;
+  await p.sh("/v1/unsubscribe");
+  await until(() => room.error?.code === 403);
+
   const before = fetched;
   await p.sh("/v1/refresh");
   await until(() => fetched > before && hw.state === "connected");

@@ -20,7 +20,8 @@ type client struct {
 	channels map[string]bool // its subscriptions on Centrifugo
 	byAPI    map[string]bool // the channels whose latest subscription was made by the API
 
-	hasListedChannels bool // its login has named a server-side subscription
+	hasListedChannels bool            // its login has named a server-side subscription
+	withdrawn         map[string]bool // the channels from which the API has unsubscribed it
 }
 
 // A step is a message with one or more commands, or a call to the API.

@@ -102,6 +102,16 @@ var differences = []accepted{
 		},
 	},
 	{
+		behavior: "After the API's `unsubscribe`, a subscription token for that channel fails with 109, unless its " +
+			"`iat` or `exp` shows that it is [newer than the call](../../reference/tokens.md#withdrawing-a-channel).",
+		reason: "A client that has been removed must not return with a token that it has kept.",
+		matches: func(d difference) bool {
+			return d.is("subscribe") && d.got == "error 109" && d.step.client.withdrawn[d.step.channel] &&
+				d.step.params(d.ours)[0]["token"] != nil
+		},
+		diverges: true,
+	},
+	{
 		behavior: "A client that subscribes to a channel to which the API has subscribed it takes over that " +
 			"subscription, instead of getting error 105.",
 		reason: "The client's subscription must work even if the backend was faster.",
@@ -289,8 +299,8 @@ var differences = []accepted{
 		reason: "A slow backend must not exhaust a node's memory.",
 	},
 	{
-		behavior: "By default, a node accepts 100,000 connections (`edge.max_connections`), " +
-			"2,000 new connections per second (`edge.accept_rate`) and 24 KiB of request headers " +
+		behavior: "By default, a node accepts 100,000 connections (`edge.max_connections`) " +
+			"and 24 KiB of request headers " +
 			"(`edge.max_header_bytes`). Its send queues share a part of its memory (`edge.outbox_total_bytes`).",
 		reason: "A node must not run out of memory. You can raise these limits.",
 	},

@@ -141,6 +141,8 @@ func (s *script) connect(slot int) {
 		user:     s.drawUser(),
 		channels: map[string]bool{},
 		byAPI:    map[string]bool{},
+
+		withdrawn: map[string]bool{},
 	}
 	params, login := object{}, object{}
 	s.maybe(50, params, "name", "js")
@@ -362,6 +364,8 @@ func (s *script) manageByAPI(c *client) {
 	case "subscribe":
 		st.isRepeat = c.channels[st.channel]
 		s.maybe(40, params, "data", s.drawData())
+	case "unsubscribe":
+		c.withdrawn[st.channel] = true
 	case "disconnect":
 		st.closes = []*client{c}
 		s.maybe(50, params, "disconnect", object{"code": pick(s.dice, 4000, 4500), "reason": "goodbye"})

@@ -16,7 +16,8 @@ import (
 // external URL.
 type Access struct {
 	NodeID string
-	Server Embedded // nil if NATS is external
+	Server Embedded    // nil if NATS is external
+	IsLate func() bool // reports whether an overload can explain a timeout; may be nil, and must not block
 
 	URL             string // comma-separated list of servers
 	CredentialsFile string
@@ -55,7 +56,7 @@ func (a Access) natsOptions(l *Link) []nats.Option {
 		nats.ReconnectBufSize(-1), // fail immediately instead of sending stale messages later
 		nats.Timeout(DialTimeout),
 		nats.PingInterval(pingInterval),
-		nats.MaxPingsOutstanding(2),
+		nats.MaxPingsOutstanding(maxPingsOut),
 		nats.FlusherTimeout(writeTimeout),
 		nats.ReconnectOnFlusherError(),
 	}
@@ -71,7 +72,7 @@ func (a Access) natsOptions(l *Link) []nats.Option {
 		// nats-server 2.15.2), and data connections publish only barriers, which the server delays
 		// by at most milliseconds (stalledWait). Verify both assumptions when upgrading NATS.
 		return append(options,
-			nats.InProcessServer(countingServer{a.Server, &l.Dials}),
+			nats.InProcessServer(countingServer{a.Server, &l.Dials, a.IsLate}),
 			nats.CustomReconnectDelay(embeddedReconnectDelay),
 			nats.Timeout(writeTimeout), // the server has just accepted the connection, so it is at worst slow
 		)
@@ -89,7 +90,7 @@ func (a Access) natsOptions(l *Link) []nats.Option {
 	if a.Dialer != nil {
 		dialer = a.Dialer
 	}
-	dialer = abortingDialer{dialer, &l.Dials}
+	dialer = abortingDialer{dialer, &l.Dials, a.IsLate}
 	if a.Failover == nil {
 		return append(options, nats.SetCustomDialer(dialer))
 	}

@@ -115,6 +115,24 @@ func (b *Barrier) state() (started, hasPeers bool) {
 
 // Pass sends a request over l, and waits until all awaited processes have answered or ctx is done.
 func (b *Barrier) Pass(ctx context.Context, l *Link) error {
+	err := b.pass(ctx, l)
+	if err != nil {
+		b.TimedOut.Add(1)
+	} else {
+		b.Passed.Add(1)
+	}
+	return err
+}
+
+// Probe is like Pass for a caller that only measures the delay. It is not counted, and it returns at once if no
+// process must answer yet.
+func (b *Barrier) Probe(ctx context.Context, l *Link) {
+	if _, hasPeers := b.state(); hasPeers {
+		_ = b.pass(ctx, l) // the caller sees a timeout as a delay
+	}
+}
+
+func (b *Barrier) pass(ctx context.Context, l *Link) error {
 	p := &passage{answered: make(map[string]bool), done: make(chan struct{})}
 	b.mu.Lock()
 	b.lastID++
@@ -130,7 +148,6 @@ func (b *Barrier) Pass(ctx context.Context, l *Link) error {
 		_ = l.Connection.PublishRequest(b.Subject(), b.inbox+strconv.FormatUint(id, 36), []byte(b.process))
 		select {
 		case <-p.done:
-			b.Passed.Add(1)
 			return nil
 		case <-retry.C:
 			b.onSlow()
@@ -138,7 +155,6 @@ func (b *Barrier) Pass(ctx context.Context, l *Link) error {
 			b.mu.Lock()
 			delete(b.passages, id)
 			b.mu.Unlock()
-			b.TimedOut.Add(1)
 			return ctx.Err()
 		}
 	}

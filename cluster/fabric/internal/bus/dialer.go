@@ -15,7 +15,8 @@ import (
 // connection. A normal shutdown does not lose any data, because Fabric.Close flushes first.
 type abortingDialer struct {
 	nats.CustomDialer
-	dials *atomic.Uint64
+	dials  *atomic.Uint64
+	isLate func() bool
 }
 
 // Dial implements nats.CustomDialer.
@@ -31,17 +32,22 @@ func (d abortingDialer) Dial(network, address string) (net.Conn, error) {
 			return nil, err
 		}
 	}
-	return conn, nil
+	return newPatientConn(conn, d.isLate), nil
 }
 
 // countingServer counts the attempts to connect to an embedded server.
 type countingServer struct {
 	nats.InProcessConnProvider
-	dials *atomic.Uint64
+	dials  *atomic.Uint64
+	isLate func() bool
 }
 
 // InProcessConn implements nats.InProcessConnProvider.
 func (s countingServer) InProcessConn() (net.Conn, error) {
 	s.dials.Add(1)
-	return s.InProcessConnProvider.InProcessConn()
+	conn, err := s.InProcessConnProvider.InProcessConn()
+	if err != nil {
+		return nil, err
+	}
+	return newPatientConn(conn, s.isLate), nil
 }

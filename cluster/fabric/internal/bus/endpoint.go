@@ -11,6 +11,7 @@ import (
 
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 )
 
@@ -36,6 +37,7 @@ type Endpoint struct {
 	Requests  *Requests
 	Nodes     *Nodes
 	Barrier   *Barrier
+	Lateness  *lateness.Meter // may be nil
 
 	MessagesIn, BytesIn atomic.Uint64
 	Foreign             atomic.Uint64 // messages with a subject or a reply subject that is not valid

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 )
 
@@ -77,7 +78,7 @@ func (f *Failover) HasAlternative() bool {
 
 // Loop watches the servers in use until ctx is done. The pings of nats.go would take 10 to 15 s, and they cannot
 // be sent while a write is blocked.
-func (f *Failover) Loop(ctx context.Context) {
+func (f *Failover) Loop(ctx context.Context, late *lateness.Meter) {
 	var pings sync.WaitGroup
 	defer pings.Wait()
 	for now := range ticks.Each(ctx, f.interval) {
@@ -92,7 +93,8 @@ func (f *Failover) Loop(ctx context.Context) {
 					s.ping(ctx, &pings)
 				}
 			}
-			if f.leaveIfSilent(sockets, silence[id], now) {
+			mayBeDelayed := late.IsLate() && silence[id] < lateness.Factor*silentChecks
+			if !mayBeDelayed && f.leaveIfSilent(sockets, silence[id], now) {
 				delete(silence, id)
 			}
 		}

@@ -33,12 +33,14 @@ type Lane struct {
 	wait       time.Duration // timeout for subscribing; normally interestWait
 	now        func() time.Time
 	start      time.Time
-	count      *InterestCount  // shared by all lanes of the fabric
-	In         chan *nats.Msg  // never closed; a nil message stops dispatchLoop
-	kick       chan struct{}   // wakes InterestLoop; capacity 1, never closed
-	LastCanary atomic.Int64    // when the last test message arrived, in nanoseconds since the fabric started
-	ctx        context.Context // stops InterestLoop when canceled
-	posts      taskQueue       // functions to run on dispatchLoop
+	count      *InterestCount // shared by all lanes of the fabric
+	In         chan *nats.Msg // never closed; a nil message stops dispatchLoop
+	kick       chan struct{}  // wakes InterestLoop; capacity 1, never closed
+	LastCanary atomic.Int64   // when the last test message arrived, in nanoseconds since the fabric started
+	// LastCanarySent is when that message was sent, in the same unit.
+	LastCanarySent atomic.Int64
+	ctx            context.Context // stops InterestLoop when canceled
+	posts          taskQueue       // functions to run on dispatchLoop
 
 	History HistoryHandler // nil if no channel has history; must be set before messages arrive
 	// Barrier, if set, delays each subscription until the other nodes know of it. OnDrop, if set, is

@@ -21,7 +21,8 @@ import (
 // waits a minute for a blocked socket.
 const (
 	DialTimeout     = 2 * time.Second        // timeout for connecting to each server address
-	pingInterval    = 5 * time.Second        // a dead peer is detected after two missed pings (10s to 15s)
+	pingInterval    = 5 * time.Second        // see patientConn
+	maxPingsOut     = 36                     // for a server that keeps sending, but has not responded for 3 minutes
 	writeTimeout    = 5 * time.Second        // timeout for each flush; nats.go reconnects if it expires
 	reconnectWait   = 250 * time.Millisecond // pause after all servers have been tried
 	reconnectJitter = 750 * time.Millisecond // prevents all nodes from reconnecting at the same time

@@ -96,10 +96,8 @@ func (w *world) Unheard(process string) time.Duration {
 	return w.unheard
 }
 
-func (w *world) Lacks(isLate bool) {
-	if isLate {
-		w.late++
-	}
+func (w *world) Late() {
+	w.late++
 }
 
 func (w *world) Age(key string) time.Duration {

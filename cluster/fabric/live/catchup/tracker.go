@@ -42,9 +42,8 @@ type Lane interface {
 	Witness() string
 	// Unheard returns a sender's uptime up to which it is known to have been publishing without reaching the lane, or 0.
 	Unheard(process string) time.Duration
-	// Lacks reports, with each mark of the witness, that the lane is waiting for messages. isLate is true if it has
-	// been waiting for more than a moment.
-	Lacks(isLate bool)
+	// Late reports, with each mark of the witness, that the lane has been waiting for messages for more than a moment.
+	Late()
 	// Lost reports that messages of a key cannot be fetched.
 	Lost(key string)
 	// LostAny reports that messages of a tenant cannot be fetched, and that their keys are unknown. An empty
@@ -321,8 +320,8 @@ func (t *Tracker) tick() {
 		case t.isGone(s):
 			t.abandon(s)
 			t.giveUpUnheard(s, unheard)
-		default:
-			t.lane.Lacks(t.ticks-s.completeAt > delayMarks)
+		case t.ticks-s.completeAt > delayMarks:
+			t.lane.Late()
 		}
 	}
 }

@@ -92,8 +92,8 @@ func (u *uplink) changesSince(key channelKey, since *clientv1.Position) *clientv
 		}
 	}
 	if f.snapshot == nil {
-		m.Snapshot, m.Ops, f.snapshot = true, f.keys.Read(nil), m
-		m.Applied = f.keys.AppliedSince(0)
+		f.snapshot = f.keys.Message(key.channel, m.Incarnation)
+		f.snapshot.Seq = m.Seq
 	}
 	return f.snapshot
 }

@@ -73,6 +73,9 @@ func TestStateAwayFromHome(t *testing.T) {
 		t.Fatal(err)
 	}
 	west.awaitKeys("")
+	if got := west.ChangesSince(tenant, board, last); !got.Purged || got.StartSeq != got.Seq {
+		t.Errorf("got %v, want a snapshot that names the purge", got)
+	}
 }
 
 func TestEphemeralKeysAwayFromHome(t *testing.T) {

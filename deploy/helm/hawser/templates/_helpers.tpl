@@ -85,8 +85,6 @@ The settings that the value "config" can override. They omit nats.routes, becaus
 cannot join as a client node.
 */}}
 {{- define "hawser.defaultConfig" -}}
-edge:
-  stream_secret: required
 admin:
   # Lets a new pod join with its certificate instead of a token.
   tls_client_ca_file: /tls/ca.crt

@@ -20,8 +20,8 @@ export interface Environment {
     hidden(): boolean;
     /** Posts JSON and resolves with the JSON of a 200; rejects on anything else, and after `timeoutMs`. */
     post(url: string, body: unknown, timeoutMs: number): Promise<unknown>;
-    /** Resolves with whether a GET request succeeds within `timeoutMs`. It is used only together with `Stream`. */
-    get?(url: string, timeoutMs: number): Promise<boolean>;
+    /** Resolves with whether a GET request succeeds within `timeoutMs`. If `lenient` is true, every status below 500 counts. It is used only together with `Stream`. */
+    get?(url: string, timeoutMs: number, lenient?: boolean): Promise<boolean>;
     /** What stands in for a WebSocket where none gets through. Absent: nothing does. */
     readonly Stream?: WebSocketConstructor | undefined;
     /** Shows a developer an event without a listener. Absent: nothing is shown. */

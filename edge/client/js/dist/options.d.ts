@@ -56,9 +56,8 @@ export interface Options {
     commandTimeoutMs?: number | undefined;
     /**
      * Ceiling of the wait before the first retry of a connection that had worked,
-     * in ms: back before anyone notices, and still not with all others of a node
-     * that died in the same instant. Default 50, or `backoffMinMs` where that is
-     * given. Raise it for a crowd that its balancer cannot take at once.
+     * in ms. Default 0, or `backoffMinMs` where that is given. Raise it for a crowd
+     * that its balancer cannot take at once.
      */
     firstRetryMs?: number | undefined;
     /** Ceiling of the wait before a retry, in ms; it doubles with each. Default 500. */

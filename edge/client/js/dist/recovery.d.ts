@@ -1,7 +1,8 @@
 import type { Position } from "./wire.js";
 /**
  * Publications of a channel may be missing: hawser has said that it cannot
- * bring them back, or the channel has no history and was interrupted.
+ * bring them back, or the channel has no history and was interrupted or
+ * has moved to another connection.
  */
 export interface Gap {
     readonly channel: string;
@@ -9,7 +10,7 @@ export interface Gap {
     readonly since: Position | undefined;
     /** What follows is behind it; undefined without history. */
     readonly from: Position | undefined;
-    /** The connection did not break: the node has lost publications, or the application was too slow to recover. */
+    /** The connection is the same: the node has lost publications, or the application was too slow to recover. */
     readonly live: boolean;
 }
 /**

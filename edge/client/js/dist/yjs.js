@@ -1,6 +1,6 @@
 // src/yjs.ts
 import { Awareness } from "y-protocols/awareness";
-import * as Y6 from "yjs";
+import * as Y7 from "yjs";
 
 // src/errors.ts
 var HawserError = class extends Error {
@@ -139,7 +139,7 @@ var Deferred = class {
 };
 
 // src/yjs.ts
-import { HawserError as HawserError5 } from "./hawser.js";
+import { HawserError as HawserError6 } from "./hawser.js";
 
 // src/mistakes.ts
 var MAX_WARNINGS = 20;
@@ -213,8 +213,8 @@ function watchSubdocuments(doc, report) {
 }
 
 // src/ysync.ts
-import * as Y5 from "yjs";
-import { HawserError as HawserError4 } from "./hawser.js";
+import * as Y6 from "yjs";
+import { HawserError as HawserError5 } from "./hawser.js";
 
 // src/yawareness.ts
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from "y-protocols/awareness";
@@ -447,8 +447,8 @@ function split({ version, bytes }, partBytes) {
   const parts = Array.from({ length: record.count }, (_, i) => {
     return { op: "set", key: keyOf(record, i), data: toPayload(bytes.subarray(i * partBytes, (i + 1) * partBytes)).data_base64 };
   });
-  const guards = version === 1 ? [] : [...GUARDS].map(([key, data]) => ({ op: "set", key, data }));
-  return { record, parts, guards };
+  const guards2 = version === 1 ? [] : [...GUARDS].map(([key, data]) => ({ op: "set", key, data }));
+  return { record, parts, guards: guards2 };
 }
 function unpack(record, entries) {
   try {
@@ -472,8 +472,8 @@ function readDocument(entries) {
   return Y2.mergeUpdates(readUpdates(entries));
 }
 function storeWhole(packed) {
-  const { parts, guards } = split(packed, packed.bytes.length);
-  return [...guards, ...parts];
+  const { parts, guards: guards2 } = split(packed, packed.bytes.length);
+  return [...guards2, ...parts];
 }
 async function unlessTooLarge(write) {
   try {
@@ -619,6 +619,7 @@ var UpdateLog = class {
   written;
   #client;
   #shared;
+  #guard;
   #gc;
   #records = /* @__PURE__ */ new Map();
   // The thresholds differ between clients, so that they rarely compact at the same time.
@@ -630,9 +631,10 @@ var UpdateLog = class {
   // the last compaction has made way for an edit
   /** The size limit of the channel. It depends on NATS, so it is estimated from the last write that the server has refused. */
   #maxBytes;
-  constructor(client, shared, gc) {
+  constructor(client, shared, guard, gc) {
     this.#client = client;
     this.#shared = shared;
+    this.#guard = guard;
     this.#gc = gc;
   }
   get needsCompaction() {
@@ -710,7 +712,7 @@ var UpdateLog = class {
   async #store(update, replaced, smallest) {
     const { partBytes } = this.#limits;
     const packed = pack(update, smallest);
-    const { record, parts, guards } = split(packed, partBytes);
+    const { record, parts, guards: guards2 } = split(packed, partBytes);
     if (record.count > 1 && (sizeOf(this.#complete) + packed.bytes.length - partBytes) * 4 / 3 > MAX_STATE_BYTES) throw tooLarge();
     const last = parts.pop();
     const checks = replaced.map((old) => ({ op: "check", key: keyOf(old, 0), version: this.#shared.position.seq }));
@@ -718,7 +720,7 @@ var UpdateLog = class {
     try {
       for (const [index, part] of parts.entries()) await this.#writePart(record.name, parts.slice(0, index), [{ op: "check", key: last.key, version: 0 }, part]);
       if (parts.length > 0) checks.push({ op: "check", key: parts[0].key, version: this.written.seq });
-      await this.#writePart(record.name, parts, [...checks, ...deletions, ...guards, last]);
+      await this.#writePart(record.name, parts, [...checks, ...deletions, ...guards2, last]);
     } catch (error) {
       if (parts.length > 0) await this.#discard(record, parts.map(({ key }) => key)).catch(() => {
       });
@@ -842,9 +844,11 @@ var UpdateLog = class {
   }
   /** @param earlier The stored parts of the same record, whose changes may not have arrived yet. */
   async #write(ops, earlier = []) {
+    const purged = this.#guard.check(this.#shared);
+    if (purged) throw purged;
     const before = this.#storedBytes;
     try {
-      this.written = await this.#shared.update(ops);
+      this.written = await this.#shared.updateUnlessPurged(ops);
     } catch (error) {
       if (error.code === 413) {
         const removed = Math.max(0, before - this.#storedBytes) * 4 / 3;
@@ -855,6 +859,51 @@ var UpdateLog = class {
   }
 };
 
+// src/ypurge.ts
+import * as Y5 from "yjs";
+import { HawserError as HawserError4 } from "./hawser.js";
+var guards = /* @__PURE__ */ new WeakMap();
+var PurgeGuard = class _PurgeGuard {
+  #error;
+  #isCopyChecked = false;
+  #seen;
+  static of(doc, channel) {
+    const byChannel = guards.get(doc) ?? /* @__PURE__ */ new Map();
+    if (!byChannel.has(channel)) byChannel.set(channel, new _PurgeGuard());
+    guards.set(doc, byChannel);
+    return byChannel.get(channel);
+  }
+  /** Follows the state of the channel. Once the channel has been purged, it always returns the same error. */
+  check({ channel, position, start }) {
+    if (this.#error || !position) return this.#error;
+    const seen = this.#seen;
+    const isSameEpoch = isSameStream(seen?.position, position);
+    if (seen) {
+      const { seq } = seen.position;
+      const hadContent = seq > 0 && !(seen.start.purged && seen.start.seq === seq);
+      const isPurged = start.purged ? start.seq > seq : isSameEpoch && hadContent && (start.seq > seq || position.seq === 0);
+      if (isPurged) this.#error = purgedError(channel);
+    }
+    if (!isSameEpoch || position.seq > seen.position.seq) this.#seen = { position, start };
+    return this.#error;
+  }
+  /**
+   * Checks the content that a document had before it was first loaded, such as a copy from IndexedDB. A copy from after
+   * the channel's purge has an author in common with the stored updates. The edits of this Y.Doc itself are always new.
+   */
+  checkCopy({ channel, start }, doc, stored) {
+    if (this.#isCopyChecked) return;
+    this.#isCopyChecked = true;
+    const authors = [...doc.store.clients.keys()].filter((client) => client !== doc.clientID);
+    if (!start.purged || authors.length === 0) return;
+    const known = new Set(stored.flatMap((update) => [...Y5.parseUpdateMeta(update).to.keys()]));
+    if (!authors.some((client) => known.has(client))) this.#error = purgedError(channel);
+  }
+};
+function purgedError(channel) {
+  return new HawserError4("server", 410, `${channel}: the document has been purged; discard this Y.Doc and any copy of it, and create a new one to start again`, false);
+}
+
 // src/ysync.ts
 var MAX_QUEUED = 4096;
 var MIN_RETRY_MS = 1e3;
@@ -864,6 +913,7 @@ var VERSION_1_ATTEMPTS = 2;
 var DocumentSync = class {
   #options;
   #shared;
+  #guard;
   #log;
   #peers;
   #queue = [];
@@ -873,6 +923,7 @@ var DocumentSync = class {
   #author;
   // the user who has made the unsaved edits
   #saveError;
+  #purgeError;
   #readAt;
   #interrupted = false;
   // the subscription has been pending since the document was loaded
@@ -890,7 +941,8 @@ var DocumentSync = class {
     this.#options = options;
     this.#author = author ?? client.session?.user;
     this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token });
-    this.#log = new UpdateLog(client, this.#shared, doc.gc);
+    this.#guard = PurgeGuard.of(doc, channel);
+    this.#log = new UpdateLog(client, this.#shared, this.#guard, doc.gc);
     this.#peers = new AwarenessKeys(client, this.#shared, awareness);
     this.#compare = this.#unsaved = doc.store.clients.size > 0;
     this.#shared.on("state", ({ state }) => this.#onSubscription(state === "active"));
@@ -898,6 +950,12 @@ var DocumentSync = class {
   }
   get shared() {
     return this.#shared;
+  }
+  get ready() {
+    const ready = this.#shared.ready.catch((error) => Promise.reject(this.#purgeError ?? error));
+    ready.catch(() => {
+    });
+    return ready;
   }
   get author() {
     return this.#author;
@@ -912,7 +970,7 @@ var DocumentSync = class {
     return !this.#unsaved;
   }
   get error() {
-    return this.#shared.state === "ended" && this.#shared.error || this.#saveError;
+    return this.#purgeError || this.#shared.state === "ended" && this.#shared.error || this.#saveError;
   }
   /** Queues a local edit. */
   add(transaction) {
@@ -930,14 +988,26 @@ var DocumentSync = class {
     if (this.#stopped) return;
     this.#stopped = true;
     const { doc } = this.#options;
-    if (this.#unsaved) this.#final = toDocument([Y5.encodeStateAsUpdate(doc)], doc.gc);
+    if (this.#unsaved && !this.#purgeError) this.#final = toDocument([Y6.encodeStateAsUpdate(doc)], doc.gc);
     this.#peers.destroy();
     this.#advance();
   }
   #followUser() {
     if (!this.#unsaved || this.#author === void 0) this.#author = this.#options.client.session?.user ?? this.#author;
   }
+  /** Stops for good if the channel has been purged, and reports whether it has. */
+  #stopIfPurged() {
+    if (this.#purgeError) return true;
+    this.#purgeError = this.#guard.check(this.#shared);
+    if (!this.#purgeError) return false;
+    this.#unsaved = true;
+    this.#shared.unsubscribe();
+    this.stop();
+    this.#advance();
+    return true;
+  }
   #onSubscription(active) {
+    if (active && this.#stopIfPurged()) return;
     this.#compare ||= active && this.#interrupted;
     this.#interrupted = !active;
     if (active && !this.#stopped) this.#peers.announce();
@@ -948,19 +1018,22 @@ var DocumentSync = class {
     this.#advance();
   }
   #read(keys) {
+    if (this.#stopIfPurged()) return;
     const { updates, invalid, removed } = this.#log.read(keys);
     const { position } = this.#shared;
     const { channel, doc, origin, report } = this.#options;
+    this.#guard.checkCopy(this.#shared, doc, updates);
+    if (this.#stopIfPurged()) return;
     const previous = this.#readAt;
     this.#readAt = position;
     const hasRestarted = !!previous && (!isSameStream(previous, position) || position.seq < previous.seq);
     const isFirstWithEdits = !previous && this.#unsaved;
     this.#compare ||= removed && updates.length === 0 || hasRestarted || isFirstWithEdits || this.#interrupted;
     this.#interrupted = false;
-    for (const key of invalid) report(new HawserError4("server", 500, `${channel}: the key ${key} is ignored because it is not a Yjs update`, false));
+    for (const key of invalid) report(new HawserError5("server", 500, `${channel}: the key ${key} is ignored because it is not a Yjs update`, false));
     try {
       if (this.#stopped) return;
-      if (updates.length > 0) Y5.applyUpdate(doc, Y5.mergeUpdates(updates), origin);
+      if (updates.length > 0) Y6.applyUpdate(doc, Y6.mergeUpdates(updates), origin);
       this.#peers.read(keys);
       if (!previous) this.#peers.announce();
     } finally {
@@ -1000,6 +1073,7 @@ var DocumentSync = class {
         failures = 0;
         if (hasWritten) await this.#tidy();
       } catch (cause) {
+        if (this.#stopIfPurged()) break;
         this.#compare = this.#unsaved = true;
         const error = this.#explain(cause);
         const expected = failures === 0 && (error.code === 409 || error.code === 412);
@@ -1021,12 +1095,12 @@ var DocumentSync = class {
     this.#queue = [];
     if (update) {
       if (this.#options.client.session?.user !== this.#author) {
-        throw new HawserError4("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
+        throw new HawserError5("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
       }
       await this.#append(update);
       if (!this.#stopped) this.#peers.allow();
     }
-    this.#unsaved = this.#queue.length > 0;
+    this.#unsaved = this.#queue.length > 0 || !!this.#purgeError;
     this.#saveError = void 0;
     this.#advance();
     return !!update;
@@ -1103,7 +1177,7 @@ var DocumentSync = class {
   #explain(cause) {
     const { kind = "usage", code = 400, temporary = false, message = describe(cause) } = cause;
     const reason = code === 413 ? `the document is too large; delete some content (${message})` : message;
-    return new HawserError4(kind, code, `${this.#shared.channel}: the latest edits are not saved: ${reason}`, temporary, { cause });
+    return new HawserError5(kind, code, `${this.#shared.channel}: the latest edits are not saved: ${reason}`, temporary, { cause });
   }
 };
 
@@ -1134,10 +1208,10 @@ var YjsProvider = class _YjsProvider {
   /** @throws HawserError `usage` for an invalid argument. */
   constructor(client, channel, doc, options = {}) {
     if (typeof client?.watch !== "function" || typeof doc?.transact !== "function") {
-      throw new HawserError5("usage", 400, "YjsProvider: the arguments must be a Hawser client, a channel name and a Y.Doc", false);
+      throw new HawserError6("usage", 400, "YjsProvider: the arguments must be a Hawser client, a channel name and a Y.Doc", false);
     }
-    if (!(doc instanceof Y6.Doc)) {
-      throw new HawserError5("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
+    if (!(doc instanceof Y7.Doc)) {
+      throw new HawserError6("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
     }
     allowProxies(this, _YjsProvider);
     this.#mistakes.checkOptions("new YjsProvider", options, OPTIONS);
@@ -1167,7 +1241,7 @@ var YjsProvider = class _YjsProvider {
     doc.on("update", this.#onUpdate);
     doc.on("destroy", this.#onDestroy);
     const reportSubdocument = ({ guid }) => {
-      this.#report(new HawserError5("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
+      this.#report(new HawserError6("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
     };
     this.#stops = [client.on("state", () => this.#updateStatus()), watchSubdocuments(doc, reportSubdocument)];
   }
@@ -1186,7 +1260,7 @@ var YjsProvider = class _YjsProvider {
   }
   /** Resolves when the document has loaded. It rejects if the subscription ends first. */
   get ready() {
-    if (this.#isAttached || this.#destroyed && this.#sync) return this.#sync.shared.ready;
+    if (this.#isAttached || this.#destroyed && this.#sync) return this.#sync.ready;
     const ready = this.#connecting.promise.then(() => this.ready);
     ready.catch(() => {
     });
@@ -1225,7 +1299,7 @@ var YjsProvider = class _YjsProvider {
     this.doc.off("destroy", this.#onDestroy);
     for (const stop of this.#stops) stop();
     this.disconnect();
-    this.#connecting.reject(new HawserError5("closed", 1e3, "the provider has been destroyed", false));
+    this.#connecting.reject(new HawserError6("closed", 1e3, "the provider has been destroyed", false));
     if (this.#ownsAwareness) this.awareness.destroy();
   }
   get #isAttached() {
@@ -1244,7 +1318,7 @@ var YjsProvider = class _YjsProvider {
     this.doc.off("update", this.#onUpdate);
     if (providerCounts.get(this.doc)) return;
     const message = `${this.#options.channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
-    this.#lateEdit = new HawserError5("closed", 1e3, message, false);
+    this.#lateEdit = new HawserError6("closed", 1e3, message, false);
     this.#updateStatus();
   }
   #updateStatus() {

@@ -1,3 +1,6 @@
+/** The jitter on top of a slot, in ms. A node may give the same slot to several clients. */
+const SLOT_JITTER_MS = 50;
+
 /** The bounds of a backoff, in milliseconds. */
 export interface Backoff {
   readonly minMs: number;
@@ -33,14 +36,14 @@ export function backoffMs(attempt: number, floorMs: number, random: number, { mi
 }
 
 /**
- * How long to wait, in milliseconds. The first retry has little jitter, as a
- * single drop is the usual case. When it was not, and a whole node is gone, the
- * others refuse what comes too fast, each client with a slot of its own. There
+ * How long to wait, in milliseconds. By default, the first retry does not wait, because
+ * a single drop is the usual case, and nodes pace a crowd themselves. A node with an
+ * accept rate gives each client a slot of its own. There
  * jitter would only take another client's; but a server that says the same short
  * time again and again gets the growing waits.
  */
 export function retryMs({ attempt, floorMs, kind, spentMs = 0 }: Wait, random: number, firstMs: number, usual: Backoff): number {
   const ceiling = backoffMs(attempt, 0, 1, usual);
   const exact = kind === "slot" && floorMs >= ceiling;
-  return floorMs + Math.round(random * (exact || kind === "first" ? firstMs : Math.max(ceiling - spentMs, ceiling / 2)));
+  return floorMs + Math.round(random * (kind === "first" ? firstMs : exact ? firstMs || SLOT_JITTER_MS : Math.max(ceiling - spentMs, ceiling / 2)));
 }

@@ -7,6 +7,7 @@ import type { Permit } from "./permit.js";
 import type { Roll } from "./presence.js";
 import type { Replica } from "./replica.js";
 import type { Subscription } from "./subscription.js";
+import type { TokenMark } from "./tokens.js";
 import type { Position, Subscribed } from "./wire.js";
 
 /** One try to have a channel. */
@@ -72,8 +73,10 @@ export interface Channel {
   permit: Permit | undefined;
   /** This session's member data as JSON, or the empty string if there is none. */
   member: string;
-  /** True if a new connection token was tried after the last error 403. */
-  renewed?: boolean;
+  /** The number of new connection tokens that were tried since the subscription was last accepted. */
+  renewals: number;
+  /** From when the server ended the subscription, so that channels that lose their grant together share one new token. */
+  dropMark?: TokenMark | undefined;
   /** Temporary refusals in a row. */
   attempt: number;
   /** Of what is tried again. */
@@ -102,6 +105,7 @@ export function newChannel(name: string, position: Position | undefined): Channe
     replica: undefined,
     permit: undefined,
     member: "",
+    renewals: 0,
     attempt: 0,
     timers: new Set(),
   };

@@ -7,6 +7,7 @@ import { coverOf, covers, isSameCover, type Cover } from "./cover.js";
 import type { Environment, Stop } from "./environment.js";
 import { usageError, type HawserError } from "./errors.js";
 import type { Announcer } from "./events.js";
+import { NEXT_SECOND_MS, renewInTime } from "./expiry.js";
 import { compileFilter, Matcher } from "./filter.js";
 import { toPage } from "./history.js";
 import type { Link } from "./link.js";
@@ -24,6 +25,9 @@ import type { TokenMark, Tokens } from "./tokens.js";
 import { readPosition } from "./values.js";
 import { toPosition, type Command, type Position, type ServerMessage, type Attended, type StateMessage, type Subscribed, type WireError } from "./wire.js";
 
+/** The epoch of the position that makes older clients report a move as a gap. */
+const MARK_EPOCH = "incomplete";
+
 const nothing = (): void => {};
 
 /** Returns the cover that the readers of a channel need now. Readers without a handler count only if there are no others. */
@@ -40,7 +44,7 @@ type Begin = () => () => void;
  * Which channels are wanted and which are active. What is wanted is asked for
  * again on every new link, behind what was read, as fast as the link's pace
  * allows. A channel is heard on one link at a time: during a move on the old
- * one until the heir has answered.
+ * one until the heir has answered, or without history until it was asked.
  *
  * The readers of a channel share one subscription on the wire, see cover.ts. It
  * starts where the first reader starts. Every other reader that needs history
@@ -62,7 +66,6 @@ export class Channels {
   readonly #drains = new Map<Link, () => void>(); // links that wait until they deliver no channel
   #link: Link | undefined; // that is asked
   #held = false; // nobody is asked: an heir is about to join
-  #crossing = false; // #link is in a different region from the previous link
 
   constructor(env: Environment, settings: Settings, calls: Calls, announcer: Announcer, reports: Reports) {
     this.#env = env;
@@ -92,7 +95,8 @@ export class Channels {
     reader.watcher = watcher;
     const known = this.#channels.get(name);
     const channel = known ?? this.#open(reader);
-    if (options.token) channel.permit = new Permit(options.token);
+    // A string does not replace a function, which can renew the subscription.
+    if (typeof options.token === "function" || (options.token && !channel.permit?.renewable)) channel.permit = new Permit(options.token);
     if (options.member !== undefined) this.#setMember(name, encodeMember(options.member));
     if (known) this.#share(known, reader);
     else this.#ask(channel);
@@ -158,11 +162,10 @@ export class Channels {
   /**
    * Asks for every channel on `link`, a new one or an heir. `settled` is called
    * once, when each that could be asked for at once was answered; not if the
-   * link is gone before. `crossing` is true for a failback.
+   * link is gone before.
    */
-  attach(link: Link, settled: () => void, crossing = false): void {
+  attach(link: Link, settled: () => void): void {
     this.#link = link;
-    this.#crossing = crossing;
     this.#held = false;
     this.#left.clear(); // it has never heard of them
     this.#forgetLingering();
@@ -216,7 +219,7 @@ export class Channels {
   /** The client is closed: whoever waits is told. Subscriptions stay wanted. */
   end(error: HawserError): void {
     this.#held = false;
-    for (const { permit } of this.#channels.values()) permit?.reset();
+    for (const { permit } of this.#channels.values()) permit?.replace(); // the next connection may belong to another user
     for (const { subscriptions } of this.#channels.values()) for (const s of subscriptions) s.giveUp(error); // none is active by now
   }
 
@@ -226,6 +229,8 @@ export class Channels {
     if (channel?.source !== link) return;
     // It may be from a subscription whose response was ignored. The next subscription replays it.
     if (channel.replacing && channel.position) return;
+    // The heir may deliver it too, and a gap is reported in any case.
+    if (!channel.position && channel.asking?.cover && channel.asking.link !== link) return;
     const seq = from.seq ?? 0;
     if (seq && channel.position) {
       if (seq <= channel.position.seq) return;
@@ -270,7 +275,7 @@ export class Channels {
   /** The server has lost publications to us. */
   skipped(to: Subscribed, link: Link): void {
     const channel = this.#channels.get(to.channel);
-    if (channel?.source !== link) return;
+    if (channel?.source !== link || to.position?.incarnation === MARK_EPOCH) return;
     if (channel.replacing) return; // the response to the next subscribe says whether anything is missing
     if (has(channel, to.position, to.position)) return; // another node had them
     const { continuous, gap } = this.#settle(channel, to, true, true);
@@ -310,6 +315,7 @@ export class Channels {
     if (channel.asking?.link !== link || !channel.asking.accepted) return this.#suspend(channel);
     this.#forgetAsking(channel);
     this.#suspend(channel);
+    channel.dropMark = this.tokens?.mark();
     this.#refused(channel, serverError(why ?? { code: 500, message: "the server ended the subscription", temporary: true }));
   }
 
@@ -373,6 +379,7 @@ export class Channels {
     const link = this.#link;
     if (!link || this.#held) return;
     const asking = (channel.asking = { link });
+    channel.permit?.dropExpired(this.#env.now());
     if (channel.permit && channel.permit.token === undefined) return this.#fetchToken(channel, asking, channel.permit);
     if (channel.prelude && channel.prelude.link !== link) channel.prelude = channel.position = undefined; // much may have come since
     const [reader] = channel.subscriptions;
@@ -384,8 +391,9 @@ export class Channels {
   /** Fetches the subscription token and then subscribes. Queued calls do not wait for it. */
   #fetchToken(channel: Channel, asking: Asking, permit: Permit): void {
     permit.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs).then(
-      () => {
+      (token) => {
         if (!this.#wants(channel, asking)) return;
+        permit.replace(token);
         channel.asking = undefined;
         this.#ask(channel);
       },
@@ -402,7 +410,7 @@ export class Channels {
       this.#send(asking.link, { history: backlog.nextRequest() }, (answer, error) => {
         answered();
         if (!this.#wants(channel, asking)) return over();
-        if (error?.temporary) {
+        if (error?.temporary && error.code !== 403) {
           this.#refused(channel, error);
           return over();
         }
@@ -433,7 +441,8 @@ export class Channels {
       const since = channel.position ?? channel.replica?.position;
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
-      const mark = channel.renewed || permit || grant ? undefined : this.tokens?.mark();
+      const mark = permit ? undefined : (channel.dropMark ?? this.tokens?.mark());
+      channel.dropMark = undefined;
       asking.access = [...channel.subscriptions].some((s) => s.watcher);
       const subscribe = {
         channel: name,
@@ -449,16 +458,11 @@ export class Channels {
       this.#send(asking.link, { subscribe }, (answer, error) => {
         answered();
         if (this.#wants(channel, asking)) {
-          // A reader may have supplied a token after this command was sent.
-          const retry = error?.code === 401 || error?.code === 403 ? channel.permit !== permit || (error.code === 401 && permit?.discard(this.#settings.maxTokenRefusals)) : false;
-          if (retry) {
-            channel.asking = undefined;
-            this.#ask(channel);
-          } else if (error?.code === 403 && mark) this.#renewToken(channel, asking, mark, error);
-          else if (error) this.#refused(channel, error);
+          if (error) this.#retryOrEnd(channel, asking, permit, mark, error);
           else {
-            channel.renewed = false;
-            permit?.accepted();
+            channel.renewals = 0;
+            this.tokens?.forgetRefusals(`subscribe ${name}`);
+            if (permit) this.#keepGrant(channel, asking, permit, answer?.subscribed?.expires_ms);
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
           }
@@ -469,13 +473,57 @@ export class Channels {
     });
   }
 
-  /** Repeats a refused subscribe once with a new connection token, which may grant the channel. */
+  /** Handles the error of a subscribe that was sent with `permit`. A new token may overcome error 401 or 403. */
+  #retryOrEnd(channel: Channel, asking: Asking, permit: Permit | undefined, mark: TokenMark | undefined, error: HawserError): void {
+    const { code, temporary } = error;
+    const most = this.#settings.maxTokenRefusals;
+    if (code !== 401 && code !== 403) return this.#refused(channel, error);
+    // A reader may have supplied a token after the command was sent.
+    if (channel.permit !== permit || permit?.discard(error, most)) {
+      channel.asking = undefined;
+      return temporary ? this.#later(channel, () => this.#ask(channel), NEXT_SECOND_MS) : this.#ask(channel);
+    }
+    if (code === 403 && mark && channel.renewals < (temporary ? most : 1)) this.#renewToken(channel, asking, mark, error);
+    else this.#refused(channel, error);
+  }
+
+  /** Records that the server has accepted the subscription token, and renews it before it expires. */
+  #keepGrant(channel: Channel, asking: Asking, permit: Permit, lifeMs = 0): void {
+    permit.accepted(this.#env.now(), lifeMs);
+    if (!lifeMs) return;
+    const renew = async (): Promise<void> => {
+      const newest = channel.permit!;
+      if (!newest.renewable) return;
+      const token = await newest.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs);
+      if (!this.#wants(channel, asking)) return;
+      newest.replace(token); // the next connection needs it, even if the response is lost
+      await new Promise<void>((resolve, reject) =>
+        asking.link.pace.add((answered) => {
+          if (!this.#wants(channel, asking)) return false;
+          this.#send(asking.link, { refresh: { token, channel: channel.name } }, (answer, error) => {
+            answered();
+            if (!this.#wants(channel, asking)) return resolve();
+            if (error?.code === 401 || error?.code === 403) newest.replace();
+            if (error) return reject(error);
+            channel.timers.delete(stop);
+            this.#keepGrant(channel, asking, newest, answer?.refreshed?.expires_ms);
+            resolve();
+          });
+          return true;
+        }),
+      );
+    };
+    const stop = renewInTime(this.#env, permit.token, lifeMs, renew, (error) => this.#reports.error(error, `${channel.name}: `));
+    channel.timers.add(stop);
+  }
+
+  /** Repeats a refused subscribe with a new connection token, which may grant the channel. */
   #renewToken(channel: Channel, asking: Asking, mark: TokenMark, refusal: HawserError): void {
     const { permit } = channel;
-    void this.tokens!.renewAfterRefusal(mark, `subscribe ${channel.name}`).then((retry) => {
+    void this.tokens!.renewAfterRefusal(mark, `subscribe ${channel.name}`, refusal).then((retry) => {
       if (!this.#wants(channel, asking)) return;
       if (!retry && channel.permit === permit) return this.#refused(channel, refusal);
-      channel.renewed = true;
+      channel.renewals++;
       channel.asking = undefined;
       this.#ask(channel);
     });
@@ -516,9 +564,8 @@ export class Channels {
       prelude.reader.joined = true;
     }
     const recovered = !!answer.recovered || has(channel, since, answer.position);
-    // Regions deliver a publication at different times, so a failback can miss some. Report a gap unless the channel recovers from a position.
-    const crossed = this.#crossing && !!source && source !== link;
-    const { gap } = this.#settle(channel, { ...answer, recovered }, !!since || broken || crossed, false);
+    const moved = !!source && source !== link; // a gap, unless the channel recovers from a position
+    const { gap } = this.#settle(channel, { ...answer, recovered }, !!since || broken || moved, false);
     const running = [...channel.subscriptions].filter((s) => s.joined && !s.start);
     for (const s of channel.subscriptions) {
       if (!s.latest || s.wants || !channel.position) continue;

@@ -160,7 +160,7 @@ export class Hawser {
       subscription,
       this.#channels.replicaOf(channel),
       !!optimistic,
-      (ops, options) => this.update(channel, ops, options),
+      (ops, options, since) => this.#update(channel, ops, options, since),
       (observer) => this.#writes.observe(channel, observer),
       () => this.session,
     );
@@ -175,8 +175,12 @@ export class Hawser {
    * and code 413 means that the state is full.
    */
   update(channel: string, ops: readonly Operation[], options?: UpdateOptions): Promise<Position> {
+    return this.#update(channel, ops, options);
+  }
+
+  #update(channel: string, ops: readonly Operation[], options: UpdateOptions | undefined, since?: Position): Promise<Position> {
     try {
-      const [command, timeoutMs] = this.#prepare({ update: toUpdate(channel, ops, options) }, options);
+      const [command, timeoutMs] = this.#prepare({ update: { ...toUpdate(channel, ops, options), ...(since && { retry_since: since }) } }, options);
       return this.#writes.add(command, (options?.timeoutMs ?? undefined) === undefined ? undefined : timeoutMs);
     } catch (error) {
       return this.#writes.refuse(channel, error as HawserError);
@@ -290,10 +294,12 @@ export class Hawser {
       if (!mark || !channel || (error as HawserError).code !== 403) throw error;
       const retry = await new Promise<boolean>((resolve) => {
         const stop = this.#env.after(deadline - this.#env.now(), () => resolve(false));
-        void tokens.renewAfterRefusal(mark, `call ${channel}`).then(resolve).finally(stop);
+        void tokens.renewAfterRefusal(mark, `call ${channel}`, error as HawserError).then(resolve).finally(stop);
       });
       if (!retry || !this.session) throw error;
-      return this.#calls.call(prepared, Math.max(0, Math.round(deadline - this.#env.now())));
+      const answer = await this.#calls.call(prepared, Math.max(0, Math.round(deadline - this.#env.now())));
+      tokens.forgetRefusals(`call ${channel}`);
+      return answer;
     }
   }
 

@@ -8,7 +8,7 @@ import { Groups } from "./groups.js";
 import { blocksDelivery, Health } from "./health.js";
 import { Link } from "./link.js";
 import { lossOf, serverError, type Loss } from "./loss.js";
-import { initial, step, type Effect, type Event, type State } from "./machine.js";
+import { initial, step, type Effect, type Event, type Machine, type State } from "./machine.js";
 import type { Goal } from "./transition.js";
 import type { Settings } from "./options.js";
 import { elsewhere, homeOf } from "./place.js";
@@ -19,7 +19,7 @@ import { Round, type Route } from "./route.js";
 import { toLimits, type Session } from "./story.js";
 import { Tokens } from "./tokens.js";
 import { Way } from "./way.js";
-import { fromPayload, type Connect, type Connected, type Move, type ServerMessage } from "./wire.js";
+import { fromPayload, type Connect, type Connected, type Move, type ServerMessage, type WireLimits } from "./wire.js";
 
 /** Temporary ends of a connection that a developer should know of: the client reads too slowly, or says too much. */
 const WORTH_KNOWING = [4413, 4429];
@@ -48,6 +48,19 @@ const RATE_LIMITED = 4429;
 const FAILBACK_WITHIN_MS = 30_000;
 
 /**
+ * A link whose pong is late. Its node may be dead or merely overloaded, so the client keeps the link while the
+ * machine reconnects, and reports no state change. See "Heartbeat" in PROTOCOL.md.
+ */
+interface Stall {
+  readonly link: Link;
+  /** The machine before the stall. */
+  readonly machine: Machine;
+  readonly error: HawserError;
+  /** The link has ended since the current attempt sent connect. */
+  ended?: boolean;
+}
+
+/**
  * The client's connection over all its links: runs the effects of the state
  * machine, and hands what comes to calls and channels.
  */
@@ -71,6 +84,9 @@ export class Connection {
   #shifts = 0; // fences the token of a move given up
   #held = false; // what is not urgent waits for the heir
   #former: Link | undefined; // that an heir has just taken over from
+  #stall: Stall | undefined;
+  #limits: WireLimits | undefined; // of the last connection, until a link has pipelined with them
+  #restored: Link | undefined; // whose subscriptions have been answered
   readonly #retired: Retired;
   readonly #health: Health;
   readonly #way: Way;
@@ -112,7 +128,12 @@ export class Connection {
   }
 
   get state(): State {
-    return this.#machine.state;
+    return this.#stall ? "connected" : this.#machine.state;
+  }
+
+  /** Whether an attempt has sent connect, which takes the session over. */
+  get #asking(): boolean {
+    return this.#machine.state === "connecting" && !!this.#link;
   }
 
   get error(): HawserError | undefined {
@@ -163,8 +184,11 @@ export class Connection {
     return this.#closing;
   }
 
-  #dispatch(event: Event): void {
-    const previous = this.state;
+  #dispatch(event: Event, previous = this.state): void {
+    if (this.#stall && (event.type === "close" || event.type === "leave")) {
+      if (this.#stall.ended) this.#dropStalled();
+      else this.#resumeStalled(); // in order to close it normally
+    }
     const rules = { renewable: this.#tokens.renewable, maxTokenRefusals: this.#settings.maxTokenRefusals };
     const { machine, effects } = step(this.#machine, event, rules);
     this.#machine = machine;
@@ -173,8 +197,10 @@ export class Connection {
     // The client's own move or stray attempt has replaced the link, so the application may retry its calls.
     if (error?.code === REPLACED && machine.state === "connected") error = movedError();
     if (error?.code === REPLACED && machine.state === "suspended") error = new HawserError(error.kind, error.code, error.message, true);
+    if (event.type === "lost" && this.#stall && (this.#stall.ended || event.loss.offline || machine.state === "failed")) this.#dropStalled();
     for (const effect of effects) this.#run(effect, error);
-    if (machine.state !== previous) this.#announce(previous, error);
+    if (event.type === "lost" && this.#stall?.link.silent === false) this.#resumeStalled();
+    else if (!this.#stall && machine.state !== previous) this.#announce(previous, error);
   }
 
   #run(effect: Effect, error = closedError()): void {
@@ -188,7 +214,7 @@ export class Connection {
       case "probe":
         return this.#link?.probe();
       case "detach":
-        return this.#detach(error);
+        return this.#stall ? this.#hold() : this.#detach(error);
       case "hang_up":
         return this.#hangUp();
       case "shift":
@@ -237,7 +263,7 @@ export class Connection {
     const wake = () => this.#dispatch({ type: "wake" });
     const stop = this.#env.onWake(wake);
     const stopUnload = this.#env.onUnload?.(() => {
-      if (this.state === "connecting" && this.#link?.unanswered) this.#dispatch({ type: "stray" });
+      if (this.#asking && this.#link!.unanswered) this.#dispatch({ type: "stray" });
       this.#dispatch({ type: "leave" });
     });
     const app = this.#settings.AppState?.addEventListener("change", (state) => state === "active" && wake());
@@ -257,7 +283,7 @@ export class Connection {
   async #prepare(url?: string): Promise<{ token: string | undefined; named: string | undefined }> {
     const { askPlace } = this.#settings;
     const usual = this.#usual;
-    const token = await this.#tokens.get();
+    const token = await this.#getToken(this.#settings.groups[this.#groups.current]!);
     const there = this.#groups.beginAttempt() && url && elsewhere(usual, url);
     const told = there !== this.#blocked && there; // the server repeats where a move could not go
     this.#blocked = undefined;
@@ -265,6 +291,13 @@ export class Connection {
     const home = ask ? await homeOf(this.#env, usual, this.#resumeToken!) : undefined;
     this.#placed = home && home !== usual ? "asked" : undefined;
     return { token, named: told || home };
+  }
+
+  /** Settles the transport for an attempt at `urls`, and returns its token. */
+  async #getToken(urls: readonly string[]): Promise<string | undefined> {
+    const token = await this.#tokens.get();
+    await this.#way.ruleOutOverload(urls);
+    return token;
   }
 
   /** Begins an attempt, for the link in use or, in the round of a move, for the heir. */
@@ -292,7 +325,10 @@ export class Connection {
         choose();
         race.opened(link);
         if (moving) this.#hold();
+        else if (!this.#stall && !this.#settings.login && made !== this.#env.Stream) this.#pipeline(link);
       },
+      stalled: (loss) => this.#keepStalled(link, loss),
+      heard: () => link === this.#stall?.link && !this.#asking && this.#resumeStalled(),
       welcomed: (connected) => {
         race.stop();
         if (made !== this.#env.Stream && this.#way.doubts) link.probe();
@@ -305,6 +341,7 @@ export class Connection {
         if (link.welcomed) return this.#lost(loss, link);
         if (!race.lost(link, loss)) return;
         choose();
+        this.#bury(link, closedError()); // it may have pipelined commands
         this.#lost(this.#endAttempt(race, link, loss), link);
       },
     });
@@ -314,7 +351,9 @@ export class Connection {
   /** Failures count toward a stream once in a round, because a dead URL does not show that WebSockets are blocked. */
   #endAttempt(race: Race, link: Link, loss: Loss): Loss {
     if (link.made === this.#env.Stream) this.#route.repeat(race.round, link.url);
-    const ended = race.end(this.#groups.followRedirect(race.round, loss));
+    let ended = race.end(this.#groups.followRedirect(race.round, loss));
+    // A browser hides why an attempt has failed, but an overloaded node lets a socket wait first.
+    if (race.young && !ended.moreUrls && loss.error.code === 1006 && (!link.opened || link.made === this.#env.Stream)) ended = { ...ended, offline: true };
     this.#groups.recordFailure(race.round, loss);
     if (race.round.group !== undefined || race.round.upgrade) return ended; // the link in use stays, and so does its transport
     const answered = link.opened && !link.doubt;
@@ -322,7 +361,69 @@ export class Connection {
     return ended;
   }
 
+  /**
+   * Subscribes without waiting for the welcome. Only the first socket after a connection does so, so that
+   * a server that rejects the client receives the commands once.
+   */
+  #pipeline(link: Link): void {
+    if (!this.#limits) return;
+    link.pipeline(this.#limits);
+    this.#limits = undefined;
+    this.#restore(link);
+  }
+
+  /** Subscriptions first: an application that published while offline wants to see it come back. */
+  #restore(link: Link): void {
+    this.#channels.attach(link, () => {
+      this.#restored = link;
+      if (this.#link === link && !this.#held) this.#calls.flush();
+    });
+  }
+
+  /** Starts to reconnect beside a link whose pong is late, and reports whether the link is kept. A move already provides another link. */
+  #keepStalled(link: Link, loss: Loss): boolean {
+    if (link === this.#link && !this.#machine.moving) {
+      this.#stall = { link, machine: this.#machine, error: loss.error };
+      this.#lost(loss, link);
+      this.#link = undefined;
+    }
+    return link === this.#stall?.link;
+  }
+
+  /** Ends the attempt in progress, and goes on with the stalled link. */
+  #resumeStalled(): void {
+    const { link, machine } = this.#stall!;
+    this.#dials++;
+    this.#stopRetry();
+    this.#race?.stop();
+    if (this.#asking) this.#retired.close(this.#link!);
+    this.#machine = { ...machine, strays: this.#machine.strays };
+    this.#link = link;
+    this.#stall = this.#placed = undefined;
+    this.#route.endRound();
+    this.#groups.reset(this.#group);
+    this.#route.recordConnection(new Round([]), link.url, this.#session!.node);
+    this.#way.use(link);
+    this.#watch();
+    if (!link.silent) this.#release();
+  }
+
+  /** Gives the stalled link up. If `announces` is true, the application learns of the states that the stall has hidden. */
+  #dropStalled(announces = false): void {
+    const { link, error } = this.#stall!;
+    this.#stall = undefined;
+    this.#detach(error, link);
+    link.fail(error);
+    if (announces) this.#announce("connected", error, "suspended");
+    if (announces && this.state === "connecting") this.#announce("suspended");
+  }
+
   #lost(loss: Loss, link: Link): void {
+    if (link === this.#stall?.link && link !== this.#link) {
+      if (this.#asking) this.#stall.ended = true; // the new link has probably taken the session over
+      else this.#dropStalled(true);
+      return;
+    }
     if (loss.error.code === BAD_TOKEN && this.#tokens.renewable && !link.token) {
       this.#reports.mistakes.warn("the token function returned nothing; it must return the token and gets no callback");
     }
@@ -369,18 +470,21 @@ export class Connection {
   }
 
   #welcomed(connected: Connected): void {
+    const quiet = this.#stall && connected.resumed; // as in a move; the application must learn of a new session
+    if (this.#stall) this.#dropStalled(!quiet);
     this.#worked = true;
     this.#resumeToken = connected.resume_token;
     this.#groups.reset();
     this.#adopt(connected);
     this.#placed = undefined;
-    this.#dispatch({ type: "welcome" });
+    this.#dispatch({ type: "welcome" }, quiet ? "connected" : "connecting");
   }
 
   /** Takes what the server says of session and token. */
   #adopt(connected: Connected): void {
     const { session: id, node = "", user = "", resumed = false, limits } = connected;
     this.#session = { id, node, user, resumed, ...(limits && { limits: toLimits(limits) }) };
+    this.#limits = limits;
     const { current } = this.#groups;
     if (current !== this.#group) this.#reports.emit("group", current);
     this.#group = current;
@@ -391,7 +495,6 @@ export class Connection {
     this.#tokens.watch(connected.expires_ms ?? 0, this.#link!.token);
   }
 
-  /** Subscriptions first: an application that published while offline wants to see it come back. */
   #greet(): void {
     const link = this.#link!;
     this.#way.use(link);
@@ -399,7 +502,8 @@ export class Connection {
     this.left = false;
     this.#connectedAt = this.#env.now();
     this.#health.use(link);
-    this.#channels.attach(link, () => this.#link === link && !this.#held && this.#calls.flush());
+    if (!link.pipelined) this.#restore(link);
+    else if (this.#restored === link) this.#calls.flush();
     this.#watch();
     this.#connecting.resolve();
   }
@@ -480,7 +584,7 @@ export class Connection {
     const round = goal.continued ? this.#move!.round : (goal.round ?? this.#planMove(goal));
     this.#move = { goal, round, until: this.#env.now() + goal.withinMs };
     const shift = ++this.#shifts;
-    this.#tokens.get().then(
+    this.#getToken([...round.queue]).then(
       (token) => shift === this.#shifts && this.#startRace(round, token),
       (error: HawserError) => shift === this.#shifts && this.#failMove(lossOf(error)),
     );
@@ -519,7 +623,7 @@ export class Connection {
     move.arrived = heir;
     if (node && node === race.round.from?.node && node !== move.goal.node) this.#moveOn(heir);
     this.#succeed = () => this.#inherit(heir, connected);
-    this.#channels.attach(heir, () => this.#heir === heir && this.#succeed?.(), group !== undefined);
+    this.#channels.attach(heir, () => this.#heir === heir && this.#succeed?.());
     if (!this.#link) this.#succeed?.();
   }
 
@@ -583,14 +687,14 @@ export class Connection {
     this.#heir = this.#succeed = undefined;
   }
 
-  #detach(error: HawserError): void {
+  #detach(error: HawserError, used = this.#link): void {
     this.#stopStable();
     this.#stopDetour();
     this.#way.stop();
     this.#groups.stop();
     this.#tokens.pause();
     this.#health.use(undefined);
-    const links = [this.#link, this.#heir];
+    const links = [used, this.#heir];
     this.#endHold(); // first: what ends now must not look like an answer of the heir
     for (const link of links) if (link) this.#bury(link, error);
   }
@@ -598,7 +702,10 @@ export class Connection {
   #hangUp(): void {
     this.#dials++;
     this.#race?.stop();
-    if (this.#link) this.#retired.close(this.#link);
+    if (this.#link) {
+      this.#retired.close(this.#link);
+      this.#bury(this.#link, closedError()); // it may have pipelined commands
+    }
     this.#closing = this.#retired.closeAll();
   }
 
@@ -616,7 +723,7 @@ export class Connection {
     const ms = backoffMs(0, Math.max(0, this.#retryFloorAt - now), this.#env.random(), { minMs, maxMs: minMs });
     if (now + ms >= this.#retryAt) return;
     this.#retryIn(ms);
-    this.#announce("suspended");
+    if (!this.#stall) this.#announce("suspended");
   }
 
   /** Waits without a timer until the user returns. The outage, if there was one, is no reason for a failover then. */
@@ -641,17 +748,16 @@ export class Connection {
     this.#link = undefined;
     this.#session = undefined;
     this.#resumeToken = undefined; // a replaced client must not take the session back, nor the next user inherit it
-    this.#tokens.discard("connect");
+    this.#tokens.end();
     this.#calls.end(error);
     this.#channels.end(error);
     this.#connecting.reject(error);
   }
 
-  #announce(previous: State, error?: HawserError): void {
-    const { state } = this;
+  #announce(previous: State, error?: HawserError, state = this.state): void {
     const earlier = previous === "failed" ? undefined : this.#error;
     this.#error = state === "connected" || state === "closed" ? undefined : (error ?? earlier);
-    const retryInMs = state === "suspended" ? { retryInMs: this.#retryAt - this.#env.now() } : {};
+    const retryInMs = state === "suspended" ? { retryInMs: Math.max(0, this.#retryAt - this.#env.now()) } : {};
     this.#reports.emit("state", { state, previous, ...retryInMs, ...(error && { error }) });
     const parked = retryInMs.retryInMs === Infinity; // leaving a page is not a failure
     if (error && !parked) this.#reports.error(error, "", this.#worked && state === "suspended" && error.kind === "disconnected" && !WORTH_KNOWING.includes(error.code));

@@ -1,5 +1,5 @@
 import type { WebSocketConstructor } from "./websocket.js";
-import { canStream, StreamSocket } from "./stream.js";
+import { canStream, isCrossOrigin, StreamSocket } from "./stream.js";
 
 /**
  * What the SDK asks of the world: time, chance and signs of life from the
@@ -22,8 +22,8 @@ export interface Environment {
   hidden(): boolean;
   /** Posts JSON and resolves with the JSON of a 200; rejects on anything else, and after `timeoutMs`. */
   post(url: string, body: unknown, timeoutMs: number): Promise<unknown>;
-  /** Resolves with whether a GET request succeeds within `timeoutMs`. It is used only together with `Stream`. */
-  get?(url: string, timeoutMs: number): Promise<boolean>;
+  /** Resolves with whether a GET request succeeds within `timeoutMs`. If `lenient` is true, every status below 500 counts. It is used only together with `Stream`. */
+  get?(url: string, timeoutMs: number, lenient?: boolean): Promise<boolean>;
   /** What stands in for a WebSocket where none gets through. Absent: nothing does. */
   readonly Stream?: WebSocketConstructor | undefined;
   /** Shows a developer an event without a listener. Absent: nothing is shown. */
@@ -63,11 +63,14 @@ export const realEnvironment: Environment = {
       clearTimeout(timer);
     }
   },
-  get(url, timeoutMs) {
+  get(url, timeoutMs, lenient) {
     const abort = new AbortController(); // React Native lacks AbortSignal.timeout
     const timer = setTimeout(() => abort.abort(), timeoutMs);
-    return fetch(url, { signal: abort.signal })
-      .then(({ ok }) => ok, () => false)
+    const { signal } = abort;
+    return fetch(url, { signal })
+      // A proxy's own response, such as a 404, lacks the CORS header. In this mode, it arrives with status 0.
+      .catch((error: unknown) => (lenient && isCrossOrigin(url) ? fetch(url, { signal, mode: "no-cors" }) : Promise.reject(error)))
+      .then(({ ok, status }) => (lenient ? status < 500 : ok), () => false)
       .finally(() => clearTimeout(timer));
   },
   Stream: canStream() ? StreamSocket : undefined,

@@ -4,7 +4,7 @@ import { lossOf, lossOfClose, lossOfRefusal, TOO_BIG, type Loss } from "./loss.j
 import type { Settings, WebSocketConstructor, WebSocketLike } from "./options.js";
 import { Pace } from "./pace.js";
 import { buildLogin, type RpcLogin } from "./rpclogin.js";
-import { decode, pack, SUBPROTOCOL, type Command, type Connect, type Connected, type Disconnect, type ServerMessage, type WireError } from "./wire.js";
+import { decode, pack, SUBPROTOCOL, type Command, type Connect, type Connected, type Disconnect, type ServerMessage, type WireError, type WireLimits } from "./wire.js";
 
 /** Ids below this one are the link's own: an answer that carries one is not for a call. */
 export const FIRST_CALL_ID = 2;
@@ -30,6 +30,9 @@ const PONG_MS = 10_000;
 const SOON_PING_MS = 10_000;
 const SOON_PONG_MS = 5_000;
 
+/** How long a link is kept after its pong has become late, as a multiple of the server's pong_ms. */
+const STALL_PONGS = 4;
+
 /** A link has proved its transport if the node was still heard so long after the welcome, in ms. */
 const PROOF_MS = 20_000;
 
@@ -42,8 +45,12 @@ const SHUTDOWN = 1012;
 
 /** What a link tells its owner. After `lost`, which comes at most once, and after `close()` it tells nothing. */
 export interface LinkOwner {
-  /** The socket is open, and connect goes out next. */
+  /** The socket is open, and connect has gone out. */
   opened?(): void;
+  /** The pong is late. Returns true to keep the link for a while, and false to lose it now with `loss`. */
+  stalled?(loss: Loss): boolean;
+  /** A message has arrived on a link that was kept. */
+  heard?(): void;
   welcomed(connected: Connected): void;
   received(message: ServerMessage): void;
   lost(loss: Loss): void;
@@ -57,12 +64,14 @@ export class Link {
   readonly url: string;
   /** What its socket is one of. */
   readonly made: WebSocketConstructor;
-  /** How fast commands may go out; there from the welcome on. */
+  /** How fast commands may go out; there from the welcome on, or from `pipeline`. */
   pace!: Pace;
   /** The token with which the link connects. */
   readonly token: string | undefined;
   /** The user that the server has accepted. */
   user = "";
+  /** True if commands have followed connect without waiting for the welcome. */
+  pipelined = false;
   /** True if the node recognizes a repeated update. */
   numbersUpdates = false;
   /** How much its end suggests that a proxy spoils frames: 1 for silence, less for a cut, which has many other causes, and otherwise 0. */
@@ -93,7 +102,7 @@ export class Link {
   #responded = false; // the node has responded to such a command
   #stopTimer: Stop; // one timer: connect deadline, then the next ping, then its pong
   #probing = false; // a ping is out
-  #silent = false; // lost as no pong came
+  #silent = false; // no pong came in time
 
   /**
    * `made` makes the socket. Each `slower` halves the rate of commands, see Pace.
@@ -114,13 +123,14 @@ export class Link {
     socket.onopen = () => {
       this.#opened = true;
       if (this.#over) return socket.close(1000); // React Native on Android ignores a close during the handshake
+      // In a frame of its own, because a node does not look for the session's home in a large frame.
+      socket.send(JSON.stringify({ id: CONNECT_ID, connect: hello } satisfies Command));
       owner.opened?.();
-      this.send(JSON.stringify({ id: CONNECT_ID, connect: hello } satisfies Command));
     };
     socket.onmessage = (event) => this.#read(event.data);
     socket.onclose = ({ code, reason }) => this.#lose(this.#opened ? this.#closed(code, reason) : notOpened(code));
     socket.onerror = ({ message }) => this.#failed(message);
-    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#timeOut("no response to connect", settings.connectTimeoutMs));
+    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#drop(timedOut("connect", settings.connectTimeoutMs)));
   }
 
   /** Whether the socket has room for one more command. React Native never sets `bufferedAmount`. */
@@ -148,7 +158,7 @@ export class Link {
     return this.#used && !this.#responded;
   }
 
-  /** Whether it was lost as nothing came any more: its host may have vanished. */
+  /** Whether its pong is late, or it was lost for that reason: its host may have vanished. */
   get silent(): boolean {
     return this.#silent;
   }
@@ -158,9 +168,16 @@ export class Link {
     return this.#maxBytes;
   }
 
+  /** Lets commands go out before the welcome, within the limits of the previous connection. */
+  pipeline(limits: WireLimits): void {
+    this.pipelined = true;
+    this.#maxBytes = limits.message_bytes ?? 0;
+    this.pace = new Pace(this.#env, limits, this.#slower, true);
+  }
+
   /** Writes a command, together with others of this turn. */
   send(command: string): void {
-    this.#used = this.#welcomed;
+    this.#used = !!this.pace;
     this.#out.push(command);
     this.#outChars += command.length;
     if (this.#out.length === 1) queueMicrotask(() => this.#flush());
@@ -174,7 +191,10 @@ export class Link {
     const pongMs = this.#sooner(this.#pongMs, SOON_PONG_MS);
     this.#setTimer(pongMs, () => {
       this.#silent = true;
-      this.#timeOut("no response to ping", pongMs);
+      const loss = timedOut("ping", pongMs);
+      this.#measureDoubt(loss);
+      this.#setTimer(STALL_PONGS * this.#pongMs, () => this.#drop(loss));
+      if (!this.#owner.stalled?.(loss)) this.#drop(loss);
     });
   }
 
@@ -211,7 +231,7 @@ export class Link {
   }
 
   #closed(code: number, reason = ""): Loss {
-    return lossOfClose(code, reason, this.#farewell, this.#refusal, this.#welcomed);
+    return lossOfClose(code, reason, this.#farewell, this.#refusal, !!this.pace);
   }
 
   #flush(): void {
@@ -234,6 +254,11 @@ export class Link {
       return;
     }
     if (this.#probing) this.#watch();
+    if (this.#silent) {
+      this.#silent = false;
+      this.doubt = 0;
+      this.#owner.heard?.();
+    }
     for (const message of messages) this.#take(message);
   }
 
@@ -256,6 +281,8 @@ export class Link {
       );
     } else if (message.connected) {
       this.#welcome(message.connected);
+    } else if (message.id) {
+      this.#owner.received(message); // the rate limit has rejected a pipelined command
     }
   }
 
@@ -281,7 +308,8 @@ export class Link {
     this.#maxBytes = connected.limits?.message_bytes ?? 0;
     this.user = connected.user ?? "";
     this.numbersUpdates = !!connected.limits?.numbered_updates;
-    this.pace = new Pace(this.#env, connected.limits, this.#slower);
+    if (this.pipelined) this.pace.setLimits(connected.limits);
+    else this.pace = new Pace(this.#env, connected.limits, this.#slower);
     this.#watch();
     this.#owner.welcomed(connected);
   }
@@ -312,10 +340,6 @@ export class Link {
     this.#stopTimer = this.#env.after(ms, callback);
   }
 
-  #timeOut(what: string, ms: number): void {
-    this.#drop(lossOf(new HawserError("disconnected", 1006, `disconnected: ${what} within ${ms} ms`, true)));
-  }
-
   /** Gives the socket up from this side. */
   #drop(loss: Loss): void {
     this.#socket.onclose = null;
@@ -326,12 +350,15 @@ export class Link {
   #lose(loss: Loss): void {
     if (this.#over) return;
     this.#finish();
-    const { code } = loss.error;
+    this.#measureDoubt(loss);
+    this.#owner.lost(loss);
+  }
+
+  #measureDoubt({ error: { code } }: Loss): void {
     const heardMs = this.#readAt - this.#welcomedAt;
     const unexplained = !this.#farewell && !this.#refusal && code >= 1000 && code < SHUTDOWN && code !== TOO_BIG;
     if (unexplained && heardMs < PROOF_MS) this.doubt = this.#silent ? 1 : this.#used ? 0.5 : 0.25;
     if ((code === CONNECT_TIMEOUT || code === PONG_TIMEOUT) && heardMs < 3 * PROOF_MS) this.doubt = 1;
-    this.#owner.lost(loss);
   }
 
   #finish(): void {
@@ -340,6 +367,10 @@ export class Link {
     this.#stopTimer();
     this.#out = [];
   }
+}
+
+function timedOut(command: string, ms: number): Loss {
+  return lossOf(new HawserError("disconnected", 1006, `disconnected: no response to ${command} within ${ms} ms`, true));
 }
 
 /** Browsers hide why a handshake failed, even an HTTP status: it may be a passing one. Others say it in `why`. */

@@ -63,9 +63,8 @@ export interface Options {
   commandTimeoutMs?: number | undefined;
   /**
    * Ceiling of the wait before the first retry of a connection that had worked,
-   * in ms: back before anyone notices, and still not with all others of a node
-   * that died in the same instant. Default 50, or `backoffMinMs` where that is
-   * given. Raise it for a crowd that its balancer cannot take at once.
+   * in ms. Default 0, or `backoffMinMs` where that is given. Raise it for a crowd
+   * that its balancer cannot take at once.
    */
   firstRetryMs?: number | undefined;
   /** Ceiling of the wait before a retry, in ms; it doubles with each. Default 500. */
@@ -131,7 +130,7 @@ const defaults = {
   clientVersion: VERSION,
   connectTimeoutMs: 10_000,
   commandTimeoutMs: 10_000,
-  firstRetryMs: 50,
+  firstRetryMs: 0,
   backoffMinMs: 500,
   backoffMaxMs: 20_000,
   stableMs: 60_000,
@@ -202,8 +201,9 @@ function check(settings: Settings): void {
   for (const name of Object.keys(defaults) as (keyof typeof defaults)[]) {
     const value = settings[name];
     const type = typeof defaults[name];
-    if (typeof value !== type || (typeof value === "number" && !(value >= 1))) {
-      throw usageError(`${name} ${describe(value)}: must be ${type === "number" ? "a number of at least 1" : `a ${type}`}`);
+    const least = name === "firstRetryMs" ? 0 : 1;
+    if (typeof value !== type || (typeof value === "number" && !(value >= least))) {
+      throw usageError(`${name} ${describe(value)}: must be ${type === "number" ? `a number of at least ${least}` : `a ${type}`}`);
     }
   }
   for (const name of ["clientName", "clientVersion"] as const) {

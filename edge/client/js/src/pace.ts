@@ -16,13 +16,16 @@ const TICK_MS = 100;
 /** Pages and presence lists that are asked for at the same time: half of edge.max_rpc_in_flight, which the application's rpc share. */
 const MAX_READS = 8;
 
+/** Subscriptions that may precede the welcome. The server queues 128 commands until then, which include the reads. */
+const MAX_PIPELINED = 128 - MAX_READS;
+
 /** Sends a command, and calls `answered` once when that is over. Reports whether there was anything left to send. */
 export type Job = (answered: () => void) => boolean;
 
 /** Jobs that wait, and how many are under way. */
 interface Lane {
   readonly jobs: Job[];
-  readonly most: number;
+  most: number;
   out: number;
 }
 
@@ -35,12 +38,13 @@ interface Lane {
  */
 export class Pace {
   readonly #env: Environment;
-  readonly #perMs: number;
-  readonly #burst: number;
-  readonly #strict: boolean; // the rate is the server's word, and not a guess
-  readonly #subscribes: Lane;
+  readonly #slower: number;
+  #perMs = 0;
+  #burst = 0;
+  #strict = false; // the rate is the server's word, and not a guess
+  readonly #subscribes: Lane = { jobs: [], most: 0, out: 0 };
   readonly #reads: Lane = { jobs: [], most: MAX_READS, out: 0 };
-  #level: number; // commands that may go out now
+  #level = 0; // commands that may go out now
   #due = 0; // how many of them are the SDK's own in any case
   #at: number; // when both were right
   #running = false;
@@ -51,15 +55,24 @@ export class Pace {
   more = (): void => {};
 
   /** Each `slower` halves the rate. */
-  constructor(env: Environment, limits: WireLimits | undefined, slower: number) {
-    const { commands_per_second: rate, command_burst: burst } = limits ?? USUAL;
+  constructor(env: Environment, limits: WireLimits | undefined, slower: number, pipelined = false) {
     this.#env = env;
-    this.#perMs = (rate || NO_LIMIT) / 1_000 / 2 ** slower;
-    this.#burst = this.#level = Math.max(1, ((rate && burst) || NO_LIMIT) / 2 ** slower - 1); // one was connect
+    this.#slower = slower;
+    this.#at = env.now();
+    this.setLimits(limits, pipelined);
+  }
+
+  /** Applies the server's limits. If `pipelined` is true, they are those of the previous connection, and the welcome is pending. */
+  setLimits(limits: WireLimits | undefined, pipelined = false): void {
+    const { commands_per_second: rate, command_burst: burst } = limits ?? USUAL;
+    const spent = this.#burst - this.#level;
+    this.#perMs = (rate || NO_LIMIT) / 1_000 / 2 ** this.#slower;
+    this.#burst = Math.max(1, ((rate && burst) || NO_LIMIT) / 2 ** this.#slower - 1); // one was connect
+    this.#level = this.#burst - spent;
     this.#strict = !!limits;
     // As many as may be unanswered, so that a burst stays one when the network held it up.
-    this.#subscribes = { jobs: [], most: Math.max(1, this.#burst * (1 - KEPT)), out: 0 };
-    this.#at = env.now();
+    this.#subscribes.most = Math.min(Math.max(1, this.#burst * (1 - KEPT)), pipelined ? MAX_PIPELINED : NO_LIMIT);
+    this.#run();
   }
 
   /** Has a command of the SDK's own go out in its turn, maybe now. `read`: it asks for a page or a presence list. */

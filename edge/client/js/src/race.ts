@@ -36,6 +36,11 @@ export class Race {
     this.#begun = env.now();
   }
 
+  /** Whether the attempt is too young to have waited at an overloaded node. */
+  get young(): boolean {
+    return this.#env.now() - this.#begun < STAGGER_MS;
+  }
+
   start(): void {
     this.#launch(this.#route.headStartMs);
   }

@@ -19,11 +19,18 @@ export interface Entry<T = unknown> {
   readonly user?: string;
 }
 
+/** @internal Where the contents of a channel begin. See `start_seq` in PROTOCOL.md. */
+export interface Start {
+  readonly seq: number;
+  readonly purged: boolean;
+}
+
 /** @internal The client's copy of a state channel. It does no I/O. */
 export class Replica {
   readonly entries = new Map<string, Entry>();
   /** Undefined until the first message has been applied. */
   position: Position | undefined;
+  start: Start = { seq: 0, purged: false };
   /** True once the current subscription has delivered its first message. */
   synced = false;
   /** True if the last message was a snapshot. */
@@ -49,7 +56,7 @@ export class Replica {
   receive(part: StateMessage): string[] | "stale" | undefined {
     this.#parts.push(part);
     if (part.more) return undefined;
-    const { incarnation = this.#incarnation, snapshot } = this.#parts[0]!;
+    const { incarnation = this.#incarnation, snapshot, start_seq: start = 0, purged = false } = this.#parts[0]!;
     const { seq = 0 } = part;
     const ops = this.#parts.flatMap(({ ops = [] }) => ops);
     this.applied = this.#parts.flatMap(({ applied = [] }) => applied);
@@ -60,6 +67,7 @@ export class Replica {
     this.#rewound = false;
     this.synced = true;
     if (!snapshot && seq <= this.position!.seq) return []; // the previous connection has delivered these changes
+    if (snapshot || !this.position!.seq) this.start = { seq: snapshot ? start : seq, purged };
     this.position = { incarnation, seq };
     return snapshot ? this.#replace(ops) : this.#applyAll(ops);
   }

@@ -156,7 +156,7 @@ export class Route {
     this.#demotePending(round);
     this.endRound();
     this.#doublings = 0;
-    this.#stuck = false;
+    this.#stuck = this.#silent = false;
     if (!this.#order.includes(url)) return;
     this.#order = prepend(this.#order, url);
     this.#nodes.set(url, node);

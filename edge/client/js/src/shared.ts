@@ -4,7 +4,7 @@ import type { Lane, Observer } from "./lane.js";
 import type { KeyOptions, Operation, Patch } from "./operation.js";
 import { Overlay } from "./overlay.js";
 import { allowProxies } from "./proxies.js";
-import type { Entry, Replica } from "./replica.js";
+import type { Entry, Replica, Start } from "./replica.js";
 import type { CallOptions, Session } from "./story.js";
 import type { SubscribeOptions, Subscription, SubscriptionEvents, SubscriptionState } from "./subscription.js";
 import type { Position } from "./wire.js";
@@ -32,8 +32,8 @@ export interface UpdateOptions extends CallOptions {
  */
 export type Watcher<T = unknown> = (state: SharedState<T>, keys: readonly string[]) => void;
 
-/** @internal Sends an update to the channel. */
-export type SendUpdate = (ops: readonly Operation[], options?: UpdateOptions) => Promise<Position>;
+/** @internal Sends an update to the channel. `since` becomes its `retry_since`. */
+export type SendUpdate = (ops: readonly Operation[], options?: UpdateOptions, since?: Position) => Promise<Position>;
 
 /**
  * The keys of a state channel, which are kept current across reconnects. `Hawser.watch` creates it.
@@ -111,6 +111,11 @@ export class SharedState<T = unknown> {
     return this.#replica.position;
   }
 
+  /** @internal */
+  get start(): Start {
+    return this.#replica.start;
+  }
+
   /** The state of the subscription. It is `active` while `entries` is current. */
   get state(): SubscriptionState {
     return this.#subscription.state;
@@ -159,6 +164,11 @@ export class SharedState<T = unknown> {
   /** Applies several operations, either all of them or none. */
   update(ops: readonly Operation<T>[], options?: UpdateOptions): Promise<Position> {
     return this.#send(ops, options);
+  }
+
+  /** @internal Like `update`, but fails with code 412 if the channel may have been purged after the current position. */
+  updateUnlessPurged(ops: readonly Operation<T>[]): Promise<Position> {
+    return this.#send(ops, undefined, this.position);
   }
 
   /** Replaces this session's member data. See `Subscription.setMember`. */

@@ -136,7 +136,7 @@ export class StreamSocket implements WebSocketLike {
 }
 
 /** Whether this code runs in a page, and the URL has another origin. */
-function isCrossOrigin(url: string): boolean {
+export function isCrossOrigin(url: string): boolean {
   const page = (globalThis as { location?: { origin?: string } }).location?.origin;
   return page !== undefined && page !== new URL(url).origin;
 }

@@ -71,7 +71,7 @@ export interface SubscribeOptions {
   change?: Attendance | undefined;
   /** This session's member data, which other members can see. It can be any JSON value of at most 1 KiB. */
   member?: unknown;
-  /** A token that grants this subscription. A function is called again when the server rejects its token, for example because the token has expired. */
+  /** A token that grants this subscription. A function is called again before its token expires, and when the server rejects the token. With a string, the subscription ends when the token expires. */
   token?: SubscriptionToken | undefined;
 }
 

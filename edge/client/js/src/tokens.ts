@@ -1,6 +1,6 @@
 import type { Environment, Stop } from "./environment.js";
 import { HawserError, usageError } from "./errors.js";
-import { lifetimeMs } from "./jwt.js";
+import { LAST_REFRESH_MS, NEXT_SECOND_MS, renewInTime } from "./expiry.js";
 import type { Settings, TokenReason } from "./options.js";
 import { describe } from "./values.js";
 
@@ -17,9 +17,6 @@ export interface TokenMark {
 const MAX_RENEWALS = 3;
 const RENEWAL_WINDOW_MS = 10_000;
 
-/** A refresh that failed is tried again at half the time left, until less than this is left, in ms. */
-const LAST_REFRESH_MS = 1_000;
-
 /**
  * The token: asked for once, kept over reconnects, replaced before it expires
  * or when hawser refuses it. So a crowd that reconnects does not become a
@@ -33,7 +30,6 @@ export class Tokens {
   #wanted: TokenReason = "connect"; // why the next one is asked for
   #expiresAt = Infinity; // by env.now()
   #life = 0; // fences a token that was asked for before the last discard
-  #watch = 0; // fences answers of an earlier watch
   #stopTimer: Stop = () => {};
   readonly #present: Present;
   #accepted: string | undefined; // the token of the current connection
@@ -41,6 +37,7 @@ export class Tokens {
   #renewal: Promise<void> = Promise.resolve(); // the newest renewal
   #queued = false; // the newest renewal has not started
   #refusals = { since: -Infinity, counts: new Map<string, number>() };
+  readonly #waits = new Set<Stop>(); // of temporary refusals
 
   constructor(env: Environment, settings: Settings, present: Present, report: (error: HawserError) => void) {
     this.#env = env;
@@ -93,9 +90,7 @@ export class Tokens {
     this.pause();
     this.#accepted = accepted;
     this.#expiresAt = lifeMs > 0 ? this.#env.now() + lifeMs : Infinity;
-    // Somewhere in 70 to 85 % of its life: early enough for a few tries, and
-    // spread, as a crowd may hold tokens of one instant.
-    if (lifeMs > 0 && this.renewable) this.#schedule(lifetimeMs(accepted, lifeMs) * (0.7 + 0.15 * this.#env.random()));
+    if (lifeMs > 0 && this.renewable) this.#stopTimer = renewInTime(this.#env, accepted, lifeMs, () => this.renew(), this.#report);
     // The token was replaced while this connection was being opened.
     if (this.renewable && this.#token !== undefined && (this.#token || undefined) !== accepted) this.renew().catch(this.#report);
   }
@@ -118,14 +113,36 @@ export class Tokens {
   }
 
   /** Gets a token that is newer than a command that failed with 403, and reports whether the command should be repeated. */
-  async renewAfterRefusal(mark: TokenMark, command: string): Promise<boolean> {
+  async renewAfterRefusal(mark: TokenMark, command: string, { temporary }: HawserError): Promise<boolean> {
+    if (temporary) {
+      if (!(await this.#awaitNextSecond())) return false;
+      mark = this.mark()!;
+    }
     try {
       if (this.#queued || this.#renewals > mark.renewals) await this.#renewal;
-      else if (this.#countRefusal(command) <= MAX_RENEWALS) await this.renew();
+      else if (temporary || this.#countRefusal(command) <= MAX_RENEWALS) await this.renew();
     } catch (error) {
       if ((error as HawserError).kind === "disconnected") return true; // the next connection has a new token
     }
-    return this.#accepted !== mark.token;
+    return temporary || this.#accepted !== mark.token;
+  }
+
+  /** Records that a command has succeeded, so that its earlier refusals no longer count. */
+  forgetRefusals(command: string): void {
+    this.#refusals.counts.delete(command);
+  }
+
+  /** Resolves with false if the client is closed first. */
+  #awaitNextSecond(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const finish = (elapsed = false): void => {
+        stopTimer();
+        this.#waits.delete(finish);
+        resolve(elapsed);
+      };
+      const stopTimer = this.#env.after(NEXT_SECOND_MS, () => finish(true));
+      this.#waits.add(finish);
+    });
   }
 
   #countRefusal(command: string): number {
@@ -138,15 +155,13 @@ export class Tokens {
 
   /** The connection is gone: no refresh until the next watch. */
   pause(): void {
-    this.#watch++;
     this.#stopTimer();
   }
 
-  #schedule(ms: number): void {
-    const watch = this.#watch;
-    this.#stopTimer = this.#env.after(Math.round(ms), () => {
-      this.renew().catch((error: HawserError) => watch === this.#watch && this.#retryRefresh(error));
-    });
+  /** The client is closed. */
+  end(): void {
+    this.discard("connect");
+    for (const stop of this.#waits) stop();
   }
 
   async #replace(): Promise<void> {
@@ -166,13 +181,6 @@ export class Tokens {
       if (kind === "timeout") this.refuse("refresh");
       throw error;
     }
-  }
-
-  #retryRefresh(error: HawserError): void {
-    this.#report(error);
-    const leftMs = this.#expiresAt - this.#env.now();
-    // A no that is final, or too late: the server closes with token_expired.
-    if (error.temporary && leftMs > LAST_REFRESH_MS) this.#schedule(leftMs / 2);
   }
 
   #ask(reason: TokenReason): Promise<string | undefined> {

@@ -18,6 +18,9 @@ const LAST_LOOK_MS = 3_600_000;
 /** How long a look may take, in ms. */
 const LOOK_TIMEOUT_MS = 10_000;
 
+/** How long the health check before a switch to a stream may take, in ms. An overloaded node lets a new socket wait for longer. */
+const OVERLOAD_TIMEOUT_MS = 4_000;
+
 /**
  * Chooses between WebSocket and stream: some proxies let no WebSocket through,
  * and others pass the handshake and then drop or cut the frames.
@@ -58,6 +61,17 @@ export class Way {
   /** What the next link is made of. */
   next(): WebSocketConstructor {
     return this.#streams || this.due ? this.#env.Stream! : this.#WebSocket;
+  }
+
+  /**
+   * Cancels a switch to a stream unless one of `urls` responds to a plain health check and has capacity for new
+   * clients. An overloaded node makes WebSockets fail in the same ways as a proxy does.
+   */
+  async ruleOutOverload(urls: readonly string[]): Promise<void> {
+    if (this.#streamed || this.next() === this.#WebSocket || !this.#env.get) return;
+    for (const url of urls) if (await this.#env.get(`${healthOf(url).replace("ws", "http")}?admission`, OVERLOAD_TIMEOUT_MS, true)) return;
+    this.#failed = this.#broken = 0;
+    this.#streams = this.#streamed;
   }
 
   /** A link of `made` was never welcomed; `answered`: the node has responded on it. */
@@ -121,13 +135,17 @@ export class Way {
   }
 }
 
+/** If the URL's path does not start with /ws/, a proxy rewrites it, so "health" replaces its last segment. */
+function healthOf(url: string): string {
+  return url.replace(/(:\/\/[^/]*\/ws\/).*|[^/]*(\?.*)?$/, "$1health");
+}
+
 /**
  * Checks whether the server at `url` is healthy: see PROTOCOL.md, GET /ws/health. The check waits for a message on a
  * WebSocket, or sends a plain request if `made` is the HTTP stream. It needs no token and works from any origin.
- * If the URL's path does not start with /ws/, a proxy rewrites it, so "health" replaces its last segment.
  */
 export function checkHealth(env: Environment, made: WebSocketConstructor, url: string, done: (passes: boolean) => void): Stop {
-  const health = url.replace(/(:\/\/[^/]*\/ws\/).*|[^/]*(\?.*)?$/, "$1health");
+  const health = healthOf(url);
   if (made === env.Stream) {
     let stopped = false;
     void env.get?.(health.replace("ws", "http"), LOOK_TIMEOUT_MS).then((passes) => stopped || done(passes));

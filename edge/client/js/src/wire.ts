@@ -75,7 +75,7 @@ export interface Command {
   member?: { channel: string; data?: unknown };
   rpc?: { method: string; stream?: number } & Payload;
   stream?: { messages?: number; end?: boolean };
-  refresh?: { token: string };
+  refresh?: { token: string; channel?: string };
   history?: GetHistory;
   presence?: { channel: string };
   ping?: Record<string, never>;
@@ -121,6 +121,9 @@ export interface StateMessage {
   /** The numbered updates that the state now includes, by the beginning of their writer's ID. */
   applied?: { writer?: string; number?: number }[];
   more?: boolean;
+  /** In a snapshot, the offset of the last purge or else of the first update. */
+  start_seq?: number;
+  purged?: boolean;
 }
 
 /** Asks for a page of what a channel keeps. */
@@ -230,6 +233,8 @@ export interface Subscribed {
   recovered?: boolean;
   /** True for a state channel. */
   state?: boolean;
+  /** The time until the subscription token expires. It is absent if the subscription does not depend on one. */
+  expires_ms?: number;
   /** Pushed with it: the application has subscribed the client, which proves that by this text when it comes back. */
   grant?: string;
 }

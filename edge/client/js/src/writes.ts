@@ -244,7 +244,7 @@ export class Writes {
   #send(lane: Lane, write: Write, link: Link, after: number | undefined): void {
     const { command, sentAt, number } = write;
     const update = { ...command.update };
-    if (!write.disposable) Object.assign(update, { writer: (this.#writer ??= randomId(24)), number, after, retry_since: write.doubt && sentAt });
+    if (!write.disposable) Object.assign(update, { writer: (this.#writer ??= randomId(24)), number, after, retry_since: update.retry_since ?? (write.doubt && sentAt) });
     if (!link.numbersUpdates && update.ops.some(({ op }) => op === "append")) {
       write.visible = false; // an older node does not say when the state includes the text, so it could appear twice
       lane.notify(write.keys, "response");
@@ -288,7 +288,7 @@ export class Writes {
     const mark = write.mark!;
     write.mark = undefined;
     lane.renewals++;
-    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`).then((retry) => {
+    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`, refusal).then((retry) => {
       lane.renewals--;
       if (!retry && lane.writes.has(write) && !write.storedAt) this.#fail(lane, write, refusal);
       this.#calls.resume();

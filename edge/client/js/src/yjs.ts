@@ -27,7 +27,7 @@ export interface YjsStatus {
   readonly synced: boolean;
   /** True if the server has stored all local edits. */
   readonly saved: boolean;
-  /** The reason why edits cannot be saved, or why the subscription or the connection has ended. Code 413 means that the document is too large. */
+  /** The reason why edits cannot be saved, or why the subscription or the connection has ended. Code 413 means that the document is too large, and 410 that it has been purged. */
   readonly error: HawserError | undefined;
 }
 
@@ -143,7 +143,7 @@ export class YjsProvider implements YjsStatus {
 
   /** Resolves when the document has loaded. It rejects if the subscription ends first. */
   get ready(): Promise<void> {
-    if (this.#isAttached || (this.#destroyed && this.#sync)) return this.#sync!.shared.ready;
+    if (this.#isAttached || (this.#destroyed && this.#sync)) return this.#sync!.ready;
     const ready = this.#connecting.promise.then(() => this.ready);
     ready.catch(() => {}); // as with a subscription, the caller need not wait for it
     return ready;

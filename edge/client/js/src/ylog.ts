@@ -3,6 +3,7 @@ import * as Y from "yjs";
 import { HawserError, type Hawser, type Operation, type Position, type SharedState } from "./hawser.js";
 import { fitsInChannel, isUpgraded, keyOf, MAX_STATE_BYTES, pack, parseKey, split, unpack, type RecordName } from "./yformat.js";
 import { isSmall, measure, plan, sizeOf, type Limits, type Occasion, type StoredRecord } from "./yplan.js";
+import type { PurgeGuard } from "./ypurge.js";
 import { applyExactly, deletionsIn, toDocument } from "./yrewrite.js";
 import { chooseVersion, reserveFor, roomFor, sizeOfKeys, sizeOfLargeCopy, type Room } from "./yroom.js";
 
@@ -39,6 +40,7 @@ export class UpdateLog {
   written: Position | undefined;
   readonly #client: Hawser;
   readonly #shared: SharedState;
+  readonly #guard: PurgeGuard;
   readonly #gc: boolean;
   readonly #records = new Map<string, LogRecord>();
   // The thresholds differ between clients, so that they rarely compact at the same time.
@@ -50,9 +52,10 @@ export class UpdateLog {
   /** The size limit of the channel. It depends on NATS, so it is estimated from the last write that the server has refused. */
   #maxBytes: number | undefined;
 
-  constructor(client: Hawser, shared: SharedState, gc: boolean) {
+  constructor(client: Hawser, shared: SharedState, guard: PurgeGuard, gc: boolean) {
     this.#client = client;
     this.#shared = shared;
+    this.#guard = guard;
     this.#gc = gc;
   }
 
@@ -291,9 +294,11 @@ export class UpdateLog {
 
   /** @param earlier The stored parts of the same record, whose changes may not have arrived yet. */
   async #write(ops: Operation[], earlier: readonly Operation[] = []): Promise<void> {
+    const purged = this.#guard.check(this.#shared);
+    if (purged) throw purged;
     const before = this.#storedBytes;
     try {
-      this.written = await this.#shared.update(ops);
+      this.written = await this.#shared.updateUnlessPurged(ops);
     } catch (error) {
       if ((error as HawserError).code === 413) {
         // Another client's compaction, or the removal of its upload, can arrive before the response.

@@ -8,6 +8,7 @@ import { AwarenessKeys } from "./yawareness.js";
 import { fitsInChannel } from "./yformat.js";
 import { UpdateLog } from "./ylog.js";
 import type { Occasion } from "./yplan.js";
+import { PurgeGuard } from "./ypurge.js";
 import { encode, outlineTransaction, toDocument, type Outline } from "./yrewrite.js";
 
 /** With more unsaved updates than this, they are dropped and later computed from the document. */
@@ -41,6 +42,7 @@ export interface SyncOptions {
 export class DocumentSync {
   readonly #options: SyncOptions;
   readonly #shared: SharedState;
+  readonly #guard: PurgeGuard;
   readonly #log: UpdateLog;
   readonly #peers: AwarenessKeys;
   #queue: Outline[] = [];
@@ -48,6 +50,7 @@ export class DocumentSync {
   #unsaved: boolean;
   #author: string | undefined; // the user who has made the unsaved edits
   #saveError: HawserError | undefined;
+  #purgeError: HawserError | undefined;
   #readAt: Position | undefined;
   #interrupted = false; // the subscription has been pending since the document was loaded
   #running = false;
@@ -62,7 +65,8 @@ export class DocumentSync {
     this.#options = options;
     this.#author = author ?? client.session?.user;
     this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token });
-    this.#log = new UpdateLog(client, this.#shared, doc.gc);
+    this.#guard = PurgeGuard.of(doc, channel);
+    this.#log = new UpdateLog(client, this.#shared, this.#guard, doc.gc);
     this.#peers = new AwarenessKeys(client, this.#shared, awareness);
     this.#compare = this.#unsaved = doc.store.clients.size > 0;
     this.#shared.on("state", ({ state }) => this.#onSubscription(state === "active"));
@@ -71,6 +75,12 @@ export class DocumentSync {
 
   get shared(): SharedState {
     return this.#shared;
+  }
+
+  get ready(): Promise<void> {
+    const ready = this.#shared.ready.catch((error) => Promise.reject(this.#purgeError ?? error));
+    ready.catch(() => {}); // the caller need not wait for it
+    return ready;
   }
 
   get author(): string | undefined {
@@ -90,7 +100,7 @@ export class DocumentSync {
   }
 
   get error(): HawserError | undefined {
-    return (this.#shared.state === "ended" && this.#shared.error) || this.#saveError;
+    return this.#purgeError || (this.#shared.state === "ended" && this.#shared.error) || this.#saveError;
   }
 
   /** Queues a local edit. */
@@ -111,7 +121,7 @@ export class DocumentSync {
     this.#stopped = true;
     const { doc } = this.#options;
     // Later changes to the document must not be saved.
-    if (this.#unsaved) this.#final = toDocument([Y.encodeStateAsUpdate(doc)], doc.gc);
+    if (this.#unsaved && !this.#purgeError) this.#final = toDocument([Y.encodeStateAsUpdate(doc)], doc.gc);
     this.#peers.destroy();
     this.#advance();
   }
@@ -120,7 +130,20 @@ export class DocumentSync {
     if (!this.#unsaved || this.#author === undefined) this.#author = this.#options.client.session?.user ?? this.#author;
   }
 
+  /** Stops for good if the channel has been purged, and reports whether it has. */
+  #stopIfPurged(): boolean {
+    if (this.#purgeError) return true;
+    this.#purgeError = this.#guard.check(this.#shared);
+    if (!this.#purgeError) return false;
+    this.#unsaved = true; // the server no longer has the document
+    this.#shared.unsubscribe();
+    this.stop();
+    this.#advance();
+    return true;
+  }
+
   #onSubscription(active: boolean): void {
+    if (active && this.#stopIfPurged()) return;
     this.#compare ||= active && this.#interrupted;
     this.#interrupted = !active;
     if (active && !this.#stopped) this.#peers.announce();
@@ -133,9 +156,12 @@ export class DocumentSync {
   }
 
   #read(keys: readonly string[]): void {
+    if (this.#stopIfPurged()) return;
     const { updates, invalid, removed } = this.#log.read(keys);
     const { position } = this.#shared;
     const { channel, doc, origin, report } = this.#options;
+    this.#guard.checkCopy(this.#shared, doc, updates);
+    if (this.#stopIfPurged()) return;
     const previous = this.#readAt;
     this.#readAt = position;
     // If the channel has lost edits, they must be stored again, because later edits depend on them.
@@ -191,9 +217,10 @@ export class DocumentSync {
         failures = 0;
         if (hasWritten) await this.#tidy();
       } catch (cause) {
+        if (this.#stopIfPurged()) break;
         this.#compare = this.#unsaved = true;
         const error = this.#explain(cause);
-        // These codes mean that an upload was discarded or that its outcome is unknown, which the next attempt resolves.
+        // These codes mean that an upload was discarded, or that its outcome or the channel is in doubt, which the next attempt resolves.
         const expected = failures === 0 && (error.code === 409 || error.code === 412);
         if (!expected && error.code !== this.#saveError?.code) this.#saveError = error;
         this.#advance();
@@ -219,7 +246,7 @@ export class DocumentSync {
       await this.#append(update);
       if (!this.#stopped) this.#peers.allow();
     }
-    this.#unsaved = this.#queue.length > 0;
+    this.#unsaved = this.#queue.length > 0 || !!this.#purgeError;
     this.#saveError = undefined;
     this.#advance();
     return !!update;

@@ -36,11 +36,11 @@ test("comes back with jitter, presents the resume token, and reports it", async 
   assert.deepEqual(told, [1006, true]);
 });
 
-test("the first retry of a connection that had worked is at once, with a little jitter; one that the server puts off is not", async () => {
+test("the first retry of a connection that had worked is at once; one that the server puts off is not", async () => {
   const { world, socket, story, redial } = await connectedBench({ firstRetryMs: undefined });
   world.chance = 0.99999;
   await socket().die();
-  assert.equal(story.at(-1), "suspended 50");
+  assert.equal(story.at(-1), "suspended 0");
   await redial();
   await socket().die(); // never connected: as any other
   assert.equal(story.at(-1), "suspended 1000");
@@ -87,7 +87,7 @@ for (const code of [1000, 1001, 1006, 4999]) {
       await socket().welcome({ ping_ms: 1e9 });
     }
     const waits = story.filter((s) => s.startsWith("suspended")).map((s) => Number(s.split(" ")[1]));
-    assert.deepEqual(waits, [50, 50, 50, 1_000, 2_000, 50]);
+    assert.deepEqual(waits, [0, 0, 0, 1_000, 2_000, 0]);
   });
 }
 
@@ -269,8 +269,8 @@ for (const [where, unseen, pingMs, pongMs] of [
   ["in use", false, 10_000, 5_000],
   ["on a hidden page", true, 25_000, 10_000],
 ] as const) {
-  test(`silence ${where}: a ping after ${pingMs} ms, loss ${pongMs} ms later`, async () => {
-    const { client, world, socket } = bench();
+  test(`silence ${where}: a ping after ${pingMs} ms, a second connection ${pongMs} ms later`, async () => {
+    const { client, world, socket, sockets } = bench({ firstRetryMs: 0 });
     world.unseen = unseen;
     void client.connect();
     await settled();
@@ -280,10 +280,11 @@ for (const [where, unseen, pingMs, pongMs] of [
     await world.advance(1);
     assert.deepEqual(socket().commands.at(-1), { ping: {} });
     await world.advance(pongMs - 1);
-    assert.equal(client.state, "connected");
+    assert.equal(sockets.length, 1);
     await world.advance(1);
-    assert.equal(client.state, "suspended");
-    assert.equal(socket().closed, 1005);
+    assert.deepEqual([client.state, sockets.length, sockets[0]!.closed], ["connected", 2, undefined]);
+    await socket().welcome({ resumed: true });
+    assert.deepEqual([client.state, sockets[0]!.closed], ["connected", 1005]);
   });
 }
 
@@ -302,12 +303,49 @@ test("any message ends the silence", async () => {
 });
 
 test("waking while connected probes at once", async () => {
-  const { client, world, socket } = await connectedBench();
+  const { world, socket, sockets } = await connectedBench({ firstRetryMs: 0 });
   await world.wake();
   await world.wake();
   assert.equal(socket().commands.filter((c) => c.ping).length, 1);
   await world.advance(5_000);
-  assert.equal(client.state, "suspended");
+  assert.equal(sockets.length, 2);
+});
+
+test("a page that wakes or is left while its pong is late sees no false state", async () => {
+  const { world, sockets, story } = await connectedBench({ firstRetryMs: 10_000 });
+  await world.advance(15_000);
+  await world.wake();
+  await world.advance(250);
+  assert.deepEqual([sockets.length, story], [2, ["connecting", "connected"]]);
+  await sockets[1]!.open();
+  await world.leave();
+  assert.deepEqual([story.slice(2), sockets.map((s) => s.closed)], [["suspended Infinity"], [1000, 1000]]);
+});
+
+test("a server that closes every connection at once causes no hot loop", async () => {
+  const { world, socket, redial, sockets } = await connectedBench({ firstRetryMs: undefined });
+  while (world.time < 60_000 && sockets.length < 20) {
+    await socket().die();
+    await redial();
+    await socket().welcome();
+  }
+  assert.ok(sockets.length < 15, `${sockets.length} sockets`);
+});
+
+test("at most 128 commands precede the welcome, and connect has a frame of its own", async () => {
+  const limits = { commands_per_second: 1_000, command_burst: 1_000 };
+  const { client, socket, redial } = bench();
+  void client.connect();
+  await settled();
+  await socket().welcome({ limits });
+  for (let n = 0; n < 300; n++) client.subscribe(`news.${n}`, () => {});
+  await socket().die();
+  await redial();
+  await socket().open();
+  assert.deepEqual([socket().commands.length, Object.keys(JSON.parse(socket().frames[0]!))], [121, ["id", "connect"]]);
+  await socket().answer("connect", { connected: { session: "s1", limits } });
+  const channels = socket().commands.flatMap((c) => c.subscribe?.channel ?? []);
+  assert.deepEqual([channels.length, new Set(channels).size], [300, 300]);
 });
 
 test("ping() measures, and does not wait for a connection", async () => {

@@ -46,7 +46,7 @@ class Regions {
         }
       };
     world.Stream = socketClass(true);
-    Object.assign(world, { get: async (url: string): Promise<boolean> => /^http:.*\/ws\/health$/.test(url) && faults.get(hostOf(url)) === "streams" });
+    Object.assign(world, { get: async (url: string): Promise<boolean> => /^http:.*\/ws\/health(\?admission)?$/.test(url) && faults.get(hostOf(url)) === "streams" });
     this.client = new Hawser({ url: urlsOf(first!), failoverUrls: others.map(urlsOf), WebSocket: socketClass(false), ...options }, world);
     this.client.on("group", (group) => this.story.push(`group ${group}`));
     this.client.on("gap", ({ channel }) => this.story.push(`gap ${channel}`));

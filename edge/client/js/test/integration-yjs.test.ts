@@ -7,6 +7,10 @@ import { initDocument, readDocument, YjsProvider } from "../src/yjs.js";
 import { checkStored, open, recordKeys } from "./documents.js";
 import { connect, eventually, needsNode, newApp, newChannel, secret } from "./real.js";
 
+async function loseRecords(channel: string): Promise<void> {
+  await newApp().update(channel, (await recordKeys(channel)).map((key) => ({ op: "delete", key })));
+}
+
 test("concurrent and offline edits converge, and the log stays short", needsNode, async (t) => {
   const channel = newChannel();
   const users = await Promise.all([open(t, channel), open(t, channel), open(t, channel)]);
@@ -98,13 +102,13 @@ test("an abandoned upload is discarded, and its writer starts again when it retu
   await checkStored(t, channel, "x".repeat(150_000));
 });
 
-test("content from before the provider is saved, restored after a purge, and not hidden by an invalid key", needsNode, async (t) => {
+test("content from before the provider is saved, restored after a loss, and not hidden by an invalid key", needsNode, async (t) => {
   const [channel, doc] = [newChannel(), new Y.Doc()];
   doc.getText().insert(0, "draft");
   const { saved, errors } = await open(t, channel, {}, doc);
   await saved();
   const before = await recordKeys(channel);
-  await newApp().call("purge", { channel });
+  await loseRecords(channel);
   await eventually(async () => (await recordKeys(channel)).some((key) => !before.includes(key)));
   await newApp().update(channel, [{ op: "set", key: "y:bad:0:1", data: { not: "base64" } }, { op: "set", key: "a:1:s", data: "////" }]);
   await eventually(() => errors.length === 1);
@@ -256,13 +260,104 @@ test("the status never reports a document as saved that the channel has lost", n
   await saved();
   network.cut(true);
   await eventually(() => !provider.synced);
-  await newApp().call("purge", { channel });
+  await loseRecords(channel);
   const shown: boolean[] = [];
   provider.on("status", (status) => status.synced && shown.push(status.saved));
   network.cut();
   await eventually(() => shown.includes(true));
   assert.deepEqual(shown, [false, true]);
   await checkStored(t, channel, "kept");
+});
+
+type Page = Awaited<ReturnType<typeof open>>;
+
+/** What a page does before a purge. The function that it returns runs afterward. */
+const purgedPages: Record<string, (page: Page) => Promise<() => void>> = {
+  "is open": async () => () => {},
+  "is offline with unsaved edits": async ({ network, provider, text }) => {
+    network.cut(true);
+    await eventually(() => !provider.synced);
+    text.insert(0, "unsaved");
+    return () => network.cut();
+  },
+  "has not noticed that it is offline": async ({ network, text }) => {
+    const socket = network.socket!;
+    const sent = new Promise<void>((resolve) => (socket.send = (frame: string) => void (frame.includes('"y:') && resolve())));
+    network.deaf = true;
+    text.insert(0, "in flight");
+    await sent;
+    return () => network.cut();
+  },
+  "writes before it has seen the purge": async ({ network, text }) => {
+    network.deaf = true;
+    return () => {
+      network.onSend = (frame) => {
+        if (!frame.includes('"y:')) return;
+        network.onSend = () => {};
+        network.socket!.close();
+      };
+      text.insert(0, "late");
+    };
+  },
+  "has paused its provider": async ({ provider }) => {
+    provider.disconnect();
+    return () => provider.connect();
+  },
+};
+
+for (const [name, prepare] of Object.entries(purgedPages)) {
+  for (const next of ["", "new"]) {
+    test(`a purge is final for a page that ${name}${next && ", although another page has written since"}`, needsNode, async (t) => {
+      const channel = newChannel();
+      const page = await open(t, channel);
+      page.text.insert(0, "private");
+      await page.saved();
+      const resume = await prepare(page);
+      await newApp().call("purge", { channel });
+      const later = await open(t, channel);
+      later.text.insert(0, next);
+      await later.saved();
+      const keys = await recordKeys(channel);
+      resume();
+      await eventually(() => page.provider.error?.code === 410);
+      assert.deepEqual([page.provider.synced, page.provider.saved, page.errors], [false, false, [410]]);
+
+      const again = new YjsProvider(page.client, channel, page.provider.doc);
+      again.on("error", () => {});
+      t.after(() => again.destroy());
+      await eventually(() => again.error?.code === 410);
+      await page.client.update(channel, [{ op: "set", key: "last", data: 1 }]); // follows the page's earlier writes
+      assert.deepEqual([await recordKeys(channel), later.errors], [keys, []]);
+      await checkStored(t, channel, next);
+    });
+  }
+}
+
+test("a stored copy from before a purge is refused, and a later one is accepted", needsNode, async (t) => {
+  const channel = newChannel();
+  const write = async (text: string) => {
+    const page = await open(t, channel);
+    page.text.insert(0, text);
+    await page.saved();
+    page.provider.destroy();
+    return page;
+  };
+  const reopen = ({ client, provider }: Page) => {
+    const doc = new Y.Doc();
+    Y.applyUpdate(doc, Y.encodeStateAsUpdate(provider.doc));
+    const again = new YjsProvider(client, channel, doc);
+    again.on("error", () => {});
+    t.after(() => again.destroy());
+    return again;
+  };
+  const old = await write("private");
+  await newApp().call("purge", { channel });
+  const early = reopen(old);
+  await assert.rejects(early.ready, { code: 410 });
+  const recent = await write("new");
+  const [stale, fresh] = [reopen(old), reopen(recent)];
+  await eventually(() => stale.error?.code === 410 && fresh.synced && fresh.saved);
+  await checkStored(t, channel, "new");
 });
 
 test("a provider reports a connection that has failed", needsNode, async (t) => {

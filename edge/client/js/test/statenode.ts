@@ -16,8 +16,9 @@ export class StatePeer {
     return this.socket.readyState !== 3 && this.socket.closed === undefined;
   }
 
-  /** Delivers the next message of a queue. */
+  /** Delivers the next message of a queue. A server executes pipelined commands only after it has sent `connected`. */
   transmit(queue: ServerMessage[]): void {
+    if (queue === this.changes && this.responses.some(({ connected }) => connected)) return;
     const message = queue.shift();
     if (message && this.alive) this.socket.onmessage?.({ data: JSON.stringify(message) });
   }

@@ -4,8 +4,9 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import type { Filter, HawserError, HistoryQuery, Member, Position, Subscription } from "../src/hawser.js";
+import type { Filter, HistoryQuery, Member, Position, Subscription } from "../src/hawser.js";
 import { Hawser } from "../src/client.js";
+import { HawserError } from "../src/errors.js";
 import type { WebSocketConstructor } from "../src/options.js";
 import { settled, Socket, World } from "./world.js";
 
@@ -39,7 +40,9 @@ class Stage {
   readonly calls: Step[] = []; // ends of calls, not expected yet
   readonly client: Hawser;
 
-  constructor(url: string[] = ["ws://hawser.test/ws/demo"]) {
+  constructor(url: string[] = ["ws://hawser.test/ws/demo"], hasToken = false) {
+    let fetched = 0;
+    const token = hasToken ? () => `token${++fetched}` : undefined;
     const { dials } = this;
     const WebSocket = class extends Actor {
       constructor(url: string, protocols: string[]) {
@@ -47,7 +50,7 @@ class Stage {
         dials.push(this);
       }
     } as WebSocketConstructor;
-    this.client = new Hawser({ url, WebSocket, recover: (gap) => this.missed(gap), accept: (sub) => this.follow(sub) }, this.world);
+    this.client = new Hawser({ url, token, WebSocket, recover: (gap) => this.missed(gap), accept: (sub) => this.follow(sub) }, this.world);
     this.client.on("degraded", ({ on, reason }) => this.events.push({ event: "degraded", on, reason }));
     this.client.on("direct", (data) => this.events.push({ event: "direct", data }));
     this.client.on("state", ({ state }) => state !== "connecting" && this.events.push({ event: state }));
@@ -64,6 +67,7 @@ class Stage {
     else if (step.receive) await this.receive(this.conn(step.receive), step);
     else if (step.send) await this.send(this.conn(step.send), step);
     else if (step.event) this.happened(step);
+    else if (step.wait_ms) await this.world.advance(step.wait_ms);
     else if (step.quiet) this.quiet();
     else assert.fail("unknown step");
     await settled();
@@ -133,13 +137,17 @@ class Stage {
     return { publications: publications.map(({ seq, data }) => ({ seq, data })), ...rest };
   }
 
-  subscribe(channel: string, { since, hold, presence, history, latest, filter }: { since?: Position; hold?: boolean; presence?: boolean; history?: number; latest?: boolean; filter?: Filter }): void {
+  subscribe(channel: string, { since, hold, presence, history, latest, filter, token, tokens }: { token?: string; tokens?: (string | null)[]; since?: Position; hold?: boolean; presence?: boolean; history?: number; latest?: boolean; filter?: Filter }): void {
     const wait = (gap: Step) => {
       this.missed(gap);
       return new Promise<void>((resolve, reject) => this.holds.set(channel, (fail) => (fail ? reject(new Error("no snapshot")) : resolve())));
     };
     const tell = (event: string) => (member: Member) => this.events.push({ event, channel, ...member });
-    const sub = this.client.subscribe(channel, this.deliver, { since, history, filter, ...(hold && { recover: wait }), ...(latest && { recover: "latest" as const }), ...(presence && { join: tell("join"), leave: tell("leave") }) });
+    const fetch = (): string => {
+      if (tokens!.length === 0) throw new HawserError("token", 403, "removed", false);
+      return tokens!.shift() ?? assert.fail("the token endpoint is down");
+    };
+    const sub = this.client.subscribe(channel, this.deliver, { token: tokens ? fetch : token, since, history, filter, ...(hold && { recover: wait }), ...(latest && { recover: "latest" as const }), ...(presence && { join: tell("join"), leave: tell("leave") }) });
     this.follow(sub);
   }
 
@@ -212,9 +220,9 @@ class Stage {
 
 for (const file of readdirSync(directory).filter((name) => name.endsWith(".json"))) {
   const { vectors } = JSON.parse(readFileSync(new URL(file, directory), "utf8"));
-  for (const { name, urls, steps } of vectors) {
+  for (const { name, urls, token, steps } of vectors) {
     test(`${file}: ${name}`, async () => {
-      const stage = new Stage(urls);
+      const stage = new Stage(urls, token);
       for (const [i, step] of steps.entries()) {
         try {
           await stage.play(step);

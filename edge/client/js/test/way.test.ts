@@ -191,7 +191,7 @@ const SPOILERS: Record<string, { sockets: number; spoil: (socket: Socket, world:
   "closes at the first frame": { sockets: 2, spoil: (socket) => socket.open().then(() => socket.die(1008)) },
   "drops the client's frames": { sockets: 2, spoil: (socket) => socket.open().then(() => closeBy(socket, 4440)) },
   "drops the client's later frames": { sockets: 2, spoil: (socket) => socket.welcome().then(() => closeBy(socket, 4408)) },
-  "drops all later frames": { sockets: 2, spoil: (socket, world) => socket.welcome().then(() => world.advance(15_000)) },
+  "drops all later frames": { sockets: 2, spoil: (socket, world) => socket.welcome().then(() => world.advance(15_250)) },
   "cuts at a later frame": { sockets: 4, spoil: (socket, world) => socket.welcome().then(() => world.advance(10_000)).then(() => socket.die()) },
   "cuts after the welcome": { sockets: 8, spoil: (socket) => socket.welcome().then(() => socket.die()) },
 };
@@ -201,13 +201,17 @@ async function closeBy(socket: Socket, code: number): Promise<void> {
   await socket.die(code);
 }
 
-async function spoiled(name: string) {
+/** `passes` is the result of the health check that precedes a stream. */
+async function spoiled(name: string, passes = true) {
   const b = blocked();
+  Object.assign(b.world, { get: async (url: string) => passes && url === "http://host/ws/health?admission" });
   void b.client.connect();
   await settled();
   while (b.streams.length === 0 && b.sockets.length < 9) {
     await SPOILERS[name]!.spoil(b.socket(), b.world);
-    await b.redial();
+    if (b.client.state === "suspended") await b.redial();
+    const dialed = b.sockets.length;
+    while (b.socket().readyState !== 0 && b.sockets.length === dialed && !b.streams.length) await b.world.advance(250); // the backoff beside a late link
   }
   return b;
 }
@@ -216,6 +220,11 @@ for (const [name, want] of Object.entries(SPOILERS)) {
   test(`a stream is used if a proxy passes the handshake and ${name}`, async () => {
     const { sockets, streams } = await spoiled(name);
     assert.deepEqual([sockets.length, streams.length], [want.sockets, 1]);
+  });
+
+  test(`no stream is used if it is an overloaded node that ${name}`, async () => {
+    const { sockets, streams } = await spoiled(name, false);
+    assert.deepEqual([sockets.length, streams.length], [9, 0]);
   });
 }
 
@@ -233,13 +242,12 @@ test("WebSockets that break after they have worked are no reason for a stream", 
 });
 
 test("a return to WebSockets that still lose frames is brief, and is repeated much later", async () => {
-  const { world, sockets, streams, socket, redial } = await spoiled("drops all later frames");
+  const { world, sockets, streams, socket } = await spoiled("drops all later frames");
   await streams[0]!.welcome({ ping_ms: 1e9 });
   await world.advance(10_000);
   await pass(socket());
   await socket().welcome({ resumed: true });
-  await world.advance(5_000);
-  await redial();
+  await world.advance(7_000); // the pong timeout and the backoff
   await streams[1]!.welcome({ ping_ms: 1e9 });
   const dialed = sockets.length;
   await world.advance(100_000);

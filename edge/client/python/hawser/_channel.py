@@ -11,6 +11,7 @@ from ._cover import Cover
 from ._link import Link
 from ._permit import Permit
 from ._presence import Ears, Roll
+from ._renewals import Mark
 from ._replica import Replica
 from ._subscription import Feed
 from ._types import Position
@@ -85,9 +86,11 @@ class Channel:
     """The latest member data of this session, as JSON."""
     permit: Permit | None = None
     fetching: asyncio.Task[None] | None = None
-    """Fetches a subscription token."""
-    renewed: bool = False
-    """A new connection token has been tried since the subscription was last accepted."""
+    """Fetches a token for the next subscribe, or renews the token of the accepted subscription."""
+    renewals: int = 0
+    """The number of new connection tokens that were tried since the subscription was last accepted."""
+    drop_mark: Mark | None = None
+    """From when the server ended the subscription, so that channels that lose their grant together share one new token."""
 
     def has(self, read: Position | None, begins: Position | None) -> bool:
         """Whether all between two positions was read.

@@ -14,19 +14,23 @@ from ._channel import Asking, Channel, Last
 from ._cover import compute_cover
 from ._errors import HINTS, HawserError
 from ._history import HistoryReader
+from ._lifetime import NEXT_SECOND, renew_in_time
 from ._link import Link, server_error
 from ._member import build_member, encode_member, send_member
 from ._permit import Permit
 from ._presence import Roll
 from ._renewals import Mark, Renewals
 from ._replica import EpochMismatch, Replica
-from ._settings import BACKOFF_MAX, BACKOFF_MIN, Settings
+from ._settings import BACKOFF_MAX, BACKOFF_MIN, MAX_REFUSALS, Settings
 from ._shared import SendUpdate, SharedState, Watcher, check_class
 from ._subscription import Feed, Subscription, is_at_or_before
 from ._types import Gap, Position
 from ._wire import Message, member_of, position_of, presence_of, publication_of, wire_position
 
 log: Final = logging.getLogger("hawser")
+
+MARK_EPOCH: Final = "incomplete"
+"""The epoch of the position that makes older clients report a move as a gap."""
 
 
 def nothing() -> None:
@@ -40,7 +44,8 @@ Begin = Callable[[], Callable[[], None]]
 class Channels:
     """What is wanted is asked for again on every new link, behind what was read, as fast as its pace allows.
 
-    A channel is heard on one link at a time: during a move on the old one until the heir has answered.
+    A channel is heard on one link at a time: during a move on the old one until the heir has answered, or
+    without history until it was asked.
     """
 
     def __init__(self, settings: Settings, calls: Calls, update: SendUpdate) -> None:
@@ -59,7 +64,6 @@ class Channels:
         self._drains: dict[Link, Callable[[], None]] = {}  # links that wait until they deliver no channel
         self._link: Link | None = None  # that is asked
         self._held = False  # nobody is asked: an heir is about to join
-        self._crossing = False  # _link is in a different region from the previous link
 
     def add(self, feed: Feed, permit: Permit | None = None, member: bytes = b"") -> None:
         """Adds a reader. If the subscription on the wire does not cover it, that subscription is replaced."""
@@ -68,7 +72,8 @@ class Channels:
             return feed.end(mismatch)
         channel = self._channels[feed.channel] = known or Channel(feed.channel, None)
         self._enlist(channel, feed)
-        channel.permit = permit or channel.permit
+        if permit and (permit.renewable or not channel.permit or not channel.permit.renewable):  # a string does not replace a function
+            channel.permit = permit
         channel.member = member or channel.member
         send_member(channel, self._send)
         needs_presence = feed.ears is not None and not channel.roll
@@ -120,14 +125,13 @@ class Channels:
         if channel.asking and channel.asking.told:
             self._give_up(channel.name)
 
-    def attach(self, link: Link, settled: Callable[[], None], crossing: bool = False) -> None:
+    def attach(self, link: Link, settled: Callable[[], None]) -> None:
         """Asks for every channel on ``link``, a new one or an heir.
 
         ``settled`` is called once, when each that could be asked for at once was answered; not if the
-        link is gone before. ``crossing`` is true for a failback.
+        link is gone before.
         """
         self._link = link
-        self._crossing = crossing
         self._held = False
         self._left.clear()  # it has never heard of them
         self._forget_lingering()
@@ -198,6 +202,8 @@ class Channels:
         channel = self._channels.get(wire.get("channel", ""))
         if not channel or not channel.delivers(link):
             return
+        if not channel.position and channel.asking and channel.asking.told and channel.asking.link is not link:
+            return  # the heir may deliver it too, and a gap is reported in any case
         publication = publication_of(channel.name, wire)
         if publication.seq and channel.position:
             if publication.seq <= channel.position.seq:
@@ -232,6 +238,8 @@ class Channels:
         if channel.has_state and channel.replica:
             return channel.replica.discard_parts()
         begins = position_of(subscribed.get("position"))
+        if begins and begins.incarnation == MARK_EPOCH:
+            return
         if not channel.has(begins, begins):  # else another node had them
             for feed in self._settle(channel, begins, recovered=bool(subscribed.get("recovered")), asked=True, live=True):
                 self._history.backfill(channel, feed)
@@ -273,6 +281,7 @@ class Channels:
             return self._suspend(channel)  # the heir has a word of its own
         self._forget_asking(channel)
         self._suspend(channel)
+        channel.drop_mark = self.renewals.mark()
         why = unsubscribed.get("error", {"code": 500, "message": "the server ended the subscription", "temporary": True})
         self._refused(channel, server_error(why))
 
@@ -333,6 +342,8 @@ class Channels:
         if not link or self._held:
             return
         asking = channel.asking = Asking(link, cover=compute_cover(channel.feeds))
+        if channel.permit:
+            channel.permit.drop_expired()
         if channel.permit and channel.permit.token is None:
             channel.fetching = self.spawn(self._fetch_token(channel, asking, channel.permit))
             return
@@ -362,14 +373,70 @@ class Channels:
             self._ask(channel)
 
     async def _retry_with_token(self, channel: Channel, asking: Asking, denial: HawserError, before: Mark) -> None:
-        changed = await self.renewals.renew(channel.name, before)
+        again = await self.renewals.renew(channel.name, before, denial)
         if not self._wants(channel, asking):
             return
         channel.fetching = None
-        if not changed:
+        if not again:
             return self._refused(channel, denial)
+        channel.renewals += 1
         channel.asking = None
         self._ask(channel)
+
+    def _retry_or_end(self, channel: Channel, asking: Asking, sent: Permit | None, before: Mark, error: HawserError) -> None:
+        """Handles the error of a subscribe. A new token may overcome error 401 or 403."""
+        if has_other_token(channel, sent, error):
+            channel.asking = None
+            if error.temporary:
+                channel.call_later(NEXT_SECOND, lambda: self._ask(channel))
+            else:
+                self._ask(channel)
+        elif not sent and self.renewals.may_help(error) and channel.renewals < (MAX_REFUSALS if error.temporary else 1):
+            asking.told = False
+            channel.fetching = self.spawn(self._retry_with_token(channel, asking, error, before))
+        else:
+            self._refused(channel, error)
+
+    def _keep_grant(self, channel: Channel, asking: Asking, sent: Permit, life: float) -> None:
+        """Records that the server has accepted the subscription token, and renews it until the channel stops its timers."""
+
+        async def renew() -> tuple[str, float]:
+            permit = channel.permit or sent
+            if not permit.renewable:
+                return "", 0
+            token = await permit.fetch(channel.name, self._settings.connect_timeout)
+            if not self._wants(channel, asking):  # before Python 3.12, wait_for can swallow a cancellation
+                return "", 0
+            outcome = await self._call_in_turn(asking.link, {"refresh": {"token": token, "channel": channel.name}})
+            if isinstance(outcome, HawserError):
+                if outcome.code in (401, 403):
+                    permit.drop()
+                raise outcome
+            life = outcome.get("refreshed", {}).get("expires_ms", 0) / 1000
+            permit.accept(life)
+            return token, life
+
+        sent.accept(life)
+        if life:
+            channel.fetching = self.spawn(renew_in_time(f"the subscription token for {channel.name}", sent.token or "", life, renew))
+
+    def _call_in_turn(self, link: Link, command: Message) -> asyncio.Future[Message | HawserError]:
+        """Sends a command when the rate limit allows it, unless the result has been cancelled by then."""
+        result: asyncio.Future[Message | HawserError] = self._loop.create_future()
+
+        def job(answered: Callable[[], None]) -> bool:
+            def done(outcome: Message | HawserError) -> None:
+                answered()
+                if not result.done():
+                    result.set_result(outcome)
+
+            if result.done():
+                return False
+            self._send(link, command, done)
+            return True
+
+        link.pace.add(job)
+        return result
 
     def _read(self, channel: Channel, asking: Asking, leader: Feed, begin: Begin) -> None:
         """Asks for the last publications, and then for what follows them: so nothing is missing or double in between."""
@@ -415,22 +482,16 @@ class Channels:
             latest = asking.cover.latest
             if latest:
                 subscribe["recover"] = "latest"
-            before = self.renewals.mark()
+            before, channel.drop_mark = channel.drop_mark or self.renewals.mark(), None
 
             def done(outcome: Message | HawserError) -> None:
                 answered()
                 if self._wants(channel, asking):
-                    if isinstance(outcome, HawserError) and has_other_token(channel, permit, outcome):
-                        channel.asking = None
-                        self._ask(channel)
-                    elif isinstance(outcome, HawserError) and not permit and not channel.renewed and self.renewals.may_help(outcome):
-                        channel.renewed, asking.told = True, False
-                        channel.fetching = self.spawn(self._retry_with_token(channel, asking, outcome, before))
-                    elif isinstance(outcome, HawserError):
-                        self._refused(channel, outcome)
+                    if isinstance(outcome, HawserError):
+                        self._retry_or_end(channel, asking, permit, before, outcome)
                     else:
                         if permit:
-                            permit.refusals = 0
+                            self._keep_grant(channel, asking, permit, outcome.get("subscribed", {}).get("expires_ms", 0) / 1000)
                         if latest and not outcome.get("subscribed", {}).get("recoverable"):
                             log.warning("%s: recover=\"latest\" has no effect because the channel has no history", channel.name)
                         self._accepted(channel, asking, outcome.get("subscribed", {}), read)
@@ -456,7 +517,8 @@ class Channels:
         if not channel.feeds:
             return
         asking.accepted = True
-        channel.renewed = False
+        channel.renewals = 0
+        self.renewals.forget_denial(channel.name)
         send_member(channel, self._send)
         broken, replaced, page, source = channel.broken, channel.replacing, channel.page, channel.source
         channel.source, channel.cover = asking.link, asking.cover
@@ -484,9 +546,8 @@ class Channels:
                 if not is_at_or_before(begins, feed.cursor):
                     feed.fall_behind(begins, live=True)
         else:
-            # Regions deliver a publication at different times, so a failback can miss some. Report a gap unless the channel recovers from a position.
-            crossed = self._crossing and source not in (None, asking.link)
-            self._settle(channel, begins, recovered, asked=bool(read) or broken or replaced or crossed, live=replaced)
+            moved = source not in (None, asking.link)  # a gap, unless the channel recovers from a position
+            self._settle(channel, begins, recovered, asked=bool(read) or broken or replaced or moved, live=replaced)
         for feed in running:
             if feed.latest and broken and channel.position and not asking.cover.latest:
                 feed.wants = max(feed.wants, 1)  # the server replays everything, but only the newest counts
@@ -667,10 +728,10 @@ def can_skip(channel: Channel, link: Link) -> bool:
 
 
 def has_other_token(channel: Channel, sent: Permit | None, error: HawserError) -> bool:
-    """Reports whether a rejected subscribe should be repeated with another token. An expired token is discarded."""
+    """Reports whether a rejected subscribe should be repeated with another token. The rejected token is discarded."""
     if error.kind != "server" or error.code not in (401, 403):
         return False
-    return channel.permit is not sent or (error.code == 401 and sent is not None and sent.discard())
+    return channel.permit is not sent or (sent is not None and sent.discard(error))
 
 
 def explained(channel: str, error: HawserError) -> HawserError:

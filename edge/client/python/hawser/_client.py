@@ -131,7 +131,7 @@ class Client:
         :param change: Called with a member whose data has changed.
         :param member: The member data of this session. See ``Subscription.set_member``.
         :param token: A subscription token, or a function that returns one for a channel name. The function may be
-            async. It is called again when the server reports that the token has expired.
+            async. It is called again before the token expires, and when the server rejects the token.
         """
         check_channel("subscribe", channel)
         history = ALL if history == "all" else check_integer("subscribe: history", history or 0, 0, ALL)
@@ -341,11 +341,13 @@ class Client:
         try:
             return await self._call(command, timeout, write)
         except HawserError as error:
-            if not renewals.may_help(error) or not await renewals.renew(channel, before):
+            if not renewals.may_help(error) or not await renewals.renew(channel, before, error):
                 raise
         if write:
             write.writer = ""  # another update may be using that writer by now
-        return await self._call(command, timeout, write)
+        answer = await self._call(command, timeout, write)
+        renewals.forget_denial(channel)
+        return answer
 
     async def _channel_call(self, channel: str, command: Message, timeout: float | None, write: Write | None = None) -> Message:
         try:

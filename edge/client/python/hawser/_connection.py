@@ -18,9 +18,9 @@ from ._link import SHUTDOWN, WELL, Link, Loss, loss_of, server_error
 from ._race import Race
 from ._renewals import Renewals
 from ._route import Departure, Round, Route
-from ._settings import BACKOFF_MAX, BACKOFF_MIN, FIRST_RETRY, MAX_REFUSALS, STABLE, Settings, elsewhere
+from ._settings import BACKOFF_MAX, BACKOFF_MIN, MAX_REFUSALS, SLOT_JITTER, STABLE, Settings, elsewhere
 from ._tokens import Tokens
-from ._types import Degraded, Session, State, StateChange
+from ._types import Degraded, Limits, Session, State, StateChange
 from ._way import Way
 from ._websocket import explain
 from ._wire import Message, data_of, limits_of
@@ -89,6 +89,22 @@ class Move:
     """Where the heir is asked to go next."""
 
 
+@dataclass
+class Stall:
+    """A link whose pong is late.
+
+    Its node may be dead or merely overloaded, so the client keeps the link while it reconnects, and reports
+    no state change. See "Heartbeat" in PROTOCOL.md.
+    """
+
+    link: Link
+    error: HawserError
+    attempt: int
+    """The number of failures before the stall."""
+    ended: bool = False
+    """The link has ended since the current attempt sent connect."""
+
+
 class Connection:
     """The states, and what leads from one to the next.
 
@@ -107,7 +123,7 @@ class Connection:
     """
 
     def __init__(self, settings: Settings, calls: Calls, channels: Channels) -> None:
-        self.state: State = "initialized"
+        self._state: State = "initialized"
         self.session: Session | None = None
         self.degraded: Degraded = WELL
         self.group = 0
@@ -123,6 +139,9 @@ class Connection:
         self.welcome.add_done_callback(lambda welcome: welcome.cancelled() or welcome.exception())
         self._link: Link | None = None
         self._move: Move | None = None
+        self._stall: Stall | None = None
+        self._limits: Limits | None = None  # of the last connection, until a link has pipelined with them
+        self._restored: Link | None = None  # whose subscriptions have been answered
         self._held = False  # what is not urgent waits for the heir
         self._retired: dict[Link, asyncio.TimerHandle] = {}  # until nothing is left on them, at most for a timer
         self._closing: set[Link] = set()  # whose close is under way
@@ -147,6 +166,12 @@ class Connection:
         self._detour: asyncio.TimerHandle | None = None
         self._reminder: asyncio.TimerHandle | None = None
         self._connected_at = 0.0
+        self._retry_at = 0.0
+
+    @property
+    def state(self) -> State:
+        """The state that the application sees."""
+        return "connected" if self._stall else self._state
 
     def expect_start(self) -> None:
         """Warns once if a subscription or a call keeps waiting for a client that has not been started."""
@@ -162,10 +187,15 @@ class Connection:
         """Ends all of it. What is left of the sockets is gone when wait_closed returns."""
         if self.state in ("closed", "failed"):
             return
+        if self._stall and self._stall.ended:
+            self._drop_stalled(self._stall)
+            self._state = "connected"
+        elif self._stall:
+            self._resume_stalled(self._stall)  # in order to close it normally
 
         def end() -> None:
             self._give_up_move()
-            self._detach(closed_error())
+            self._detach(closed_error(), self._link)
             self._hang_up()
             self._end(None)
 
@@ -189,13 +219,14 @@ class Connection:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    def _become(self, state: State, effects: Callable[[], object], error: HawserError | None = None) -> None:
-        """Changes the state, does what belongs to it, and then tells."""
-        previous, self.state = self.state, state
+    def _become(self, state: State, effects: Callable[[], object], error: HawserError | None = None, previous: State | None = None) -> None:
+        """Changes the state, does what belongs to it, and then tells. ``previous`` is the state that the application last saw."""
+        previous, self._state = previous or self.state, state
         if self._reminder:
             self._reminder.cancel()
         retry_in = effects()
-        self._tell(StateChange(state, previous, error, retry_in if isinstance(retry_in, float) else 0.0))
+        if not self._stall and state != previous:
+            self._tell(StateChange(state, previous, error, retry_in if isinstance(retry_in, float) else 0.0))
 
     def _tell(self, change: StateChange) -> None:
         state, previous, error, retry_in = change
@@ -232,8 +263,9 @@ class Connection:
 
     async def _open(self, url: str) -> None:
         try:
+            await self._way.rule_out_overload(self._route.urls)
             token = await self._tokens.get()
-            if self.state != "connecting":
+            if self._state != "connecting":
                 return  # the token function has closed the client
             there = elsewhere(self._usual, url) if self._groups.begin_attempt() and url else None
             if there == self._blocked:  # the server repeats where a move could not go
@@ -271,9 +303,23 @@ class Connection:
         self._race.opened(link)
         if self._move:
             # The link in use refuses what comes after the heir's connect, so it waits from here on.
-            self._held = True
-            self._calls.hold()
-            self._channels.hold()
+            self._hold()
+        elif self._limits and not (self._stall or self._settings.login or link.streams):
+            # Only the first socket after a connection pipelines, so that a server that rejects the client receives the commands once.
+            link.pipeline(self._limits)
+            self._limits = None
+            self._restore(link)
+
+    def _hold(self) -> None:
+        self._held = True
+        self._calls.hold()
+        self._channels.hold()
+
+    def _release(self) -> None:
+        held, self._held = self._held, False
+        if held:
+            self._calls.flush()
+            self._channels.release()
 
     def welcomed(self, link: Link, connected: Message) -> None:
         assert self._race
@@ -282,16 +328,39 @@ class Connection:
             link.probe()
         if self._move and link is self._move.heir:
             return self._join(self._race, self._move, link, connected)
+        quiet = bool(self._stall and connected.get("resumed"))  # as in a move; the application must learn of a new session
+        if self._stall:
+            self._drop_stalled(self._stall, tells=not quiet)
         self._route.record_connection(self._race.round, link.url, connected.get("node", ""))
         self._groups.reset(self._groups.current)
         self._worked = True
         self._resume_token = connected.get("resume_token", "")
         self._adopt(connected)
         if self.state == "connecting":
-            self._become("connected", lambda: self._greet(link))
+            self._become("connected", lambda: self._greet(link), previous="connected" if quiet else None)
+
+    def stalled(self, link: Link, loss: Loss) -> bool:
+        """Starts to reconnect beside the link. A move already provides another link."""
+        if link is self._link and not self._move:
+            log.info("%s (opening a second connection)", loss.error)
+            self._stall = Stall(link, loss.error, self._attempt)
+            self._way.lost(link, loss)
+            self._route.record_silence(link.url, self.session.node if self.session else "")
+            self._lost(loss)
+            self._link = None
+        return bool(self._stall and self._stall.link is link)
+
+    def heard(self, link: Link) -> None:
+        if self._stall and self._stall.link is link and not self._is_asking:
+            self._resume_stalled(self._stall)
 
     def lost(self, link: Link, loss: Loss) -> None:
         self._await_end(link)
+        if self._stall and self._stall.link is link:
+            self._stall.ended = True
+            if not self._is_asking:  # otherwise the new link has probably taken the session over
+                self._drop_stalled(self._stall, tells=True)
+            return
         race = None if link.welcome else self._race
         if race and not race.lost(link, loss):
             return log.info("%s (other URLs are still being tried)", loss.error)
@@ -299,14 +368,13 @@ class Connection:
             self._stray()
         if race:
             self._choose(link)
+            self._bury(link, closed_error())  # it may have pipelined commands
             if link.streams:
                 self._route.repeat(race.round, link.url)
         if race and race.round.group is None and not race.round.upgrade:  # otherwise the link in use and its transport stay
             loss = self._way.missed(link, loss, bool(race.round.queue) and not loss.floor)
         elif link.welcome and link in (self._link, self._move and self._move.heir):
             self._way.lost(link, loss)
-        if self._way.due and not link.streams and not (race and race.round.upgrade):
-            log.info("WebSockets are blocked; falling back to HTTP streaming")
         if loss.foreign and self._worked:  # mostly a proxy without its server
             loss = loss._replace(advice="retry")
         if loss.error.code == TOKEN_EXPIRED and self._tokens.absent:  # the application decides anew about a login by cookie
@@ -315,6 +383,7 @@ class Connection:
             self._slower += 1
         if race:
             loss = race.end(self._groups.follow_redirect(race.round, loss))
+            loss = loss._replace(offline=link.unreachable and not loss.more_urls)
             self._groups.record_failure(race.round, loss)
         if link is self._link:
             if link.silent and self.session:
@@ -375,15 +444,59 @@ class Connection:
         # The move has failed here, but not for the server: the link is of no more use.
         link.fail(HawserError("disconnected", 1006, "disconnected: the session has moved", True))
 
+    # Stalls.
+
+    @property
+    def _is_asking(self) -> bool:
+        """Whether an attempt has sent connect, which takes the session over."""
+        return self._state == "connecting" and self._link is not None
+
+    def _resume_stalled(self, stall: Stall) -> None:
+        """Ends the attempt in progress, and goes on with the stalled link."""
+        self._stop_dialing()
+        if self._is_asking and self._link:
+            self._close_link(self._link)
+        self._stall, self._link, self._state, self._attempt, self._url = None, stall.link, "connected", stall.attempt, ""
+        self._route.end_round()
+        self._groups.reset(self.group)
+        self._route.record_connection(Round([]), stall.link.url, self.session.node if self.session else "")
+        self._way.use(stall.link, self._upgrade)
+        self._watch()
+        if not stall.link.silent:
+            self._release()
+
+    def _drop_stalled(self, stall: Stall, tells: bool = False) -> None:
+        """Gives the stalled link up. If ``tells`` is true, the application learns of the states that the stall has hidden."""
+        self._stall = None
+        self._detach(stall.error, stall.link)
+        stall.link.abort()  # a close frame would end the session if it reached the node before the takeover
+        self._await_end(stall.link)
+        if tells:
+            self._tell(StateChange("suspended", "connected", stall.error, max(0.0, self._retry_at - self._loop.time())))
+        if tells and self._state == "connecting":
+            self._tell(StateChange("connecting", "suspended", None, 0.0))
+
     # Connected.
 
-    def _greet(self, link: Link) -> None:
+    def _restore(self, link: Link) -> None:
         """Subscriptions first: an application that published while offline wants to see it come back."""
+
+        def settled() -> None:
+            self._restored = link
+            if self._link is link and not self._held:
+                self._calls.flush()
+
+        self._channels.attach(link, settled)
+
+    def _greet(self, link: Link) -> None:
         self._connected_at = self._loop.time()
         self._way.use(link, self._upgrade)
         self._calls.attach(link)
         self._look_at(link)
-        self._channels.attach(link, lambda: self._calls.flush() if self._link is link and not self._held else None)
+        if not link.pipelined:
+            self._restore(link)
+        elif self._restored is link:
+            self._calls.flush()
         self._watch()
         if not self.welcome.done():
             self.welcome.set_result(None)
@@ -397,6 +510,7 @@ class Connection:
             connected.get("resumed", False),
             limits_of(connected.get("limits")),
         )
+        self._limits = self.session.limits
 
         if self.group != self._groups.current:
             self.group = self._groups.current
@@ -438,7 +552,7 @@ class Connection:
     def _stray(self) -> None:
         """A node may still read that connect, which makes it the newer connection, however long this one has been there."""
         self._strays = min(self._strays + 1, MAX_STRAYS)
-        if self.state == "connected":
+        if self._state == "connected":
             self._watch()
 
     # Moves.
@@ -446,7 +560,7 @@ class Connection:
     def _asked(self, link: Link, wire: Message) -> None:
         """A place that cannot be used is ignored: the server closes the link when it must."""
         url = elsewhere(self._usual, wire["url"]) if wire.get("url") else ""
-        if url is None or self.state != "connected":
+        if url is None or self._state != "connected":
             return
         self._request_move(link, Goal(url, wire.get("within_ms", 0) / 1000, wire.get("node", "")))
 
@@ -479,7 +593,7 @@ class Connection:
 
     def _begin_move(self, goal: Goal) -> None:
         """Begins a move, or another one in place of one that has not joined yet."""
-        if self.state != "connected":
+        if self._state != "connected":
             return
         running = self._move
         if running and (running.joined or running.orphaned or running.goal.url == goal.url):
@@ -499,6 +613,7 @@ class Connection:
     async def _shift(self, move: Move) -> None:
         """Dials the heir."""
         try:
+            await self._way.rule_out_overload(list(move.round.queue))
             token = await self._tokens.get()
             if self._move is move:
                 self._start_race(move.round, token)
@@ -523,7 +638,7 @@ class Connection:
         self._arrival = move, self._loop.time() + move.goal.within
         if move.round.departure and node == move.round.departure.node != move.goal.node:
             self._move_on(heir)
-        self._channels.attach(heir, lambda: self._inherit(move, heir), move.round.group is not None)
+        self._channels.attach(heir, lambda: self._inherit(move, heir))
         if not self._link:
             self._inherit(move, heir)
 
@@ -550,10 +665,7 @@ class Connection:
             return
         if move.joined or move.orphaned or loss.error.code == KICKED:  # the old node may be cut off, and not know of the kick
             return self._lost(loss, fenced=True)
-        held, self._held = self._held, False
-        if held:  # the link is as before
-            self._calls.flush()
-            self._channels.release()
+        self._release()  # the link is as before
         needs_token = loss.advice == "token" and self._tokens.renewable  # an open connection outlives the key that signed its token
         if needs_token:
             self._tokens.refuse()
@@ -605,7 +717,7 @@ class Connection:
     def _lost(self, loss: Loss, fenced: bool = False) -> None:
         """The link in use has ended, or an attempt has. ``fenced``: the heir has, and the link is of no more use."""
         advice, error, floor, url = loss.advice, loss.error, loss.floor, loss.url
-        if self.state not in ("connecting", "connected"):
+        if self._state not in ("connecting", "connected"):
             return
         move = self._move
         # A move is the best way back there is. Nor does replaced mean anything once the heir was
@@ -619,7 +731,7 @@ class Connection:
             if move.joined and move.heir:
                 self._inherit(move, move.heir)
             return
-        connected = self.state == "connected"
+        connected = self._state == "connected"
         if connected and error.code == TOKEN_EXPIRED and self._tokens.unexpired:  # the backend has demanded a new token
             self._refusals = 0
         if advice == "token":
@@ -647,8 +759,10 @@ class Connection:
 
         def leave() -> None:
             self._give_up_move()
-            if connected:
-                self._detach(error)
+            if connected and self._stall:
+                self._hold()
+            elif connected:
+                self._detach(error, self._link)
             if fenced:
                 self._hang_up()
                 for link in list(self._retired):
@@ -665,15 +779,23 @@ class Connection:
             first = same_round or (connected and attempt == 0 and advice == "retry" and not floor)
             seconds = retry_after(attempt, floor, first, slot=not connected and floor > 0, spent=loss.spent)
             seconds = self._groups.plan_retry(floor, seconds)
+            self._retry_at = self._loop.time() + seconds
             self._retry = self._loop.call_later(seconds, lambda: self._become("connecting", self._dial))
             return seconds
 
-        if hopeless or (advice == "stop" and not forgiven):
-            self._become("failed", fail, error)
+        fails, previous = hopeless or (advice == "stop" and not forgiven), self.state
+        if self._stall and (fails or self._stall.ended or loss.offline):
+            self._drop_stalled(self._stall)
+        if fails:
+            self._become("failed", fail, error, previous)
+        elif self._stall and not self._stall.link.silent:
+            leave()
+            self._link = None
+            self._resume_stalled(self._stall)
         else:
-            self._become("suspended", wait, error)
+            self._become("suspended", wait, error, previous)
 
-    def _detach(self, error: HawserError) -> None:
+    def _detach(self, error: HawserError, link: Link | None) -> None:
         if self._stable:
             self._stable.cancel()
         self._stop_detour()
@@ -682,15 +804,18 @@ class Connection:
         self._tokens.pause()
         self._look_at(None)
         self._held = False
-        if self._link:
-            self._bury(self._link, error)
+        if link:
+            self._bury(link, error)
 
-    def _hang_up(self) -> None:
+    def _stop_dialing(self) -> None:
         for task in (self._dialing, self._retry):
             if task:
                 task.cancel()
         if self._race:
             self._race.stop()
+
+    def _hang_up(self) -> None:
+        self._stop_dialing()
         for link in [*self._retired, *([self._link] if self._link else [])]:
             self._close_link(link)
 
@@ -745,14 +870,16 @@ def retry_after(attempt: int, floor: float, first: bool, slot: bool, spent: floa
     """How long to wait before retry number ``attempt`` (0 is the first), in seconds.
 
     Full jitter on top of what the server asked for, as a crowd would otherwise come back in one
-    instant. The first retry of a connection that had worked has little, as a single drop is the usual
+    instant. The first retry of a connection that had worked does not wait, as a single drop is the usual
     case. ``slot``: a node that takes no connection now gives each client a time of its own, which jitter
     would only take from another one; but one that says the same short time again and again gets the
     growing waits. ``spent``, the duration of the failed attempt, replaces up to half of the backoff.
     """
     ceiling = min(BACKOFF_MAX, BACKOFF_MIN * 2 ** min(attempt, 30))
-    if first or (slot and floor >= ceiling):
-        ceiling = FIRST_RETRY
+    if first:
+        ceiling = 0.0
+    elif slot and floor >= ceiling:
+        ceiling = SLOT_JITTER
     else:
         ceiling = max(ceiling - spent, ceiling / 2)
     return floor + random.random() * float(ceiling)

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from ._link import Loss
 from ._route import Departure, Round, Route, prepend
-from ._settings import BACKOFF_MAX, FIRST_RETRY, Settings, elsewhere
+from ._settings import BACKOFF_MAX, Settings, elsewhere
 from ._way import Way
 
 GRACE: Final = 5.0
@@ -93,7 +93,6 @@ class Groups:
         failed, self._failed = self._failed, False
         if not failed or self._leave_at is None:
             return usual
-        soon = min(usual - floor, FIRST_RETRY)
         if floor <= BACKOFF_MAX:  # a longer Retry-After announces an outage
             if self._untried:
                 return usual
@@ -102,7 +101,7 @@ class Groups:
             if rest > 0 and (floor or not (self._left or self._exhausted)):
                 return max(floor, min(usual, rest))
             if self._way.due:  # try HTTP streaming first, because a proxy may be blocking WebSockets
-                return floor + soon
+                return floor
         old = self.current
         self._routes[old].end_round()
         self._left.append(old)
@@ -111,7 +110,7 @@ class Groups:
         self.current = others[0] if others else 0
         self._way.change_group(old, self.current)
         if others:
-            return soon
+            return 0.0
         # Every group has failed, so the client is probably offline. Back off, then retry from the first group.
         self._left, self._exhausted = [], True
         return min(floor, BACKOFF_MAX) + usual - floor

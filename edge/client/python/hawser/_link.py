@@ -13,7 +13,7 @@ from ._errors import HINTS, HawserError
 from ._login import Login, build_login
 from ._pace import Pace
 from ._settings import Settings
-from ._types import Degraded
+from ._types import Degraded, Limits
 from ._wire import Message, decode, encode, limits_of, pack
 
 CONNECT_ID: Final = 1
@@ -40,6 +40,8 @@ UNHEARD: Final = (4408, 4440)
 """The close codes by which the node says that it does not hear the client. The first takes the node 35 s by default."""
 PROOF: Final = 20.0
 """A link has proved its transport if the node was still heard so many seconds after the welcome."""
+STALL_PONGS: Final = 4
+"""How long a link is kept after its pong has become late, as a multiple of the server's pong timeout."""
 WELL: Final = Degraded(False, "")
 
 REFUSED: Final = {401: 4001, 403: 4403, 408: 1006, 425: 1006, 429: 4429, 503: 1013}
@@ -61,6 +63,8 @@ class Loss(NamedTuple):
     """The round over the URLs continues, so the next attempt follows without a backoff."""
     spent: float = 0.0
     """How long the attempt of a client with several URLs took, in seconds. It counts toward the backoff."""
+    offline: bool = False
+    """The last attempt of a round could not open a TCP connection, which even an overloaded node accepts."""
 
 
 def loss_of(error: HawserError) -> Loss:
@@ -109,7 +113,13 @@ class Owner(Protocol):
     """What a link tells. After ``lost``, which comes at most once, and after ``close`` it tells nothing."""
 
     def opened(self, link: Link) -> None:
-        """The socket is open, and connect goes out next."""
+        """The socket is open, and connect has gone out."""
+
+    def stalled(self, link: Link, loss: Loss) -> bool:
+        """The pong is late. Returns True to keep the link for a while, and False to lose it now with ``loss``."""
+
+    def heard(self, link: Link) -> None:
+        """Something has arrived on a link that was kept."""
 
     def welcomed(self, link: Link, connected: Message) -> None: ...
 
@@ -126,15 +136,17 @@ class Link:
         self.url = url
         self.streams = streams
         self.pace = Pace(None, slower)
-        """How fast commands may go out; another one from the welcome on."""
+        """How fast commands may go out."""
         self.is_open = False
         """The handshake has succeeded."""
         self.welcome = False
         """The server has taken the connection."""
         self.silent = False
-        """It was lost as nothing came any more: its host may have vanished."""
+        """Its pong is late, or it was lost for that reason: its host may have vanished."""
         self.doubt = 0.0
         """How much its end suggests that a proxy spoils frames: 1 for silence, less for a cut, which has many other causes."""
+        self.pipelined = False
+        """Commands have followed connect without waiting for the welcome."""
         self.numbered = False
         """The node detects repeated updates."""
         self.max_bytes = 0
@@ -144,7 +156,6 @@ class Link:
         self._loop = asyncio.get_running_loop()
         self._hello = hello
         self._owner = owner
-        self._slower = slower
         self._settings = settings
         self._early: list[Message] = []  # connected and what follows it, while the login is pending
         self._logging_in: asyncio.Task[None] | None = None
@@ -161,7 +172,7 @@ class Link:
         self._socket: _stream.Stream | _websocket.WebSocket = _stream.Stream(url, settings, self) if streams else _websocket.WebSocket(url, settings, self)
         limit = settings.connect_timeout
         # One timer: the deadline of connect, then the next ping, then its pong.
-        self._timer = self._loop.call_later(limit, self._time_out, "no response to connect", limit)
+        self._timer = self._loop.call_later(limit, lambda: self._drop(self._timeout("connect", limit)))
 
     @property
     def buffered(self) -> int:
@@ -180,13 +191,24 @@ class Link:
         return self._foreign or ("maybe" if failed and not self._refused and self._socket.reached else "")
 
     @property
+    def unreachable(self) -> bool:
+        """The link could not open a TCP connection."""
+        return not self.is_open and self._socket.unreachable
+
+    @property
     def gone(self) -> asyncio.Future[None]:
         """Done once nothing is left of the socket."""
         return self._socket.gone
 
+    def pipeline(self, limits: Limits) -> None:
+        """Lets commands go out before the welcome, within the limits of the previous connection."""
+        self.pipelined = True
+        self.max_bytes = limits.message_bytes
+        self.pace.set_limits(limits, pipelined=True)
+
     def send(self, command: bytes) -> None:
         """Writes a command, together with others of this turn of the loop."""
-        self._used = self.welcome
+        self._used = self.welcome or self.pipelined
         self._out.append(command)
         if len(self._out) == 1:
             self._loop.call_soon(self._flush)
@@ -211,8 +233,9 @@ class Link:
     def opened(self) -> None:
         self.is_open = True
         if not self._over:
+            # In a frame of its own, because a node does not look for the session's home in a large frame.
+            self._socket.send(encode({"id": CONNECT_ID, "connect": self._hello}))
             self._owner.opened(self)
-        self.send(encode({"id": CONNECT_ID, "connect": self._hello}))
 
     def received(self, text: str) -> None:
         try:
@@ -232,7 +255,7 @@ class Link:
 
     def closed(self, code: int, reason: str) -> None:
         if self.is_open:
-            self._lose(loss_of_close(code, reason, self._farewell, self._refusal, self.welcome))
+            self._lose(loss_of_close(code, reason, self._farewell, self._refusal, self.welcome or self.pipelined))
         else:
             self._lose(loss_of(HawserError("disconnected", code, f"could not connect to {self.url}: {reason}", True)))
 
@@ -267,6 +290,8 @@ class Link:
             self._logging_in = self._loop.create_task(self._log_in(self._settings.login))
         elif "connected" in message:
             self._welcome(message["connected"])
+        elif message.get("id"):  # the rate limit has rejected a pipelined command
+            self._owner.received(self, message)
 
     async def _log_in(self, login: Login) -> None:
         """The login reuses the id of connect, so it is refused and times out in the same way."""
@@ -283,7 +308,7 @@ class Link:
         limits = limits_of(connected.get("limits"))
         self.max_bytes = limits.message_bytes if limits else 0
         self.numbered = bool((connected.get("limits") or {}).get("numbered_updates"))
-        self.pace = Pace(limits, self._slower)
+        self.pace.set_limits(limits)
         self._watch()
         self._owner.welcomed(self, connected)
 
@@ -298,9 +323,12 @@ class Link:
             self.probe()
         else:
             self._set_timer(ping - silent, self._watch)
+        if self.silent:
+            self.silent, self.doubt = False, 0.0
+            self._owner.heard(self)
 
     def probe(self) -> None:
-        """Pings now, and gives the link up if nothing comes."""
+        """Pings now, and reports a stall if nothing comes."""
         self._probing = True
         self.send(b'{"ping":{}}')
         pong = min(self._pong, max(5.0, 0.4 * self._pong))
@@ -309,8 +337,14 @@ class Link:
         def unheard() -> None:
             if self._socket.read_at > read_at:  # a ping frame
                 return self._watch()
+            loss = self._timeout("ping", pong)
+            if self.silent:
+                return self._drop(loss)
             self.silent = True
-            self._time_out("no response to ping", pong)
+            self.doubt = self._measure_doubt(loss.error.code)
+            self._set_timer(STALL_PONGS * self._pong, unheard)
+            if not self._owner.stalled(self, loss):
+                self._drop(loss)
 
         self._set_timer(pong, unheard)
 
@@ -318,8 +352,8 @@ class Link:
         self._timer.cancel()
         self._timer = self._loop.call_later(seconds, then)
 
-    def _time_out(self, what: Literal["no response to connect", "no response to ping"], seconds: float) -> None:
-        self._drop(loss_of(HawserError("disconnected", 1006, f"disconnected: {what} from {self.url} within {seconds:g} s", True)))
+    def _timeout(self, command: Literal["connect", "ping"], seconds: float) -> Loss:
+        return loss_of(HawserError("disconnected", 1006, f"disconnected: no response to {command} from {self.url} within {seconds:g} s", True))
 
     # The end.
 

@@ -23,6 +23,9 @@ TICK: Final = 0.1
 MAX_READS: Final = 8
 """Pages and presence lists that are asked for at once: half of edge.max_rpc_in_flight."""
 
+MAX_PIPELINED: Final = 128 - MAX_READS
+"""Subscriptions that may precede the welcome. The server queues 128 commands until then, which include the reads."""
+
 Job = Callable[[Callable[[], None]], bool]
 """Sends a command, and calls its argument when that is answered. Returns whether there was anything left to send."""
 
@@ -45,15 +48,13 @@ class Pace:
 
     def __init__(self, limits: Limits | None, slower: int) -> None:
         """Each ``slower`` halves the rate."""
-        rate, burst = (limits or USUAL)[2:]
         self._loop = asyncio.get_running_loop()
-        self._rate = (rate or NO_LIMIT) / 2**slower
-        self._burst = max(1.0, ((rate and burst) or NO_LIMIT) / 2**slower - 1)  # one was connect
-        self._strict = limits is not None  # the rate is the server's word, and not a guess
-        # As many as may be unanswered, so that a burst stays one when the network held it up.
-        self._subscribes = Lane(max(1.0, self._burst * (1 - KEPT)))
+        self._slower = slower
+        self._rate = self._burst = 0.0
+        self._strict = False  # the rate is the server's word, and not a guess
+        self._subscribes = Lane(0)
         self._reads = Lane(MAX_READS)
-        self._level = self._burst  # commands that may go out now
+        self._level = 0.0  # commands that may go out now
         self._due = 0.0  # how many of them are the client's own in any case
         self._at = self._loop.time()  # when both were right
         self._running = False
@@ -61,6 +62,19 @@ class Pace:
         self._tick: asyncio.TimerHandle | None = None
         self.more: Callable[[], object] = lambda: None
         """Called when a command of the application that had to wait may go."""
+        self.set_limits(limits)
+
+    def set_limits(self, limits: Limits | None, pipelined: bool = False) -> None:
+        """Applies the server's limits. If ``pipelined`` is true, they are those of the previous connection, and the welcome is pending."""
+        rate, burst = (limits or USUAL)[2:]
+        spent = self._burst - self._level
+        self._rate = (rate or NO_LIMIT) / 2**self._slower
+        self._burst = max(1.0, ((rate and burst) or NO_LIMIT) / 2**self._slower - 1)  # one was connect
+        self._level = self._burst - spent
+        self._strict = limits is not None
+        # As many as may be unanswered, so that a burst stays one when the network held it up.
+        self._subscribes.most = min(max(1.0, self._burst * (1 - KEPT)), MAX_PIPELINED if pipelined else NO_LIMIT)
+        self._run()
 
     def add(self, job: Job, read: bool = False) -> None:
         """Has a command of the client's own go out in its turn, maybe now. ``read``: it asks for a page or a presence list."""

@@ -79,6 +79,11 @@ class Route:
         return self._order[0]
 
     @property
+    def urls(self) -> list[str]:
+        """The configured URLs, the most promising first."""
+        return list(self._order)
+
+    @property
     def has_several(self) -> bool:
         return len(self._order) > 1
 
@@ -162,7 +167,7 @@ class Route:
     def record_connection(self, round_: Round, url: str, node: str) -> None:
         """Notes that ``node`` has accepted the client at ``url``."""
         self._demote_pending(round_)
-        self._round, self._doublings, self._stuck = None, 0, False
+        self._round, self._doublings, self._stuck, self._silent = None, 0, False, False
         if url in self._order:
             self._order = prepend(self._order, url)
             self._nodes[url] = node

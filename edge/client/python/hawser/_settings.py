@@ -24,8 +24,8 @@ VERSION: Final = "0.7.0"
 Token = Union[str, Callable[[], Union[str, Awaitable[str]]]]
 """A JWT, or a function that gets one."""
 
-FIRST_RETRY: Final = 0.05
-"""Ceiling of the wait before the first retry of a connection that had worked, in seconds, as all below."""
+SLOT_JITTER: Final = 0.05
+"""Ceiling of the wait on top of a time slot that the server has assigned, in seconds, as all below."""
 BACKOFF_MIN: Final = 0.5
 """Ceiling of the wait before a retry; it doubles with each."""
 BACKOFF_MAX: Final = 20.0

@@ -16,7 +16,7 @@ from typing import Final
 
 from ._errors import HawserError
 from ._settings import CLOSE_TIMEOUT, Settings, address_of
-from ._websocket import MAX_HEADER, MAX_MESSAGE, MAX_REFUSAL, REFUSAL_TIMEOUT, Owner, default_context, explain, host_of, read_refusal, wait_of
+from ._websocket import MAX_HEADER, MAX_MESSAGE, MAX_REFUSAL, REFUSAL_TIMEOUT, Owner, default_context, explain, host_of, is_unreachable, read_refusal, wait_of
 
 LINES: Final = "application/x-ndjson"
 """The media type of a stream."""
@@ -94,6 +94,8 @@ class Stream:
         self._saying: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self.reached = True
+        self.unreachable = False
+        """It could not open a TCP connection."""
         self.read_at = self._loop.time()
         """When the last bytes came."""
         self.gone: asyncio.Future[None] = self._loop.create_future()
@@ -137,6 +139,7 @@ class Stream:
             finally:
                 answer.close()
         except Exception as why:
+            self.unreachable = is_unreachable(why)
             code, reason = 1006, explain(why)
         self._end(code, reason)
 

@@ -4,20 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import logging
-import random
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Final
+from typing import Any
 
 from ._arguments import check_text
 from ._errors import HawserError, usage_error
-from ._lifetime import own_lifetime
+from ._lifetime import LAST_REFRESH, renew_in_time
 from ._settings import Settings
-
-log: Final = logging.getLogger("hawser")
-
-LAST_REFRESH: Final = 1.0
-"""A refresh that failed is tried again at half the time left, until less than this is left, in seconds."""
 
 Present = Callable[[str], Awaitable[float]]
 """Presents a token on a live connection; returns its life in seconds, 0 for unlimited."""
@@ -111,27 +104,15 @@ class Tokens:
         self._token = token
 
     async def _refresh(self, life: float, present: Present) -> None:
-        # Somewhere in 70 to 85 % of its life: early enough for a few tries, and spread, as a crowd may
-        # hold tokens of one instant.
-        wait = own_lifetime(self._token, life) * (0.7 + 0.15 * random.random())
-        while True:
-            await asyncio.sleep(wait)
-            try:
-                async with self.replacing:
-                    token = await self._ask()
-                    life = await present(token)
-            except HawserError as error:
-                left = self._expires - self._loop.time()
-                log.warning("cannot refresh the token, which expires in %.0f s: %s", left, error)
-                if not error.temporary or left <= LAST_REFRESH:
-                    return  # the server closes with token_expired
-                wait = left / 2
-                continue
+        async def renew() -> tuple[str, float]:
+            async with self.replacing:
+                token = await self._ask()
+                life = await present(token)
             self._token = token
             self._expires = self._loop.time() + life if life else 0.0
-            if not life:
-                return
-            wait = own_lifetime(self._token, life) * (0.7 + 0.15 * random.random())
+            return token, life
+
+        await renew_in_time("the token", self._token, life, renew)
 
     async def _ask(self) -> str:
         """Raises HawserError."""

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+import logging
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Final
 
 from ._link import Link, Loss
 from ._settings import Settings
 from ._stream import COMMAND_TIMEOUT, health_of, request
 from ._websocket import TEXT, explain
+
+log: Final = logging.getLogger("hawser")
 
 MAX_FAILED: Final = 2
 """WebSockets in a row that have failed before a stream is tried."""
@@ -22,6 +25,9 @@ These attempts take about 25 seconds, so the client does not try a blocked WebSo
 
 FIRST_LOOK, LAST_LOOK = 10.0, 3600.0
 """The wait before a look whether WebSockets pass by now: the first one, and the longest. Each is twice the one before."""
+
+OVERLOAD_TIMEOUT: Final = 4.0
+"""How long the health check before a switch to a stream may take, in seconds. An overloaded node lets a new socket wait for longer."""
 
 
 class Way:
@@ -40,6 +46,7 @@ class Way:
         self._failed_in: dict[int, int] = {}  # _failed of each group that was left since the last connection
         self._streamed = False  # the last connection was a stream, and the node has not responded on a WebSocket since
         self._missed = 0  # failed attempts since that connection
+        self._certain = False  # the response to the last WebSocket clearly came from a proxy
         self._wait = FIRST_LOOK
         self._look_at: float | None = None  # when the next health check is due; a new stream does not postpone it
         self._looking: asyncio.Task[None] | None = None
@@ -59,6 +66,7 @@ class Way:
         if link.streams or not link.blocked:
             return
         self._broken += link.doubt
+        self._certain = False
         self.streams = self.doubts
         self._blocked = loss if self.streams else None
 
@@ -71,6 +79,7 @@ class Way:
         if answered and not link.streams:
             self._streamed = False
         self._missed += 1
+        self._certain = link.blocked == "surely"
         self.streams = self._streamed and self._missed % (STREAM_TRIES + 1) < STREAM_TRIES
         blocked, self._blocked = self._blocked, None
         if link.streams or answered:
@@ -86,6 +95,29 @@ class Way:
             return loss
         self.streams, self._failed, self._blocked = True, 0, loss
         return loss._replace(advice="retry")
+
+    async def rule_out_overload(self, urls: Sequence[str]) -> None:
+        """Cancels a switch to a stream unless one of ``urls`` responds to a plain health check and has capacity for new clients.
+
+        An overloaded node makes WebSockets fail in the same ways as a proxy does.
+        """
+        if not self.streams or self._streamed:
+            return
+        if self._certain or await self._has_capacity(urls):
+            log.info("WebSockets are blocked; falling back to HTTP streaming")
+        else:
+            self.streams, self._failed, self._broken, self._blocked = False, 0, 0.0, None
+
+    async def _has_capacity(self, urls: Sequence[str]) -> bool:
+        for url in urls:
+            try:
+                answer = await asyncio.wait_for(request("GET", health_of(url) + "?admission", self._settings, {}), OVERLOAD_TIMEOUT)
+            except Exception as why:
+                explain(why)  # logs an unexpected exception
+                continue
+            answer.close()
+            return answer.status < 500
+        return False
 
     def use(self, link: Link, upgrade: Callable[[str], None]) -> None:
         """A link is in use from here on. If it is a stream, ``upgrade`` is called whenever a WebSocket could replace it."""

@@ -89,6 +89,8 @@ class WebSocket(asyncio.Protocol):
         self._finished_reading = False  # the server sent a close frame or violated the protocol
         self._waits = False  # what has come is read in the next turn of the loop
         self._timer: asyncio.TimerHandle | None = None
+        self.unreachable = False
+        """It could not open a TCP connection."""
         self.read_at = self._loop.time()
         """When the last bytes came."""
         self.gone: asyncio.Future[None] = self._loop.create_future()
@@ -139,6 +141,7 @@ class WebSocket(asyncio.Protocol):
             context = (self._settings.ssl or default_context()) if scheme == "wss" else None
             await self._loop.create_connection(lambda: self, host, port, ssl=context, **options)
         except Exception as why:
+            self.unreachable = is_unreachable(why)
             self._end(1006, explain(why))
 
     def _dialed(self, _: asyncio.Task[None]) -> None:
@@ -464,6 +467,11 @@ def read_refusal(status: int, body: bytes, retry_after: float) -> Refusal:
         known = status in set(HTTPStatus)
         said = repr(line[:120]) if line and "<" not in line else HTTPStatus(status).phrase if known else "no reason"
         return Refusal(status, "", said, False, retry_after)
+
+
+def is_unreachable(why: Exception) -> bool:
+    """Whether an attempt has failed before TCP was connected. The other errors come from a TLS handshake or from later steps."""
+    return isinstance(why, OSError) and not isinstance(why, (ConnectionResetError, ConnectionAbortedError, BrokenPipeError, ssl.SSLError))
 
 
 def explain(why: Exception) -> str:

@@ -405,7 +405,7 @@ class Connecting(unittest.TestCase):
     @connected()
     async def test_without_a_token_a_login_that_has_run_out_is_one_more_connect(self, bench: Bench) -> None:
         await bench.server.die(4401, "token_expired")
-        self.assertEqual(bench.client.state, "suspended")
+        self.assertEqual(bench.client.state, "connecting")
         while len(bench.dials) < 2:
             await asyncio.sleep(0.1)
         await bench.server.open()
@@ -440,8 +440,9 @@ class Connecting(unittest.TestCase):
         await bench.server.say({"pong": {}})
         await asyncio.sleep(10.1)
         await asyncio.sleep(5.1)
+        self.assertEqual((len(bench.dials), bench.dials[0].closed), (2, None))
+        await bench.server.welcome(resumed=True)
         self.assertIsNotNone(bench.dials[0].closed)
-        self.assertEqual(len(bench.dials), 2)
         self.assertEqual(bench.dials[0].commands.count({"ping": {}}), 2)
 
     def test_a_cut_of_a_working_connection_resets_the_backoff(self) -> None:
@@ -461,7 +462,45 @@ class Connecting(unittest.TestCase):
 
         with paper() as dials:
             play(story)
-        self.assertEqual([round(wait, 3) for wait in waits], [0.025, 0.025, 0.025, 0.5, 1.0, 0.025])
+        self.assertEqual([round(wait, 3) for wait in waits], [0, 0, 0, 0.5, 1.0, 0])
+
+    def test_a_server_that_closes_every_connection_at_once_causes_no_hot_loop(self) -> None:
+        async def story() -> None:
+            client = hawser.connect(URL)
+            connecting = asyncio.create_task(client.connect())
+            await settled()
+            for _ in range(600):
+                await asyncio.sleep(0.1)
+                socket = dials[-1]
+                await socket.welcome()
+                await socket.die()
+            await connecting
+            await client.close()
+
+        with paper() as dials:
+            play(story)
+        self.assertIn(len(dials), range(3, 15))
+
+    def test_at_most_128_commands_precede_the_welcome(self) -> None:
+        limits = {"commands_per_second": 1000, "command_burst": 1000}
+
+        async def story() -> None:
+            client = hawser.connect(URL)
+            connecting = asyncio.create_task(client.connect())
+            await settled()
+            await dials[0].welcome(limits=limits)
+            await connecting
+            readers = [client.subscribe(f"news.{n}") for n in range(300)]
+            await dials[0].die()
+            await dials[1].open()
+            self.assertEqual((len(dials[1].commands), dials[1].frames[0].count(b"subscribe")), (121, 0))
+            await dials[1].answer("connect", {"connected": {"session": "s1", "limits": limits}})
+            channels = [command["subscribe"]["channel"] for command in dials[1].commands[1:]]
+            self.assertEqual((len(channels), len(set(channels))), (len(readers), len(readers)))
+            await client.close()
+
+        with paper() as dials:
+            play(story)
 
     def test_a_client_that_is_not_started_says_so_once(self) -> None:
         async def story() -> None:

@@ -105,10 +105,8 @@ class Node(unittest.IsolatedAsyncioTestCase):
                 with self.assertRaisesRegex(hawser.HawserError, "403"):
                     await board.increment("n")
 
-    async def test_token_demand_has_a_duration(self) -> None:
-        self.assertEqual(self.app.demand_token("departed", 960), 0)
-        with self.assertRaisesRegex(hawser.HawserError, '"for_ms" is 31708800000'):
-            self.app.demand_token("departed", 367 * 86400)
+    async def test_token_demand_ignores_seconds(self) -> None:
+        self.assertEqual(self.app.demand_token("departed", seconds=367 * 86400), 0)
 
     async def test_five_thousand_keys(self) -> None:
         values = {f"key-{n}": {"n": n} for n in range(5000)}

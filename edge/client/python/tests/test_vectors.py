@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import json
 import unittest
 from collections.abc import Awaitable, Callable
@@ -46,7 +47,8 @@ class Conn(NamedTuple):
 class Stage:
     """The world of one vector."""
 
-    def __init__(self, dials: list[Paper], urls: list[str]) -> None:
+    def __init__(self, dials: list[Paper], urls: list[str], has_token: bool) -> None:
+        numbers = itertools.count(1)
         self.dials = dials
         self.conns: dict[str, Conn] = {}
         self.subs: dict[str, hawser.Subscription] = {}
@@ -57,6 +59,7 @@ class Stage:
         self.pages: set[str] = set()  # the names of calls that read history
         self.client = hawser.connect(
             urls,
+            token=(lambda: f"token{next(numbers)}") if has_token else None,
             recover=self.missed,
             accept=self.follow,
             on_state=lambda change: self.events.append({"event": change.state}) if change.state != "connecting" else None,
@@ -81,6 +84,8 @@ class Stage:
             await self.send(self.conns[step["send"]], step)
         elif "event" in step:
             self.happened(step)
+        elif "wait_ms" in step:
+            await asyncio.sleep(step["wait_ms"] / 1000)
         else:
             assert step == {"quiet": True}, "unknown step"
             assert (self.events, self.calls, self.dials) == ([], [], []), (self.events, self.calls, self.dials)
@@ -173,8 +178,16 @@ class Stage:
             tell: Callable[[hawser.Member], None] = lambda member: self.events.append({"event": event, "channel": channel, **told(member)})
             return tell if step.get("presence") else None
 
+        def fetch(_: str) -> str:
+            if not step["tokens"]:
+                raise hawser.HawserError("token", 403, "removed")
+            if token := step["tokens"].pop(0):
+                return str(token)
+            raise OSError("the token endpoint is down")
+
         sub = self.client.subscribe(
             channel,
+            token=fetch if "tokens" in step else step.get("token"),
             since=since,
             history=step.get("history", 0),
             recover="latest" if step.get("latest") else hold if step.get("hold") else None,
@@ -261,7 +274,7 @@ class Vectors(unittest.TestCase):
                     play(lambda: self.converse(dials, vector))
 
     async def converse(self, dials: list[Paper], vector: Step) -> None:
-        stage = Stage(dials, vector.get("urls", ["ws://hawser.test/ws/demo"]))
+        stage = Stage(dials, vector.get("urls", ["ws://hawser.test/ws/demo"]), vector.get("token", False))
         try:
             for number, step in enumerate(vector["steps"], 1):
                 try:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import unittest
 import unittest.mock
 from collections.abc import Awaitable, Callable
 
 import hawser
-from hawser import _stream
+from hawser import _stream, _way
 from hawser._way import Way
 
 from .test_client import URL
@@ -31,12 +32,24 @@ def build_spoiler(welcomes: bool, code: int = 0, by_node: bool = False, pongs: i
             await socket.say({"pong": {}})
         if by_node:
             await socket.say({"disconnect": {"code": code, "reconnect": True}})
-        await (socket.die(code) if code else socket.gone)
+        if code:
+            await socket.die(code)
 
     return spoil
 
 
-def count_websockets(spoil: Spoil) -> int:
+def patch_health(status: int | None) -> contextlib.AbstractContextManager[object]:
+    """Makes the health check before a stream respond with ``status``, or never."""
+
+    async def request(*_: object) -> object:
+        if status is None:
+            await asyncio.Event().wait()
+        return unittest.mock.Mock(status=status)
+
+    return unittest.mock.patch.object(_way, "request", request)
+
+
+def count_websockets(spoil: Spoil, health: int | None = 200) -> int:
     """Returns how many WebSockets the client tries before a stream, or 9 if it tries at least so many."""
     tried = 0
 
@@ -54,7 +67,7 @@ def count_websockets(spoil: Spoil) -> int:
         await client.close()
         await asyncio.gather(connecting, return_exceptions=True)
 
-    with paper() as dials, unittest.mock.patch.object(_stream, "Stream", PaperStream), unittest.mock.patch("hawser._connection.log"):
+    with paper() as dials, unittest.mock.patch.object(_stream, "Stream", PaperStream), unittest.mock.patch("hawser._connection.log"), patch_health(health):
         play(story)
     return tried
 
@@ -75,6 +88,10 @@ class Fallback(unittest.TestCase):
         ]:
             with self.subTest(name):
                 self.assertEqual(count_websockets(spoil), want)
+
+    def test_an_overloaded_node_is_not_taken_for_a_proxy(self) -> None:
+        for spoil in [build_spoiler(False), build_spoiler(False, 1006), build_spoiler(True)]:
+            self.assertEqual([count_websockets(spoil, health) for health in (503, None, 404)], [9, 9, 2])
 
     def test_a_stream_that_has_worked_is_preferred(self) -> None:
         tried = ""
@@ -97,7 +114,7 @@ class Fallback(unittest.TestCase):
             await client.close()
             await asyncio.gather(connecting, return_exceptions=True)
 
-        with paper() as dials, unittest.mock.patch.object(_stream, "Stream", PaperStream), unittest.mock.patch("hawser._connection.log"):
+        with paper() as dials, unittest.mock.patch.object(_stream, "Stream", PaperStream), unittest.mock.patch("hawser._connection.log"), patch_health(200):
             play(story)
         self.assertEqual(tried, "WWS" + "SSSSSSSW" * 3 + "W")
 

@@ -223,6 +223,8 @@ class Servers(unittest.IsolatedAsyncioTestCase):
 
             async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, socket: bytes = socket, stream: bytes = stream) -> None:
                 head = await reader.readuntil(b"\r\n\r\n")
+                if head.startswith(b"GET /ws/health"):
+                    return writer.write(page)
                 writer.write(stream if head.startswith(b"POST") else socket)
                 posted.append(head.startswith(b"POST"))
 

@@ -77,6 +77,10 @@ class Paper:
         self.timer: asyncio.TimerHandle | None = None
         self.dials.append(self)
 
+    @property
+    def unreachable(self) -> bool:
+        return not self.reached
+
     def send(self, text: bytes) -> None:
         self.frames.append(text)
 

@@ -290,11 +290,10 @@ func (c *refreshCommand) start(x *execution) outcome {
 // expireAfter sets the remaining lifetime of connections. It also replaces their claims, unless
 // claims is nil.
 func (x *execution) expireAfter(t target, lifetime time.Duration, claims []byte) error {
-	_, err := x.call.Do(&appv1.RefreshRequest{
+	return x.call.RefreshPublicly(&appv1.RefreshRequest{
 		User:      t.user,
 		Session:   t.session,
 		ExpiresMs: uint64(max(1, lifetime.Milliseconds())),
 		Claims:    claims,
 	})
-	return err
 }

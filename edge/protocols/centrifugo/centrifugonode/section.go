@@ -234,6 +234,7 @@ func (s *Section) Summarize() module.Summary {
 	sum := module.Summary{
 		Name:           "Centrifugo",
 		AdmitsClients:  s.HasKeys() || s.admitsTokenless(),
+		Authenticates:  s.HasKeys() || s.Tenant != "" && s.hasProxy("connect"),
 		Decides:        s.Tenant != "" && (len(s.Namespaces) > 0 || s.hasProxy("subscribe", "publish")),
 		AdmitsBackends: s.APIKey != "",
 		APITenant:      s.Tenant,

@@ -112,7 +112,7 @@ func encryptedRules(rules []channelrule.Rule, tenants map[string]bool) (all []ch
 // signature of a Pusher client counts as a token for subscribing and for client events.
 func withImpliedAccess(r channelrule.Rule, prefix string) channelrule.Rule {
 	r.Subscribe, r.Publish, r.PublishTo = channelrule.ByToken, channelrule.ByToken, channelrule.ToChannel
-	r.Presence, r.Sender = prefix == pusher.PresencePrefix, prefix == pusher.PresencePrefix
+	r.Presence, r.Sender, r.IsDefault = prefix == pusher.PresencePrefix, prefix == pusher.PresencePrefix, false
 	if prefix == pusher.UserPrefix {
 		r.Pattern, r.Subscribe, r.Publish = prefix+names.UserPlaceholder, channelrule.ByUser, channelrule.Refuse
 	}

@@ -219,6 +219,7 @@ func (s *Section) Summarize() module.Summary {
 	sum := module.Summary{
 		Name:           "Pusher",
 		AdmitsClients:  s.hasOwnApp(),
+		Authenticates:  s.hasOwnApp(),
 		AddsChannels:   s.hasOwnApp(),
 		AdmitsBackends: len(s.Apps) > 0,
 		Credentials:    map[string]string{},

@@ -189,7 +189,7 @@ func (x Subscription_Stage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Subscription_Stage.Descriptor instead.
 func (Subscription_Stage) EnumDescriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{15, 0}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{16, 0}
 }
 
 // State is everything that package actors hands over.
@@ -205,9 +205,13 @@ type State struct {
 	Absent []*AbsentSession `protobuf:"bytes,4,rep,name=absent" json:"absent,omitempty"`
 	Blocks []*Block         `protobuf:"bytes,5,rep,name=blocks" json:"blocks,omitempty"`
 	// Takeover notifications that other nodes have not confirmed.
-	Takeovers     []*Takeover `protobuf:"bytes,6,rep,name=takeovers" json:"takeovers,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Takeovers []*Takeover `protobuf:"bytes,6,rep,name=takeovers" json:"takeovers,omitempty"`
+	// True if the default rule required grants. Release 0.7.0 allowed every subscription.
+	HasClosedDefault bool `protobuf:"varint,15,opt,name=has_closed_default,json=hasClosedDefault" json:"has_closed_default,omitempty"`
+	// True if the claims from the backend were always filtered. Release 0.7.0 could make all of them public.
+	HasFilteredClaims bool `protobuf:"varint,14,opt,name=has_filtered_claims,json=hasFilteredClaims" json:"has_filtered_claims,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
@@ -280,6 +284,20 @@ func (x *State) GetTakeovers() []*Takeover {
 		return x.Takeovers
 	}
 	return nil
+}
+
+func (x *State) GetHasClosedDefault() bool {
+	if x != nil {
+		return x.HasClosedDefault
+	}
+	return false
+}
+
+func (x *State) GetHasFilteredClaims() bool {
+	if x != nil {
+		return x.HasFilteredClaims
+	}
+	return false
 }
 
 // Frame is an encoded WebSocket frame.
@@ -1488,7 +1506,9 @@ type Session struct {
 	// Error responses for the other unanswered commands.
 	Failures []*v1.ServerMessage `protobuf:"bytes,21,rep,name=failures" json:"failures,omitempty"`
 	// The client's name is that of an SDK. Release 0.5.0 and earlier do not set this field.
-	UsesSdk       bool `protobuf:"varint,22,opt,name=uses_sdk,json=usesSdk" json:"uses_sdk,omitempty"`
+	UsesSdk bool `protobuf:"varint,22,opt,name=uses_sdk,json=usesSdk" json:"uses_sdk,omitempty"`
+	// The source of the channel patterns. Release 0.7.0 does not set this field.
+	Credential    *Credential `protobuf:"bytes,23,opt,name=credential" json:"credential,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1677,6 +1697,74 @@ func (x *Session) GetUsesSdk() bool {
 	return false
 }
 
+func (x *Session) GetCredential() *Credential {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
+}
+
+// Credential corresponds to session.Credential.
+type Credential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IssuedUnixMs  int64                  `protobuf:"varint,1,opt,name=issued_unix_ms,json=issuedUnixMs" json:"issued_unix_ms,omitempty"`
+	ExpiresUnix   uint32                 `protobuf:"varint,2,opt,name=expires_unix,json=expiresUnix" json:"expires_unix,omitempty"`
+	Kind          uint32                 `protobuf:"varint,3,opt,name=kind" json:"kind,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Credential) Reset() {
+	*x = Credential{}
+	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Credential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Credential) ProtoMessage() {}
+
+func (x *Credential) ProtoReflect() protoreflect.Message {
+	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Credential.ProtoReflect.Descriptor instead.
+func (*Credential) Descriptor() ([]byte, []int) {
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Credential) GetIssuedUnixMs() int64 {
+	if x != nil {
+		return x.IssuedUnixMs
+	}
+	return 0
+}
+
+func (x *Credential) GetExpiresUnix() uint32 {
+	if x != nil {
+		return x.ExpiresUnix
+	}
+	return 0
+}
+
+func (x *Credential) GetKind() uint32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
 // Reservation holds the values that open a session after a login by RPC.
 type Reservation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1693,7 +1781,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +1793,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +1806,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{14}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Reservation) GetResumed() bool {
@@ -1798,14 +1886,18 @@ type Subscription struct {
 	// True if the client has received the list of users and receives its changes.
 	UserEvents bool `protobuf:"varint,16,opt,name=user_events,json=userEvents" json:"user_events,omitempty"`
 	// True if the client has asked for Access messages.
-	WantsAccess   bool `protobuf:"varint,17,opt,name=wants_access,json=wantsAccess" json:"wants_access,omitempty"`
+	WantsAccess bool `protobuf:"varint,17,opt,name=wants_access,json=wantsAccess" json:"wants_access,omitempty"`
+	// The value of session.grounds. Release 0.7.0 sets only by_server and by_token.
+	Grounds *uint32 `protobuf:"varint,18,opt,name=grounds" json:"grounds,omitempty"`
+	// When the subscription's token or approval ends. It is 0 for never.
+	EndsUnixMs    int64 `protobuf:"varint,19,opt,name=ends_unix_ms,json=endsUnixMs" json:"ends_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1909,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1922,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{15}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Subscription) GetChannel() string {
@@ -1952,6 +2044,20 @@ func (x *Subscription) GetWantsAccess() bool {
 	return false
 }
 
+func (x *Subscription) GetGrounds() uint32 {
+	if x != nil && x.Grounds != nil {
+		return *x.Grounds
+	}
+	return 0
+}
+
+func (x *Subscription) GetEndsUnixMs() int64 {
+	if x != nil {
+		return x.EndsUnixMs
+	}
+	return 0
+}
+
 // Permit corresponds to session.Permit.
 type Permit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1965,7 +2071,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[16]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2083,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[16]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2096,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{16}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Permit) GetUser() string {
@@ -2031,7 +2137,7 @@ type RawLink_Message struct {
 
 func (x *RawLink_Message) Reset() {
 	*x = RawLink_Message{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[19]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2149,7 @@ func (x *RawLink_Message) String() string {
 func (*RawLink_Message) ProtoMessage() {}
 
 func (x *RawLink_Message) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[19]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2077,14 +2183,16 @@ var File_support_carried_v1_carried_proto protoreflect.FileDescriptor
 
 const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\n" +
-	" support/carried/v1/carried.proto\x12\x11hawser.carried.v1\x1a\x16client/v1/client.proto\"\x9c\x02\n" +
+	" support/carried/v1/carried.proto\x12\x11hawser.carried.v1\x1a\x16client/v1/client.proto\"\xfa\x02\n" +
 	"\x05State\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12 \n" +
 	"\vconnections\x18\x02 \x03(\fR\vconnections\x120\n" +
 	"\x06frames\x18\x03 \x03(\v2\x18.hawser.carried.v1.FrameR\x06frames\x128\n" +
 	"\x06absent\x18\x04 \x03(\v2 .hawser.carried.v1.AbsentSessionR\x06absent\x120\n" +
 	"\x06blocks\x18\x05 \x03(\v2\x18.hawser.carried.v1.BlockR\x06blocks\x129\n" +
-	"\ttakeovers\x18\x06 \x03(\v2\x1b.hawser.carried.v1.TakeoverR\ttakeovers\"_\n" +
+	"\ttakeovers\x18\x06 \x03(\v2\x1b.hawser.carried.v1.TakeoverR\ttakeovers\x12,\n" +
+	"\x12has_closed_default\x18\x0f \x01(\bR\x10hasClosedDefault\x12.\n" +
+	"\x13has_filtered_claims\x18\x0e \x01(\bR\x11hasFilteredClaims\"_\n" +
 	"\x05Frame\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04slow\x18\x02 \x01(\rR\x04slow\x12\x18\n" +
@@ -2215,7 +2323,7 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\x13close_until_unix_ms\x18\t \x01(\x03R\x10closeUntilUnixMs\x1a7\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\bR\x04text\x12\x18\n" +
-	"\apayload\x18\x02 \x01(\fR\apayload\"\xc7\a\n" +
+	"\apayload\x18\x02 \x01(\fR\apayload\"\x86\b\n" +
 	"\aSession\x126\n" +
 	"\x05phase\x18\x01 \x01(\x0e2 .hawser.carried.v1.Session.PhaseR\x05phase\x12\x1f\n" +
 	"\vclose_cause\x18\x02 \x01(\rR\n" +
@@ -2243,14 +2351,22 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\vreservation\x18\x13 \x01(\v2\x1e.hawser.carried.v1.ReservationR\vreservation\x12;\n" +
 	"\bcommands\x18\x14 \x03(\v2\x1f.hawser.client.v1.ClientMessageR\bcommands\x12;\n" +
 	"\bfailures\x18\x15 \x03(\v2\x1f.hawser.client.v1.ServerMessageR\bfailures\x12\x19\n" +
-	"\buses_sdk\x18\x16 \x01(\bR\ausesSdk\"a\n" +
+	"\buses_sdk\x18\x16 \x01(\bR\ausesSdk\x12=\n" +
+	"\n" +
+	"credential\x18\x17 \x01(\v2\x1d.hawser.carried.v1.CredentialR\n" +
+	"credential\"a\n" +
 	"\x05Phase\x12\x15\n" +
 	"\x11PHASE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tPHASE_NEW\x10\x01\x12\x0f\n" +
 	"\vPHASE_LOGIN\x10\x02\x12\x0e\n" +
 	"\n" +
 	"PHASE_OPEN\x10\x03\x12\x11\n" +
-	"\rPHASE_CLOSING\x10\x04\"\xdd\x01\n" +
+	"\rPHASE_CLOSING\x10\x04\"i\n" +
+	"\n" +
+	"Credential\x12$\n" +
+	"\x0eissued_unix_ms\x18\x01 \x01(\x03R\fissuedUnixMs\x12!\n" +
+	"\fexpires_unix\x18\x02 \x01(\rR\vexpiresUnix\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\rR\x04kind\"\xdd\x01\n" +
 	"\vReservation\x12\x18\n" +
 	"\aresumed\x18\x01 \x01(\bR\aresumed\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x1f\n" +
@@ -2259,7 +2375,7 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\x0eclient_version\x18\x04 \x01(\tR\rclientVersion\x12\x14\n" +
 	"\x05trace\x18\x05 \x01(\tR\x05trace\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x06 \x01(\x03R\rexpiresUnixMs\x12\x1a\n" +
-	"\bchannels\x18\a \x03(\tR\bchannels\"\x9d\x05\n" +
+	"\bchannels\x18\a \x03(\tR\bchannels\"\xe0\x05\n" +
 	"\fSubscription\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12;\n" +
 	"\x05stage\x18\x02 \x01(\x0e2%.hawser.carried.v1.Subscription.StageR\x05stage\x12\x0e\n" +
@@ -2280,7 +2396,10 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\x06permit\x18\x0f \x01(\v2\x19.hawser.carried.v1.PermitR\x06permit\x12\x1f\n" +
 	"\vuser_events\x18\x10 \x01(\bR\n" +
 	"userEvents\x12!\n" +
-	"\fwants_access\x18\x11 \x01(\bR\vwantsAccess\"V\n" +
+	"\fwants_access\x18\x11 \x01(\bR\vwantsAccess\x12\x1f\n" +
+	"\agrounds\x18\x12 \x01(\rB\x05\xaa\x01\x02\b\x01R\agrounds\x12 \n" +
+	"\fends_unix_ms\x18\x13 \x01(\x03R\n" +
+	"endsUnixMs\"V\n" +
 	"\x05Stage\x12\x15\n" +
 	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTAGE_ACQUIRING\x10\x01\x12\x11\n" +
@@ -2306,7 +2425,7 @@ func file_support_carried_v1_carried_proto_rawDescGZIP() []byte {
 }
 
 var file_support_carried_v1_carried_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_support_carried_v1_carried_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_support_carried_v1_carried_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_support_carried_v1_carried_proto_goTypes = []any{
 	(Event_Kind)(0),          // 0: hawser.carried.v1.Event.Kind
 	(Session_Phase)(0),       // 1: hawser.carried.v1.Session.Phase
@@ -2325,17 +2444,18 @@ var file_support_carried_v1_carried_proto_goTypes = []any{
 	(*Handshake)(nil),        // 14: hawser.carried.v1.Handshake
 	(*RawLink)(nil),          // 15: hawser.carried.v1.RawLink
 	(*Session)(nil),          // 16: hawser.carried.v1.Session
-	(*Reservation)(nil),      // 17: hawser.carried.v1.Reservation
-	(*Subscription)(nil),     // 18: hawser.carried.v1.Subscription
-	(*Permit)(nil),           // 19: hawser.carried.v1.Permit
-	nil,                      // 20: hawser.carried.v1.Login.ClientHeaderEntry
-	nil,                      // 21: hawser.carried.v1.Handshake.HeaderEntry
-	(*RawLink_Message)(nil),  // 22: hawser.carried.v1.RawLink.Message
-	(*v1.Move)(nil),          // 23: hawser.client.v1.Move
-	(*v1.ClientMessage)(nil), // 24: hawser.client.v1.ClientMessage
-	(*v1.ServerMessage)(nil), // 25: hawser.client.v1.ServerMessage
-	(*v1.Position)(nil),      // 26: hawser.client.v1.Position
-	(*v1.Condition)(nil),     // 27: hawser.client.v1.Condition
+	(*Credential)(nil),       // 17: hawser.carried.v1.Credential
+	(*Reservation)(nil),      // 18: hawser.carried.v1.Reservation
+	(*Subscription)(nil),     // 19: hawser.carried.v1.Subscription
+	(*Permit)(nil),           // 20: hawser.carried.v1.Permit
+	nil,                      // 21: hawser.carried.v1.Login.ClientHeaderEntry
+	nil,                      // 22: hawser.carried.v1.Handshake.HeaderEntry
+	(*RawLink_Message)(nil),  // 23: hawser.carried.v1.RawLink.Message
+	(*v1.Move)(nil),          // 24: hawser.client.v1.Move
+	(*v1.ClientMessage)(nil), // 25: hawser.client.v1.ClientMessage
+	(*v1.ServerMessage)(nil), // 26: hawser.client.v1.ServerMessage
+	(*v1.Position)(nil),      // 27: hawser.client.v1.Position
+	(*v1.Condition)(nil),     // 28: hawser.client.v1.Condition
 }
 var file_support_carried_v1_carried_proto_depIdxs = []int32{
 	4,  // 0: hawser.carried.v1.State.frames:type_name -> hawser.carried.v1.Frame
@@ -2349,28 +2469,29 @@ var file_support_carried_v1_carried_proto_depIdxs = []int32{
 	11, // 8: hawser.carried.v1.Connection.move:type_name -> hawser.carried.v1.PendingMove
 	10, // 9: hawser.carried.v1.Connection.outbox:type_name -> hawser.carried.v1.Outbox
 	12, // 10: hawser.carried.v1.Connection.events:type_name -> hawser.carried.v1.Event
-	23, // 11: hawser.carried.v1.PendingMove.move:type_name -> hawser.client.v1.Move
+	24, // 11: hawser.carried.v1.PendingMove.move:type_name -> hawser.client.v1.Move
 	0,  // 12: hawser.carried.v1.Event.kind:type_name -> hawser.carried.v1.Event.Kind
-	23, // 13: hawser.carried.v1.Event.move:type_name -> hawser.client.v1.Move
+	24, // 13: hawser.carried.v1.Event.move:type_name -> hawser.client.v1.Move
 	14, // 14: hawser.carried.v1.Login.handshake:type_name -> hawser.carried.v1.Handshake
-	20, // 15: hawser.carried.v1.Login.client_header:type_name -> hawser.carried.v1.Login.ClientHeaderEntry
-	21, // 16: hawser.carried.v1.Handshake.header:type_name -> hawser.carried.v1.Handshake.HeaderEntry
-	22, // 17: hawser.carried.v1.RawLink.waiting:type_name -> hawser.carried.v1.RawLink.Message
+	21, // 15: hawser.carried.v1.Login.client_header:type_name -> hawser.carried.v1.Login.ClientHeaderEntry
+	22, // 16: hawser.carried.v1.Handshake.header:type_name -> hawser.carried.v1.Handshake.HeaderEntry
+	23, // 17: hawser.carried.v1.RawLink.waiting:type_name -> hawser.carried.v1.RawLink.Message
 	1,  // 18: hawser.carried.v1.Session.phase:type_name -> hawser.carried.v1.Session.Phase
-	18, // 19: hawser.carried.v1.Session.subscriptions:type_name -> hawser.carried.v1.Subscription
+	19, // 19: hawser.carried.v1.Session.subscriptions:type_name -> hawser.carried.v1.Subscription
 	14, // 20: hawser.carried.v1.Session.handshake:type_name -> hawser.carried.v1.Handshake
-	17, // 21: hawser.carried.v1.Session.reservation:type_name -> hawser.carried.v1.Reservation
-	24, // 22: hawser.carried.v1.Session.commands:type_name -> hawser.client.v1.ClientMessage
-	25, // 23: hawser.carried.v1.Session.failures:type_name -> hawser.client.v1.ServerMessage
-	2,  // 24: hawser.carried.v1.Subscription.stage:type_name -> hawser.carried.v1.Subscription.Stage
-	26, // 25: hawser.carried.v1.Subscription.since:type_name -> hawser.client.v1.Position
-	27, // 26: hawser.carried.v1.Subscription.filter:type_name -> hawser.client.v1.Condition
-	19, // 27: hawser.carried.v1.Subscription.permit:type_name -> hawser.carried.v1.Permit
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	18, // 21: hawser.carried.v1.Session.reservation:type_name -> hawser.carried.v1.Reservation
+	25, // 22: hawser.carried.v1.Session.commands:type_name -> hawser.client.v1.ClientMessage
+	26, // 23: hawser.carried.v1.Session.failures:type_name -> hawser.client.v1.ServerMessage
+	17, // 24: hawser.carried.v1.Session.credential:type_name -> hawser.carried.v1.Credential
+	2,  // 25: hawser.carried.v1.Subscription.stage:type_name -> hawser.carried.v1.Subscription.Stage
+	27, // 26: hawser.carried.v1.Subscription.since:type_name -> hawser.client.v1.Position
+	28, // 27: hawser.carried.v1.Subscription.filter:type_name -> hawser.client.v1.Condition
+	20, // 28: hawser.carried.v1.Subscription.permit:type_name -> hawser.carried.v1.Permit
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_support_carried_v1_carried_proto_init() }
@@ -2384,7 +2505,7 @@ func file_support_carried_v1_carried_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_carried_v1_carried_proto_rawDesc), len(file_support_carried_v1_carried_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -397,7 +397,15 @@ type Record struct {
 	WrittenMs int64 `protobuf:"varint,10,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
 	// Present if the record changes no keys other than ephemeral ones. It is the
 	// sequence number of the last record that did, or 0. Since 1.6.
-	SharedSeq     *uint64 `protobuf:"varint,11,opt,name=shared_seq,json=sharedSeq,proto3,oneof" json:"shared_seq,omitempty"`
+	SharedSeq *uint64 `protobuf:"varint,11,opt,name=shared_seq,json=sharedSeq,proto3,oneof" json:"shared_seq,omitempty"`
+	// Only a purge has this field. The records before this sequence number are
+	// invalid. They are those of the channel, the tenant or the stream, depending on
+	// the record's subject. For a channel, 0 stands for the record's own sequence
+	// number. Since 1.8.
+	Floor uint64 `protobuf:"varint,12,opt,name=floor,proto3" json:"floor,omitempty"`
+	// In the floor of a stream, the number of its subjects that have only a purge.
+	// Since 1.8.
+	FloorCount    uint64 `protobuf:"varint,13,opt,name=floor_count,json=floorCount,proto3" json:"floor_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -509,6 +517,20 @@ func (x *Record) GetSharedSeq() uint64 {
 	return 0
 }
 
+func (x *Record) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *Record) GetFloorCount() uint64 {
+	if x != nil {
+		return x.FloorCount
+	}
+	return 0
+}
+
 // Snapshot is the state of a channel before the changes of its record. Since 1.4.
 type Snapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -528,6 +550,10 @@ type Snapshot struct {
 	// The progress covers all records after this sequence number. If the field is
 	// absent, it covers those after the version. Since 1.6.
 	ProgressAfter *uint64 `protobuf:"varint,7,opt,name=progress_after,json=progressAfter,proto3,oneof" json:"progress_after,omitempty"`
+	// See the fields of the same names in the client protocol's State. Earlier
+	// releases omit them when they rewrite the log. Since 1.8.
+	StartSeq      uint64 `protobuf:"varint,8,opt,name=start_seq,json=startSeq,proto3" json:"start_seq,omitempty"`
+	Purged        bool   `protobuf:"varint,9,opt,name=purged,proto3" json:"purged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -609,6 +635,20 @@ func (x *Snapshot) GetProgressAfter() uint64 {
 		return *x.ProgressAfter
 	}
 	return 0
+}
+
+func (x *Snapshot) GetStartSeq() uint64 {
+	if x != nil {
+		return x.StartSeq
+	}
+	return 0
+}
+
+func (x *Snapshot) GetPurged() bool {
+	if x != nil {
+		return x.Purged
+	}
+	return false
 }
 
 // Receipt lets a writer that has lost an acknowledgement find out whether its
@@ -724,7 +764,7 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x10\n" +
-	"\x03tag\x18\x04 \x01(\tR\x03tag\"\xa6\x03\n" +
+	"\x03tag\x18\x04 \x01(\tR\x03tag\"\xdd\x03\n" +
 	"\x06Record\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12!\n" +
@@ -739,8 +779,11 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"written_ms\x18\n" +
 	" \x01(\x03R\twrittenMs\x12\"\n" +
 	"\n" +
-	"shared_seq\x18\v \x01(\x04H\x00R\tsharedSeq\x88\x01\x01B\r\n" +
-	"\v_shared_seq\"\xcf\x02\n" +
+	"shared_seq\x18\v \x01(\x04H\x00R\tsharedSeq\x88\x01\x01\x12\x14\n" +
+	"\x05floor\x18\f \x01(\x04R\x05floor\x12\x1f\n" +
+	"\vfloor_count\x18\r \x01(\x04R\n" +
+	"floorCountB\r\n" +
+	"\v_shared_seq\"\x84\x03\n" +
 	"\bSnapshot\x121\n" +
 	"\aentries\x18\x01 \x03(\v2\x17.hawser.state.v1.ChangeR\aentries\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x124\n" +
@@ -748,7 +791,9 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\x0ereceipts_after\x18\x04 \x01(\x04R\rreceiptsAfter\x12#\n" +
 	"\rversion_steps\x18\x05 \x03(\x04R\fversionSteps\x125\n" +
 	"\bprogress\x18\x06 \x03(\v2\x19.hawser.state.v1.ProgressR\bprogress\x12*\n" +
-	"\x0eprogress_after\x18\a \x01(\x04H\x00R\rprogressAfter\x88\x01\x01B\x11\n" +
+	"\x0eprogress_after\x18\a \x01(\x04H\x00R\rprogressAfter\x88\x01\x01\x12\x1b\n" +
+	"\tstart_seq\x18\b \x01(\x04R\bstartSeq\x12\x16\n" +
+	"\x06purged\x18\t \x01(\bR\x06purgedB\x11\n" +
 	"\x0f_progress_after\"e\n" +
 	"\aReceipt\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n" +

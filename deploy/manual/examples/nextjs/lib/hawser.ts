@@ -22,7 +22,7 @@ export async function revokeTokens(user: string): Promise<void> {
   const expiry = Date.now() + TOKEN_LIFETIME_MS;
   for (let delayMs = 250; ; delayMs = Math.min(2 * delayMs, 2000)) {
     try {
-      await api.call("refresh", { user, new_token: true, for_ms: TOKEN_LIFETIME_MS });
+      await api.call("refresh", { user, new_token: true });
       return;
     } catch (error) {
       if (Date.now() > expiry || (error instanceof HawserError && !error.temporary)) throw error;

@@ -449,11 +449,11 @@ export declare namespace Api {
     type PurgeResponse = Readonly<Record<string, unknown>>;
     /** RefreshRequest updates the current connections. Set "new_token", or at least one of "expires_ms" and "claims". When a client reconnects, the values from its token or from the connect hook apply again. */
     interface RefreshRequest {
-        /** The new claims, a JSON object of at most 1 KiB. If absent, the claims do not change. If auth.public_claims or auth.app_claims is set, the new claims are filtered in the same way as a token's claims. Otherwise, all claims are public. */
+        /** The new claims, a JSON object of at most 1 KiB. If absent, the claims do not change. As for a token, only the claims that auth.public_claims or auth.app_claims lists are kept. */
         claims?: Readonly<Record<string, unknown>> | undefined;
         /** The time from now until the connection is closed with code 4401, in milliseconds. If the value is 0, the expiry does not change. */
         expires_ms?: number | undefined;
-        /** How long the revoked tokens can still be valid, in milliseconds: their lifetime plus auth.leeway. The nodes forget the demand after that time, which is at most 366 days. If the value is 0, the demand is permanent. It requires "new_token". */
+        /** It has no effect, because a revoked token never becomes valid again. It requires "new_token". */
         for_ms?: number | undefined;
         /** If true, the user's existing tokens stop working. The user's connections are closed with code 4401, and the clients resume their sessions with new tokens. It requires "user", and cannot be combined with "expires_ms" or "claims". */
         new_token?: boolean | undefined;

@@ -27,9 +27,9 @@ export interface Wait {
  */
 export declare function backoffMs(attempt: number, floorMs: number, random: number, { minMs, maxMs }: Backoff): number;
 /**
- * How long to wait, in milliseconds. The first retry has little jitter, as a
- * single drop is the usual case. When it was not, and a whole node is gone, the
- * others refuse what comes too fast, each client with a slot of its own. There
+ * How long to wait, in milliseconds. By default, the first retry does not wait, because
+ * a single drop is the usual case, and nodes pace a crowd themselves. A node with an
+ * accept rate gives each client a slot of its own. There
  * jitter would only take another client's; but a server that says the same short
  * time again and again gets the growing waits.
  */

@@ -149,15 +149,17 @@ var NO_LIMIT = 1e9;
 var KEPT = 0.35;
 var TICK_MS = 100;
 var MAX_READS = 8;
+var MAX_PIPELINED = 128 - MAX_READS;
 var Pace = class {
   #env;
-  #perMs;
-  #burst;
-  #strict;
+  #slower;
+  #perMs = 0;
+  #burst = 0;
+  #strict = false;
   // the rate is the server's word, and not a guess
-  #subscribes;
+  #subscribes = { jobs: [], most: 0, out: 0 };
   #reads = { jobs: [], most: MAX_READS, out: 0 };
-  #level;
+  #level = 0;
   // commands that may go out now
   #due = 0;
   // how many of them are the SDK's own in any case
@@ -170,14 +172,22 @@ var Pace = class {
   more = () => {
   };
   /** Each `slower` halves the rate. */
-  constructor(env, limits, slower) {
-    const { commands_per_second: rate, command_burst: burst } = limits ?? USUAL;
+  constructor(env, limits, slower, pipelined = false) {
     this.#env = env;
-    this.#perMs = (rate || NO_LIMIT) / 1e3 / 2 ** slower;
-    this.#burst = this.#level = Math.max(1, (rate && burst || NO_LIMIT) / 2 ** slower - 1);
-    this.#strict = !!limits;
-    this.#subscribes = { jobs: [], most: Math.max(1, this.#burst * (1 - KEPT)), out: 0 };
+    this.#slower = slower;
     this.#at = env.now();
+    this.setLimits(limits, pipelined);
+  }
+  /** Applies the server's limits. If `pipelined` is true, they are those of the previous connection, and the welcome is pending. */
+  setLimits(limits, pipelined = false) {
+    const { commands_per_second: rate, command_burst: burst } = limits ?? USUAL;
+    const spent = this.#burst - this.#level;
+    this.#perMs = (rate || NO_LIMIT) / 1e3 / 2 ** this.#slower;
+    this.#burst = Math.max(1, (rate && burst || NO_LIMIT) / 2 ** this.#slower - 1);
+    this.#level = this.#burst - spent;
+    this.#strict = !!limits;
+    this.#subscribes.most = Math.min(Math.max(1, this.#burst * (1 - KEPT)), pipelined ? MAX_PIPELINED : NO_LIMIT);
+    this.#run();
   }
   /** Has a command of the SDK's own go out in its turn, maybe now. `read`: it asks for a page or a presence list. */
   add(job, read = false) {
@@ -452,6 +462,7 @@ var PING_MS = 25e3;
 var PONG_MS = 1e4;
 var SOON_PING_MS = 1e4;
 var SOON_PONG_MS = 5e3;
+var STALL_PONGS = 4;
 var PROOF_MS = 2e4;
 var PONG_TIMEOUT = 4408;
 var CONNECT_TIMEOUT = 4440;
@@ -460,12 +471,14 @@ var Link = class {
   url;
   /** What its socket is one of. */
   made;
-  /** How fast commands may go out; there from the welcome on. */
+  /** How fast commands may go out; there from the welcome on, or from `pipeline`. */
   pace;
   /** The token with which the link connects. */
   token;
   /** The user that the server has accepted. */
   user = "";
+  /** True if commands have followed connect without waiting for the welcome. */
+  pipelined = false;
   /** True if the node recognizes a repeated update. */
   numbersUpdates = false;
   /** How much its end suggests that a proxy spoils frames: 1 for silence, less for a cut, which has many other causes, and otherwise 0. */
@@ -507,7 +520,7 @@ var Link = class {
   #probing = false;
   // a ping is out
   #silent = false;
-  // lost as no pong came
+  // no pong came in time
   /**
    * `made` makes the socket. Each `slower` halves the rate of commands, see Pace.
    *
@@ -527,13 +540,13 @@ var Link = class {
     socket.onopen = () => {
       this.#opened = true;
       if (this.#over) return socket.close(1e3);
+      socket.send(JSON.stringify({ id: CONNECT_ID, connect: hello }));
       owner.opened?.();
-      this.send(JSON.stringify({ id: CONNECT_ID, connect: hello }));
     };
     socket.onmessage = (event) => this.#read(event.data);
     socket.onclose = ({ code, reason }) => this.#lose(this.#opened ? this.#closed(code, reason) : notOpened(code));
     socket.onerror = ({ message }) => this.#failed(message);
-    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#timeOut("no response to connect", settings.connectTimeoutMs));
+    this.#stopTimer = env.after(settings.connectTimeoutMs, () => this.#drop(timedOut("connect", settings.connectTimeoutMs)));
   }
   /** Whether the socket has room for one more command. React Native never sets `bufferedAmount`. */
   get writable() {
@@ -555,7 +568,7 @@ var Link = class {
   get unheard() {
     return this.#used && !this.#responded;
   }
-  /** Whether it was lost as nothing came any more: its host may have vanished. */
+  /** Whether its pong is late, or it was lost for that reason: its host may have vanished. */
   get silent() {
     return this.#silent;
   }
@@ -563,9 +576,15 @@ var Link = class {
   get maxBytes() {
     return this.#maxBytes;
   }
+  /** Lets commands go out before the welcome, within the limits of the previous connection. */
+  pipeline(limits) {
+    this.pipelined = true;
+    this.#maxBytes = limits.message_bytes ?? 0;
+    this.pace = new Pace(this.#env, limits, this.#slower, true);
+  }
   /** Writes a command, together with others of this turn. */
   send(command) {
-    this.#used = this.#welcomed;
+    this.#used = !!this.pace;
     this.#out.push(command);
     this.#outChars += command.length;
     if (this.#out.length === 1) queueMicrotask(() => this.#flush());
@@ -578,7 +597,10 @@ var Link = class {
     const pongMs = this.#sooner(this.#pongMs, SOON_PONG_MS);
     this.#setTimer(pongMs, () => {
       this.#silent = true;
-      this.#timeOut("no response to ping", pongMs);
+      const loss = timedOut("ping", pongMs);
+      this.#measureDoubt(loss);
+      this.#setTimer(STALL_PONGS * this.#pongMs, () => this.#drop(loss));
+      if (!this.#owner.stalled?.(loss)) this.#drop(loss);
     });
   }
   /** Gives the socket up for a reason of the owner's. */
@@ -611,7 +633,7 @@ var Link = class {
     else if (this.#socket.readyState === CLOSED) this.#setTimer(0, () => this.#lose(this.#closed(1006)));
   }
   #closed(code, reason = "") {
-    return lossOfClose(code, reason, this.#farewell, this.#refusal, this.#welcomed);
+    return lossOfClose(code, reason, this.#farewell, this.#refusal, !!this.pace);
   }
   #flush() {
     if (this.#over) return;
@@ -632,6 +654,11 @@ var Link = class {
       return;
     }
     if (this.#probing) this.#watch();
+    if (this.#silent) {
+      this.#silent = false;
+      this.doubt = 0;
+      this.#owner.heard?.();
+    }
     for (const message of messages) this.#take(message);
   }
   #take(message) {
@@ -653,6 +680,8 @@ var Link = class {
       );
     } else if (message.connected) {
       this.#welcome(message.connected);
+    } else if (message.id) {
+      this.#owner.received(message);
     }
   }
   /** The login reuses the id of connect, so it is refused and times out in the same way. */
@@ -675,7 +704,8 @@ var Link = class {
     this.#maxBytes = connected.limits?.message_bytes ?? 0;
     this.user = connected.user ?? "";
     this.numbersUpdates = !!connected.limits?.numbered_updates;
-    this.pace = new Pace(this.#env, connected.limits, this.#slower);
+    if (this.pipelined) this.pace.setLimits(connected.limits);
+    else this.pace = new Pace(this.#env, connected.limits, this.#slower);
     this.#watch();
     this.#owner.welcomed(connected);
   }
@@ -702,9 +732,6 @@ var Link = class {
     this.#stopTimer();
     this.#stopTimer = this.#env.after(ms, callback);
   }
-  #timeOut(what, ms) {
-    this.#drop(lossOf(new HawserError("disconnected", 1006, `disconnected: ${what} within ${ms} ms`, true)));
-  }
   /** Gives the socket up from this side. */
   #drop(loss) {
     this.#socket.onclose = null;
@@ -714,12 +741,14 @@ var Link = class {
   #lose(loss) {
     if (this.#over) return;
     this.#finish();
-    const { code } = loss.error;
+    this.#measureDoubt(loss);
+    this.#owner.lost(loss);
+  }
+  #measureDoubt({ error: { code } }) {
     const heardMs = this.#readAt - this.#welcomedAt;
     const unexplained = !this.#farewell && !this.#refusal && code >= 1e3 && code < SHUTDOWN && code !== TOO_BIG;
     if (unexplained && heardMs < PROOF_MS) this.doubt = this.#silent ? 1 : this.#used ? 0.5 : 0.25;
     if ((code === CONNECT_TIMEOUT || code === PONG_TIMEOUT) && heardMs < 3 * PROOF_MS) this.doubt = 1;
-    this.#owner.lost(loss);
   }
   #finish() {
     this.#over = true;
@@ -728,6 +757,9 @@ var Link = class {
     this.#out = [];
   }
 };
+function timedOut(command, ms) {
+  return lossOf(new HawserError("disconnected", 1006, `disconnected: no response to ${command} within ${ms} ms`, true));
+}
 function notOpened(code, why) {
   const message = `could not connect: the WebSocket handshake failed${why ? `: ${why}` : ""}`;
   return lossOf(new HawserError("disconnected", code, message, true));
@@ -1126,6 +1158,7 @@ var Backlog = class {
     return !earlier || all.length >= this.#count;
   }
 };
+var SLOT_JITTER_MS = 50;
 function backoffMs(attempt, floorMs, random, { minMs, maxMs }) {
   const ceiling = Math.min(maxMs, minMs * 2 ** Math.min(attempt, 30));
   return floorMs + Math.round(random * ceiling);
@@ -1133,7 +1166,7 @@ function backoffMs(attempt, floorMs, random, { minMs, maxMs }) {
 function retryMs({ attempt, floorMs, kind, spentMs = 0 }, random, firstMs, usual) {
   const ceiling = backoffMs(attempt, 0, 1, usual);
   const exact = kind === "slot" && floorMs >= ceiling;
-  return floorMs + Math.round(random * (exact || kind === "first" ? firstMs : Math.max(ceiling - spentMs, ceiling / 2)));
+  return floorMs + Math.round(random * (kind === "first" ? firstMs : exact ? firstMs || SLOT_JITTER_MS : Math.max(ceiling - spentMs, ceiling / 2)));
 }
 var MAX_HELD = 1024;
 var Recovery = class {
@@ -1297,6 +1330,7 @@ function newChannel(name, position) {
     replica: void 0,
     permit: void 0,
     member: "",
+    renewals: 0,
     attempt: 0,
     timers: /* @__PURE__ */ new Set()
   };
@@ -1316,6 +1350,43 @@ function isSameCover(a, b) {
 function covers(cover, reader) {
   return isSameCover(cover, coverOf([cover, reader]));
 }
+function readClaims(token) {
+  try {
+    const bytes = fromPayload({ data_base64: token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/") });
+    return JSON.parse(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) ?? void 0;
+  } catch {
+    return void 0;
+  }
+}
+function lifetimeMs(token, acceptedMs) {
+  const { exp, iat } = readClaims(token) ?? {};
+  const issuedMs = 1e3 * (Number(exp) - Number(iat));
+  const leftMs = 1e3 * Number(exp) - Date.now();
+  return Math.min(acceptedMs, issuedMs >= 1e3 ? issuedMs : Infinity, leftMs >= acceptedMs / 2 ? leftMs : Infinity);
+}
+var LAST_REFRESH_MS = 1e3;
+var MIN_WAIT_MS = 500;
+var NEXT_SECOND_MS = 1e3;
+function renewInTime(env, token, lifeMs, renew, report) {
+  const expiresAt = env.now() + lifeMs;
+  let stopped = false;
+  let stopTimer;
+  const wait = (ms) => {
+    stopTimer = env.after(Math.round(Math.max(ms, MIN_WAIT_MS)), () => void renew().catch(retry));
+  };
+  const retry = (error) => {
+    if (stopped) return;
+    const leftMs = expiresAt - env.now();
+    const outdated = error.kind === "server" && error.code === 401;
+    if ((error.temporary || outdated) && leftMs > LAST_REFRESH_MS) wait(leftMs / 2);
+    report(error);
+  };
+  wait(lifetimeMs(token, lifeMs) * (0.7 + 0.15 * env.random()));
+  return () => {
+    stopped = true;
+    stopTimer();
+  };
+}
 var MAX_MEMBER_BYTES = 1024;
 function encodeMember(data) {
   checkData(data);
@@ -1333,9 +1404,14 @@ var Permit = class {
   token;
   #refusals = 0;
   // consecutive rejections
+  #expiresAt;
+  // by env.now(); undefined until the server has accepted the token
   constructor(source) {
     this.#source = source;
     if (typeof source === "string") this.token = source;
+  }
+  get renewable() {
+    return typeof this.#source !== "string";
   }
   /** Calls the token function. It rejects with a HawserError, which is temporary unless the function threw one that is not. */
   async fetch(channel, env, timeoutMs) {
@@ -1347,26 +1423,37 @@ var Permit = class {
     try {
       const token = await Promise.race([timeout, this.#source(channel)]);
       if (typeof token !== "string") throw invalidValue("the subscription token", "a string", token);
-      this.token = token;
+      return token.trim();
     } catch (cause) {
       throw cause instanceof HawserError ? cause : new HawserError("token", 401, `cannot get a subscription token: ${describe(cause)}`, true, { cause });
     } finally {
       stopTimer();
     }
   }
-  /** Discards a token that the server has rejected, and reports whether another one should be fetched. */
-  discard(maxRefusals) {
-    if (typeof this.#source === "string" || ++this.#refusals >= maxRefusals) return false;
-    this.token = void 0;
+  /** Replaces a fetched token. Without an argument, the next subscribe has to fetch one. */
+  replace(token) {
+    if (!this.renewable) return;
+    this.token = token;
+    this.#expiresAt = void 0;
+  }
+  /** Forgets a fetched token that is known to have expired. */
+  dropExpired(now) {
+    if ((this.#expiresAt ?? Infinity) - now <= LAST_REFRESH_MS) this.replace();
+  }
+  /**
+   * Discards a token that the server has rejected with 401 or 403, and reports whether another one should be fetched.
+   * Error 403 is final for a new token. A reused token may merely be outdated, for example because its key was rotated.
+   */
+  discard({ code, temporary }, maxRefusals) {
+    const final = code === 403 && !temporary && this.#expiresAt === void 0;
+    if (!this.renewable || final || ++this.#refusals >= maxRefusals) return false;
+    this.replace();
     return true;
   }
-  /** Records that the server has accepted the token. */
-  accepted() {
+  /** Records that the server has accepted the token for `lifeMs`, or without a limit if that is 0. */
+  accepted(now, lifeMs) {
     this.#refusals = 0;
-  }
-  /** Forgets a fetched token, because the next connection may belong to another user. */
-  reset() {
-    if (typeof this.#source !== "string") this.token = void 0;
+    this.#expiresAt = lifeMs > 0 ? now + lifeMs : Infinity;
   }
 };
 function toPresence({ members = [], total = 0, users }) {
@@ -1419,6 +1506,7 @@ var Replica = class {
   entries = /* @__PURE__ */ new Map();
   /** Undefined until the first message has been applied. */
   position;
+  start = { seq: 0, purged: false };
   /** True once the current subscription has delivered its first message. */
   synced = false;
   /** True if the last message was a snapshot. */
@@ -1445,7 +1533,7 @@ var Replica = class {
   receive(part) {
     this.#parts.push(part);
     if (part.more) return void 0;
-    const { incarnation = this.#incarnation, snapshot } = this.#parts[0];
+    const { incarnation = this.#incarnation, snapshot, start_seq: start = 0, purged = false } = this.#parts[0];
     const { seq = 0 } = part;
     const ops = this.#parts.flatMap(({ ops: ops2 = [] }) => ops2);
     this.applied = this.#parts.flatMap(({ applied = [] }) => applied);
@@ -1456,6 +1544,7 @@ var Replica = class {
     this.#rewound = false;
     this.synced = true;
     if (!snapshot && seq <= this.position.seq) return [];
+    if (snapshot || !this.position.seq) this.start = { seq: snapshot ? start : seq, purged };
     this.position = { incarnation, seq };
     return snapshot ? this.#replace(ops) : this.#applyAll(ops);
   }
@@ -1794,6 +1883,7 @@ var Subscription = class _Subscription {
     this.#ready = new Deferred();
   }
 };
+var MARK_EPOCH = "incomplete";
 var nothing = () => {
 };
 function neededCover({ subscriptions }) {
@@ -1822,8 +1912,6 @@ var Channels = class {
   // that is asked
   #held = false;
   // nobody is asked: an heir is about to join
-  #crossing = false;
-  // #link is in a different region from the previous link
   constructor(env, settings, calls, announcer, reports) {
     this.#env = env;
     this.#settings = settings;
@@ -1850,7 +1938,7 @@ var Channels = class {
     reader.watcher = watcher;
     const known = this.#channels.get(name);
     const channel = known ?? this.#open(reader);
-    if (options.token) channel.permit = new Permit(options.token);
+    if (typeof options.token === "function" || options.token && !channel.permit?.renewable) channel.permit = new Permit(options.token);
     if (options.member !== void 0) this.#setMember(name, encodeMember(options.member));
     if (known) this.#share(known, reader);
     else this.#ask(channel);
@@ -1908,11 +1996,10 @@ var Channels = class {
   /**
    * Asks for every channel on `link`, a new one or an heir. `settled` is called
    * once, when each that could be asked for at once was answered; not if the
-   * link is gone before. `crossing` is true for a failback.
+   * link is gone before.
    */
-  attach(link, settled, crossing = false) {
+  attach(link, settled) {
     this.#link = link;
-    this.#crossing = crossing;
     this.#held = false;
     this.#left.clear();
     this.#forgetLingering();
@@ -1961,7 +2048,7 @@ var Channels = class {
   /** The client is closed: whoever waits is told. Subscriptions stay wanted. */
   end(error) {
     this.#held = false;
-    for (const { permit } of this.#channels.values()) permit?.reset();
+    for (const { permit } of this.#channels.values()) permit?.replace();
     for (const { subscriptions } of this.#channels.values()) for (const s of subscriptions) s.giveUp(error);
   }
   /** Hands a publication to its handlers, unless it was read before or is not of the link that counts. */
@@ -1969,6 +2056,7 @@ var Channels = class {
     const channel = this.#channels.get(from.channel);
     if (channel?.source !== link) return;
     if (channel.replacing && channel.position) return;
+    if (!channel.position && channel.asking?.cover && channel.asking.link !== link) return;
     const seq = from.seq ?? 0;
     if (seq && channel.position) {
       if (seq <= channel.position.seq) return;
@@ -2010,7 +2098,7 @@ var Channels = class {
   /** The server has lost publications to us. */
   skipped(to, link) {
     const channel = this.#channels.get(to.channel);
-    if (channel?.source !== link) return;
+    if (channel?.source !== link || to.position?.incarnation === MARK_EPOCH) return;
     if (channel.replacing) return;
     if (has(channel, to.position, to.position)) return;
     const { continuous, gap } = this.#settle(channel, to, true, true);
@@ -2047,6 +2135,7 @@ var Channels = class {
     if (channel.asking?.link !== link || !channel.asking.accepted) return this.#suspend(channel);
     this.#forgetAsking(channel);
     this.#suspend(channel);
+    channel.dropMark = this.tokens?.mark();
     this.#refused(channel, serverError(why ?? { code: 500, message: "the server ended the subscription", temporary: true }));
   }
   /** Hands on a join, a change or a leave. */
@@ -2102,6 +2191,7 @@ var Channels = class {
     const link = this.#link;
     if (!link || this.#held) return;
     const asking = channel.asking = { link };
+    channel.permit?.dropExpired(this.#env.now());
     if (channel.permit && channel.permit.token === void 0) return this.#fetchToken(channel, asking, channel.permit);
     if (channel.prelude && channel.prelude.link !== link) channel.prelude = channel.position = void 0;
     const [reader] = channel.subscriptions;
@@ -2112,8 +2202,9 @@ var Channels = class {
   /** Fetches the subscription token and then subscribes. Queued calls do not wait for it. */
   #fetchToken(channel, asking, permit) {
     permit.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs).then(
-      () => {
+      (token) => {
         if (!this.#wants(channel, asking)) return;
+        permit.replace(token);
         channel.asking = void 0;
         this.#ask(channel);
       },
@@ -2129,7 +2220,7 @@ var Channels = class {
       this.#send(asking.link, { history: backlog.nextRequest() }, (answer, error) => {
         answered();
         if (!this.#wants(channel, asking)) return over();
-        if (error?.temporary) {
+        if (error?.temporary && error.code !== 403) {
           this.#refused(channel, error);
           return over();
         }
@@ -2158,7 +2249,8 @@ var Channels = class {
       const since = channel.position ?? channel.replica?.position;
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
-      const mark = channel.renewed || permit || grant ? void 0 : this.tokens?.mark();
+      const mark = permit ? void 0 : channel.dropMark ?? this.tokens?.mark();
+      channel.dropMark = void 0;
       asking.access = [...channel.subscriptions].some((s) => s.watcher);
       const subscribe = {
         channel: name,
@@ -2174,15 +2266,11 @@ var Channels = class {
       this.#send(asking.link, { subscribe }, (answer, error) => {
         answered();
         if (this.#wants(channel, asking)) {
-          const retry = error?.code === 401 || error?.code === 403 ? channel.permit !== permit || error.code === 401 && permit?.discard(this.#settings.maxTokenRefusals) : false;
-          if (retry) {
-            channel.asking = void 0;
-            this.#ask(channel);
-          } else if (error?.code === 403 && mark) this.#renewToken(channel, asking, mark, error);
-          else if (error) this.#refused(channel, error);
+          if (error) this.#retryOrEnd(channel, asking, permit, mark, error);
           else {
-            channel.renewed = false;
-            permit?.accepted();
+            channel.renewals = 0;
+            this.tokens?.forgetRefusals(`subscribe ${name}`);
+            if (permit) this.#keepGrant(channel, asking, permit, answer?.subscribed?.expires_ms);
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
           }
@@ -2192,13 +2280,54 @@ var Channels = class {
       return true;
     });
   }
-  /** Repeats a refused subscribe once with a new connection token, which may grant the channel. */
+  /** Handles the error of a subscribe that was sent with `permit`. A new token may overcome error 401 or 403. */
+  #retryOrEnd(channel, asking, permit, mark, error) {
+    const { code, temporary } = error;
+    const most = this.#settings.maxTokenRefusals;
+    if (code !== 401 && code !== 403) return this.#refused(channel, error);
+    if (channel.permit !== permit || permit?.discard(error, most)) {
+      channel.asking = void 0;
+      return temporary ? this.#later(channel, () => this.#ask(channel), NEXT_SECOND_MS) : this.#ask(channel);
+    }
+    if (code === 403 && mark && channel.renewals < (temporary ? most : 1)) this.#renewToken(channel, asking, mark, error);
+    else this.#refused(channel, error);
+  }
+  /** Records that the server has accepted the subscription token, and renews it before it expires. */
+  #keepGrant(channel, asking, permit, lifeMs = 0) {
+    permit.accepted(this.#env.now(), lifeMs);
+    if (!lifeMs) return;
+    const renew = async () => {
+      const newest = channel.permit;
+      if (!newest.renewable) return;
+      const token = await newest.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs);
+      if (!this.#wants(channel, asking)) return;
+      newest.replace(token);
+      await new Promise(
+        (resolve, reject) => asking.link.pace.add((answered) => {
+          if (!this.#wants(channel, asking)) return false;
+          this.#send(asking.link, { refresh: { token, channel: channel.name } }, (answer, error) => {
+            answered();
+            if (!this.#wants(channel, asking)) return resolve();
+            if (error?.code === 401 || error?.code === 403) newest.replace();
+            if (error) return reject(error);
+            channel.timers.delete(stop);
+            this.#keepGrant(channel, asking, newest, answer?.refreshed?.expires_ms);
+            resolve();
+          });
+          return true;
+        })
+      );
+    };
+    const stop = renewInTime(this.#env, permit.token, lifeMs, renew, (error) => this.#reports.error(error, `${channel.name}: `));
+    channel.timers.add(stop);
+  }
+  /** Repeats a refused subscribe with a new connection token, which may grant the channel. */
   #renewToken(channel, asking, mark, refusal) {
     const { permit } = channel;
-    void this.tokens.renewAfterRefusal(mark, `subscribe ${channel.name}`).then((retry) => {
+    void this.tokens.renewAfterRefusal(mark, `subscribe ${channel.name}`, refusal).then((retry) => {
       if (!this.#wants(channel, asking)) return;
       if (!retry && channel.permit === permit) return this.#refused(channel, refusal);
-      channel.renewed = true;
+      channel.renewals++;
       channel.asking = void 0;
       this.#ask(channel);
     });
@@ -2236,8 +2365,8 @@ var Channels = class {
       prelude.reader.joined = true;
     }
     const recovered = !!answer.recovered || has(channel, since, answer.position);
-    const crossed = this.#crossing && !!source && source !== link;
-    const { gap } = this.#settle(channel, { ...answer, recovered }, !!since || broken || crossed, false);
+    const moved = !!source && source !== link;
+    const { gap } = this.#settle(channel, { ...answer, recovered }, !!since || broken || moved, false);
     const running = [...channel.subscriptions].filter((s) => s.joined && !s.start);
     for (const s of channel.subscriptions) {
       if (!s.latest || s.wants || !channel.position) continue;
@@ -2607,7 +2736,7 @@ var Route = class {
     this.#demotePending(round);
     this.endRound();
     this.#doublings = 0;
-    this.#stuck = false;
+    this.#stuck = this.#silent = false;
     if (!this.#order.includes(url)) return;
     this.#order = prepend(this.#order, url);
     this.#nodes.set(url, node);
@@ -2637,6 +2766,7 @@ var STREAM_TRIES = 7;
 var FIRST_LOOK_MS = 1e4;
 var LAST_LOOK_MS = 36e5;
 var LOOK_TIMEOUT_MS = 1e4;
+var OVERLOAD_TIMEOUT_MS = 4e3;
 var Way = class {
   #env;
   #WebSocket;
@@ -2677,6 +2807,16 @@ var Way = class {
   /** What the next link is made of. */
   next() {
     return this.#streams || this.due ? this.#env.Stream : this.#WebSocket;
+  }
+  /**
+   * Cancels a switch to a stream unless one of `urls` responds to a plain health check and has capacity for new
+   * clients. An overloaded node makes WebSockets fail in the same ways as a proxy does.
+   */
+  async ruleOutOverload(urls) {
+    if (this.#streamed || this.next() === this.#WebSocket || !this.#env.get) return;
+    for (const url of urls) if (await this.#env.get(`${healthOf(url).replace("ws", "http")}?admission`, OVERLOAD_TIMEOUT_MS, true)) return;
+    this.#failed = this.#broken = 0;
+    this.#streams = this.#streamed;
   }
   /** A link of `made` was never welcomed; `answered`: the node has responded on it. */
   missed(made, answered) {
@@ -2732,8 +2872,11 @@ var Way = class {
     });
   }
 };
+function healthOf(url) {
+  return url.replace(/(:\/\/[^/]*\/ws\/).*|[^/]*(\?.*)?$/, "$1health");
+}
 function checkHealth(env, made, url, done) {
-  const health = url.replace(/(:\/\/[^/]*\/ws\/).*|[^/]*(\?.*)?$/, "$1health");
+  const health = healthOf(url);
   if (made === env.Stream) {
     let stopped = false;
     void env.get?.(health.replace("ws", "http"), LOOK_TIMEOUT_MS).then((passes) => stopped || done(passes));
@@ -3063,6 +3206,10 @@ var Race = class {
     this.#owner = owner;
     this.#begun = env.now();
   }
+  /** Whether the attempt is too young to have waited at an overloaded node. */
+  get young() {
+    return this.#env.now() - this.#begun < STAGGER_MS;
+  }
   start() {
     this.#launch(this.#route.headStartMs);
   }
@@ -3207,23 +3354,8 @@ var Retired = class {
 function toLimits({ message_bytes = 0, channels = 0, commands_per_second = 0, command_burst = 0 }) {
   return { messageBytes: message_bytes, channels, commandsPerSecond: commands_per_second, commandBurst: command_burst };
 }
-function readClaims(token) {
-  try {
-    const bytes = fromPayload({ data_base64: token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/") });
-    return JSON.parse(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) ?? void 0;
-  } catch {
-    return void 0;
-  }
-}
-function lifetimeMs(token, acceptedMs) {
-  const { exp, iat } = readClaims(token) ?? {};
-  const issuedMs = 1e3 * (Number(exp) - Number(iat));
-  const leftMs = 1e3 * Number(exp) - Date.now();
-  return Math.min(acceptedMs, issuedMs >= 1e3 ? issuedMs : Infinity, leftMs >= acceptedMs / 2 ? leftMs : Infinity);
-}
 var MAX_RENEWALS = 3;
 var RENEWAL_WINDOW_MS = 1e4;
-var LAST_REFRESH_MS = 1e3;
 var Tokens = class {
   #env;
   #settings;
@@ -3235,8 +3367,6 @@ var Tokens = class {
   // by env.now()
   #life = 0;
   // fences a token that was asked for before the last discard
-  #watch = 0;
-  // fences answers of an earlier watch
   #stopTimer = () => {
   };
   #present;
@@ -3249,6 +3379,8 @@ var Tokens = class {
   #queued = false;
   // the newest renewal has not started
   #refusals = { since: -Infinity, counts: /* @__PURE__ */ new Map() };
+  #waits = /* @__PURE__ */ new Set();
+  // of temporary refusals
   constructor(env, settings, present, report) {
     this.#env = env;
     this.#present = present;
@@ -3293,7 +3425,7 @@ var Tokens = class {
     this.pause();
     this.#accepted = accepted;
     this.#expiresAt = lifeMs > 0 ? this.#env.now() + lifeMs : Infinity;
-    if (lifeMs > 0 && this.renewable) this.#schedule(lifetimeMs(accepted, lifeMs) * (0.7 + 0.15 * this.#env.random()));
+    if (lifeMs > 0 && this.renewable) this.#stopTimer = renewInTime(this.#env, accepted, lifeMs, () => this.renew(), this.#report);
     if (this.renewable && this.#token !== void 0 && (this.#token || void 0) !== accepted) this.renew().catch(this.#report);
   }
   /** Fetches a token and presents it. Renewals run one at a time, and callers share a renewal that has not started. */
@@ -3312,14 +3444,34 @@ var Tokens = class {
     return this.renewable ? { token: this.#accepted, renewals: this.#renewals } : void 0;
   }
   /** Gets a token that is newer than a command that failed with 403, and reports whether the command should be repeated. */
-  async renewAfterRefusal(mark, command) {
+  async renewAfterRefusal(mark, command, { temporary }) {
+    if (temporary) {
+      if (!await this.#awaitNextSecond()) return false;
+      mark = this.mark();
+    }
     try {
       if (this.#queued || this.#renewals > mark.renewals) await this.#renewal;
-      else if (this.#countRefusal(command) <= MAX_RENEWALS) await this.renew();
+      else if (temporary || this.#countRefusal(command) <= MAX_RENEWALS) await this.renew();
     } catch (error) {
       if (error.kind === "disconnected") return true;
     }
-    return this.#accepted !== mark.token;
+    return temporary || this.#accepted !== mark.token;
+  }
+  /** Records that a command has succeeded, so that its earlier refusals no longer count. */
+  forgetRefusals(command) {
+    this.#refusals.counts.delete(command);
+  }
+  /** Resolves with false if the client is closed first. */
+  #awaitNextSecond() {
+    return new Promise((resolve) => {
+      const finish = (elapsed = false) => {
+        stopTimer();
+        this.#waits.delete(finish);
+        resolve(elapsed);
+      };
+      const stopTimer = this.#env.after(NEXT_SECOND_MS, () => finish(true));
+      this.#waits.add(finish);
+    });
   }
   #countRefusal(command) {
     const now = this.#env.now();
@@ -3330,14 +3482,12 @@ var Tokens = class {
   }
   /** The connection is gone: no refresh until the next watch. */
   pause() {
-    this.#watch++;
     this.#stopTimer();
   }
-  #schedule(ms) {
-    const watch = this.#watch;
-    this.#stopTimer = this.#env.after(Math.round(ms), () => {
-      this.renew().catch((error) => watch === this.#watch && this.#retryRefresh(error));
-    });
+  /** The client is closed. */
+  end() {
+    this.discard("connect");
+    for (const stop of this.#waits) stop();
   }
   async #replace() {
     const life = this.#life;
@@ -3355,11 +3505,6 @@ var Tokens = class {
       if (kind === "timeout") this.refuse("refresh");
       throw error;
     }
-  }
-  #retryRefresh(error) {
-    this.#report(error);
-    const leftMs = this.#expiresAt - this.#env.now();
-    if (error.temporary && leftMs > LAST_REFRESH_MS) this.#schedule(leftMs / 2);
   }
   #ask(reason) {
     const source = this.#settings.token;
@@ -3413,6 +3558,11 @@ var Connection = class {
   // what is not urgent waits for the heir
   #former;
   // that an heir has just taken over from
+  #stall;
+  #limits;
+  // of the last connection, until a link has pipelined with them
+  #restored;
+  // whose subscriptions have been answered
   #retired;
   #health;
   #way;
@@ -3466,7 +3616,11 @@ var Connection = class {
     channels.tokens = this.#tokens;
   }
   get state() {
-    return this.#machine.state;
+    return this.#stall ? "connected" : this.#machine.state;
+  }
+  /** Whether an attempt has sent connect, which takes the session over. */
+  get #asking() {
+    return this.#machine.state === "connecting" && !!this.#link;
   }
   get error() {
     return this.#error;
@@ -3505,8 +3659,11 @@ var Connection = class {
     this.#dispatch({ type: "close" });
     return this.#closing;
   }
-  #dispatch(event) {
-    const previous = this.state;
+  #dispatch(event, previous = this.state) {
+    if (this.#stall && (event.type === "close" || event.type === "leave")) {
+      if (this.#stall.ended) this.#dropStalled();
+      else this.#resumeStalled();
+    }
     const rules = { renewable: this.#tokens.renewable, maxTokenRefusals: this.#settings.maxTokenRefusals };
     const { machine, effects } = step(this.#machine, event, rules);
     this.#machine = machine;
@@ -3514,8 +3671,10 @@ var Connection = class {
     if (event.type === "leave") error = new HawserError("disconnected", PAGE_LEFT, "disconnected: the page was left or frozen", true);
     if (error?.code === REPLACED2 && machine.state === "connected") error = movedError();
     if (error?.code === REPLACED2 && machine.state === "suspended") error = new HawserError(error.kind, error.code, error.message, true);
+    if (event.type === "lost" && this.#stall && (this.#stall.ended || event.loss.offline || machine.state === "failed")) this.#dropStalled();
     for (const effect of effects) this.#run(effect, error);
-    if (machine.state !== previous) this.#announce(previous, error);
+    if (event.type === "lost" && this.#stall?.link.silent === false) this.#resumeStalled();
+    else if (!this.#stall && machine.state !== previous) this.#announce(previous, error);
   }
   #run(effect, error = closedError()) {
     switch (effect.do) {
@@ -3528,7 +3687,7 @@ var Connection = class {
       case "probe":
         return this.#link?.probe();
       case "detach":
-        return this.#detach(error);
+        return this.#stall ? this.#hold() : this.#detach(error);
       case "hang_up":
         return this.#hangUp();
       case "shift":
@@ -3574,7 +3733,7 @@ var Connection = class {
     const wake = () => this.#dispatch({ type: "wake" });
     const stop = this.#env.onWake(wake);
     const stopUnload = this.#env.onUnload?.(() => {
-      if (this.state === "connecting" && this.#link?.unanswered) this.#dispatch({ type: "stray" });
+      if (this.#asking && this.#link.unanswered) this.#dispatch({ type: "stray" });
       this.#dispatch({ type: "leave" });
     });
     const app = this.#settings.AppState?.addEventListener("change", (state) => state === "active" && wake());
@@ -3592,7 +3751,7 @@ var Connection = class {
   async #prepare(url) {
     const { askPlace } = this.#settings;
     const usual = this.#usual;
-    const token = await this.#tokens.get();
+    const token = await this.#getToken(this.#settings.groups[this.#groups.current]);
     const there = this.#groups.beginAttempt() && url && elsewhere(usual, url);
     const told = there !== this.#blocked && there;
     this.#blocked = void 0;
@@ -3600,6 +3759,12 @@ var Connection = class {
     const home = ask ? await homeOf(this.#env, usual, this.#resumeToken) : void 0;
     this.#placed = home && home !== usual ? "asked" : void 0;
     return { token, named: told || home };
+  }
+  /** Settles the transport for an attempt at `urls`, and returns its token. */
+  async #getToken(urls) {
+    const token = await this.#tokens.get();
+    await this.#way.ruleOutOverload(urls);
+    return token;
   }
   /** Begins an attempt, for the link in use or, in the round of a move, for the heir. */
   #startRace(round, token) {
@@ -3624,7 +3789,10 @@ var Connection = class {
         choose();
         race.opened(link);
         if (moving) this.#hold();
+        else if (!this.#stall && !this.#settings.login && made !== this.#env.Stream) this.#pipeline(link);
       },
+      stalled: (loss) => this.#keepStalled(link, loss),
+      heard: () => link === this.#stall?.link && !this.#asking && this.#resumeStalled(),
       welcomed: (connected) => {
         race.stop();
         if (made !== this.#env.Stream && this.#way.doubts) link.probe();
@@ -3637,6 +3805,7 @@ var Connection = class {
         if (link.welcomed) return this.#lost(loss, link);
         if (!race.lost(link, loss)) return;
         choose();
+        this.#bury(link, closedError());
         this.#lost(this.#endAttempt(race, link, loss), link);
       }
     });
@@ -3645,14 +3814,72 @@ var Connection = class {
   /** Failures count toward a stream once in a round, because a dead URL does not show that WebSockets are blocked. */
   #endAttempt(race, link, loss) {
     if (link.made === this.#env.Stream) this.#route.repeat(race.round, link.url);
-    const ended = race.end(this.#groups.followRedirect(race.round, loss));
+    let ended = race.end(this.#groups.followRedirect(race.round, loss));
+    if (race.young && !ended.moreUrls && loss.error.code === 1006 && (!link.opened || link.made === this.#env.Stream)) ended = { ...ended, offline: true };
     this.#groups.recordFailure(race.round, loss);
     if (race.round.group !== void 0 || race.round.upgrade) return ended;
     const answered = link.opened && !link.doubt;
     if (answered || link.made === this.#env.Stream || !ended.moreUrls) this.#way.missed(link.made, answered);
     return ended;
   }
+  /**
+   * Subscribes without waiting for the welcome. Only the first socket after a connection does so, so that
+   * a server that rejects the client receives the commands once.
+   */
+  #pipeline(link) {
+    if (!this.#limits) return;
+    link.pipeline(this.#limits);
+    this.#limits = void 0;
+    this.#restore(link);
+  }
+  /** Subscriptions first: an application that published while offline wants to see it come back. */
+  #restore(link) {
+    this.#channels.attach(link, () => {
+      this.#restored = link;
+      if (this.#link === link && !this.#held) this.#calls.flush();
+    });
+  }
+  /** Starts to reconnect beside a link whose pong is late, and reports whether the link is kept. A move already provides another link. */
+  #keepStalled(link, loss) {
+    if (link === this.#link && !this.#machine.moving) {
+      this.#stall = { link, machine: this.#machine, error: loss.error };
+      this.#lost(loss, link);
+      this.#link = void 0;
+    }
+    return link === this.#stall?.link;
+  }
+  /** Ends the attempt in progress, and goes on with the stalled link. */
+  #resumeStalled() {
+    const { link, machine } = this.#stall;
+    this.#dials++;
+    this.#stopRetry();
+    this.#race?.stop();
+    if (this.#asking) this.#retired.close(this.#link);
+    this.#machine = { ...machine, strays: this.#machine.strays };
+    this.#link = link;
+    this.#stall = this.#placed = void 0;
+    this.#route.endRound();
+    this.#groups.reset(this.#group);
+    this.#route.recordConnection(new Round([]), link.url, this.#session.node);
+    this.#way.use(link);
+    this.#watch();
+    if (!link.silent) this.#release();
+  }
+  /** Gives the stalled link up. If `announces` is true, the application learns of the states that the stall has hidden. */
+  #dropStalled(announces = false) {
+    const { link, error } = this.#stall;
+    this.#stall = void 0;
+    this.#detach(error, link);
+    link.fail(error);
+    if (announces) this.#announce("connected", error, "suspended");
+    if (announces && this.state === "connecting") this.#announce("suspended");
+  }
   #lost(loss, link) {
+    if (link === this.#stall?.link && link !== this.#link) {
+      if (this.#asking) this.#stall.ended = true;
+      else this.#dropStalled(true);
+      return;
+    }
     if (loss.error.code === BAD_TOKEN && this.#tokens.renewable && !link.token) {
       this.#reports.mistakes.warn("the token function returned nothing; it must return the token and gets no callback");
     }
@@ -3694,17 +3921,20 @@ var Connection = class {
     this.#dispatch({ type: "move", goal: { ...move.goal, continued: true }, heir: link === this.#heir });
   }
   #welcomed(connected) {
+    const quiet = this.#stall && connected.resumed;
+    if (this.#stall) this.#dropStalled(!quiet);
     this.#worked = true;
     this.#resumeToken = connected.resume_token;
     this.#groups.reset();
     this.#adopt(connected);
     this.#placed = void 0;
-    this.#dispatch({ type: "welcome" });
+    this.#dispatch({ type: "welcome" }, quiet ? "connected" : "connecting");
   }
   /** Takes what the server says of session and token. */
   #adopt(connected) {
     const { session: id, node = "", user = "", resumed = false, limits } = connected;
     this.#session = { id, node, user, resumed, ...limits && { limits: toLimits(limits) } };
+    this.#limits = limits;
     const { current } = this.#groups;
     if (current !== this.#group) this.#reports.emit("group", current);
     this.#group = current;
@@ -3714,7 +3944,6 @@ var Connection = class {
     });
     this.#tokens.watch(connected.expires_ms ?? 0, this.#link.token);
   }
-  /** Subscriptions first: an application that published while offline wants to see it come back. */
   #greet() {
     const link = this.#link;
     this.#way.use(link);
@@ -3722,7 +3951,8 @@ var Connection = class {
     this.left = false;
     this.#connectedAt = this.#env.now();
     this.#health.use(link);
-    this.#channels.attach(link, () => this.#link === link && !this.#held && this.#calls.flush());
+    if (!link.pipelined) this.#restore(link);
+    else if (this.#restored === link) this.#calls.flush();
     this.#watch();
     this.#connecting.resolve();
   }
@@ -3794,7 +4024,7 @@ var Connection = class {
     const round = goal.continued ? this.#move.round : goal.round ?? this.#planMove(goal);
     this.#move = { goal, round, until: this.#env.now() + goal.withinMs };
     const shift = ++this.#shifts;
-    this.#tokens.get().then(
+    this.#getToken([...round.queue]).then(
       (token) => shift === this.#shifts && this.#startRace(round, token),
       (error) => shift === this.#shifts && this.#failMove(lossOf(error))
     );
@@ -3830,7 +4060,7 @@ var Connection = class {
     move.arrived = heir;
     if (node && node === race.round.from?.node && node !== move.goal.node) this.#moveOn(heir);
     this.#succeed = () => this.#inherit(heir, connected);
-    this.#channels.attach(heir, () => this.#heir === heir && this.#succeed?.(), group !== void 0);
+    this.#channels.attach(heir, () => this.#heir === heir && this.#succeed?.());
     if (!this.#link) this.#succeed?.();
   }
   /** The heir is the link from here on. */
@@ -3886,21 +4116,24 @@ var Connection = class {
     this.#held = false;
     this.#heir = this.#succeed = void 0;
   }
-  #detach(error) {
+  #detach(error, used = this.#link) {
     this.#stopStable();
     this.#stopDetour();
     this.#way.stop();
     this.#groups.stop();
     this.#tokens.pause();
     this.#health.use(void 0);
-    const links = [this.#link, this.#heir];
+    const links = [used, this.#heir];
     this.#endHold();
     for (const link of links) if (link) this.#bury(link, error);
   }
   #hangUp() {
     this.#dials++;
     this.#race?.stop();
-    if (this.#link) this.#retired.close(this.#link);
+    if (this.#link) {
+      this.#retired.close(this.#link);
+      this.#bury(this.#link, closedError());
+    }
     this.#closing = this.#retired.closeAll();
   }
   #wait(wait) {
@@ -3916,7 +4149,7 @@ var Connection = class {
     const ms = backoffMs(0, Math.max(0, this.#retryFloorAt - now), this.#env.random(), { minMs, maxMs: minMs });
     if (now + ms >= this.#retryAt) return;
     this.#retryIn(ms);
-    this.#announce("suspended");
+    if (!this.#stall) this.#announce("suspended");
   }
   /** Waits without a timer until the user returns. The outage, if there was one, is no reason for a failover then. */
   #park() {
@@ -3938,16 +4171,15 @@ var Connection = class {
     this.#link = void 0;
     this.#session = void 0;
     this.#resumeToken = void 0;
-    this.#tokens.discard("connect");
+    this.#tokens.end();
     this.#calls.end(error);
     this.#channels.end(error);
     this.#connecting.reject(error);
   }
-  #announce(previous, error) {
-    const { state } = this;
+  #announce(previous, error, state = this.state) {
     const earlier = previous === "failed" ? void 0 : this.#error;
     this.#error = state === "connected" || state === "closed" ? void 0 : error ?? earlier;
-    const retryInMs = state === "suspended" ? { retryInMs: this.#retryAt - this.#env.now() } : {};
+    const retryInMs = state === "suspended" ? { retryInMs: Math.max(0, this.#retryAt - this.#env.now()) } : {};
     this.#reports.emit("state", { state, previous, ...retryInMs, ...error && { error } });
     const parked = retryInMs.retryInMs === Infinity;
     if (error && !parked) this.#reports.error(error, "", this.#worked && state === "suspended" && error.kind === "disconnected" && !WORTH_KNOWING.includes(error.code));
@@ -4107,10 +4339,11 @@ var realEnvironment = {
       clearTimeout(timer);
     }
   },
-  get(url, timeoutMs) {
+  get(url, timeoutMs, lenient) {
     const abort = new AbortController();
     const timer = setTimeout(() => abort.abort(), timeoutMs);
-    return fetch(url, { signal: abort.signal }).then(({ ok }) => ok, () => false).finally(() => clearTimeout(timer));
+    const { signal } = abort;
+    return fetch(url, { signal }).catch((error) => lenient && isCrossOrigin(url) ? fetch(url, { signal, mode: "no-cors" }) : Promise.reject(error)).then(({ ok, status }) => lenient ? status < 500 : ok, () => false).finally(() => clearTimeout(timer));
   },
   Stream: canStream() ? StreamSocket : void 0,
   warn: (text) => console.warn(text)
@@ -4298,7 +4531,7 @@ var defaults = {
   clientVersion: VERSION,
   connectTimeoutMs: 1e4,
   commandTimeoutMs: 1e4,
-  firstRetryMs: 50,
+  firstRetryMs: 0,
   backoffMinMs: 500,
   backoffMaxMs: 2e4,
   stableMs: 6e4,
@@ -4353,8 +4586,9 @@ function check(settings) {
   for (const name of Object.keys(defaults)) {
     const value = settings[name];
     const type = typeof defaults[name];
-    if (typeof value !== type || typeof value === "number" && !(value >= 1)) {
-      throw usageError(`${name} ${describe(value)}: must be ${type === "number" ? "a number of at least 1" : `a ${type}`}`);
+    const least = name === "firstRetryMs" ? 0 : 1;
+    if (typeof value !== type || typeof value === "number" && !(value >= least)) {
+      throw usageError(`${name} ${describe(value)}: must be ${type === "number" ? `a number of at least ${least}` : `a ${type}`}`);
     }
   }
   for (const name of ["clientName", "clientVersion"]) {
@@ -4479,6 +4713,10 @@ var SharedState = class _SharedState {
   get position() {
     return this.#replica.position;
   }
+  /** @internal */
+  get start() {
+    return this.#replica.start;
+  }
   /** The state of the subscription. It is `active` while `entries` is current. */
   get state() {
     return this.#subscription.state;
@@ -4518,6 +4756,10 @@ var SharedState = class _SharedState {
   /** Applies several operations, either all of them or none. */
   update(ops, options) {
     return this.#send(ops, options);
+  }
+  /** @internal Like `update`, but fails with code 412 if the channel may have been purged after the current position. */
+  updateUnlessPurged(ops) {
+    return this.#send(ops, void 0, this.position);
   }
   /** Replaces this session's member data. See `Subscription.setMember`. */
   setMember(data) {
@@ -4862,7 +5104,7 @@ var Writes = class {
   #send(lane, write, link, after) {
     const { command, sentAt, number } = write;
     const update = { ...command.update };
-    if (!write.disposable) Object.assign(update, { writer: this.#writer ??= randomId(24), number, after, retry_since: write.doubt && sentAt });
+    if (!write.disposable) Object.assign(update, { writer: this.#writer ??= randomId(24), number, after, retry_since: update.retry_since ?? (write.doubt && sentAt) });
     if (!link.numbersUpdates && update.ops.some(({ op }) => op === "append")) {
       write.visible = false;
       lane.notify(write.keys, "response");
@@ -4903,7 +5145,7 @@ var Writes = class {
     const mark = write.mark;
     write.mark = void 0;
     lane.renewals++;
-    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`).then((retry) => {
+    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`, refusal).then((retry) => {
       lane.renewals--;
       if (!retry && lane.writes.has(write) && !write.storedAt) this.#fail(lane, write, refusal);
       this.#calls.resume();
@@ -5121,7 +5363,7 @@ var Hawser = class _Hawser {
       subscription,
       this.#channels.replicaOf(channel),
       !!optimistic,
-      (ops, options2) => this.update(channel, ops, options2),
+      (ops, options2, since) => this.#update(channel, ops, options2, since),
       (observer) => this.#writes.observe(channel, observer),
       () => this.session
     );
@@ -5135,8 +5377,11 @@ var Hawser = class _Hawser {
    * and code 413 means that the state is full.
    */
   update(channel, ops, options) {
+    return this.#update(channel, ops, options);
+  }
+  #update(channel, ops, options, since) {
     try {
-      const [command, timeoutMs] = this.#prepare({ update: toUpdate(channel, ops, options) }, options);
+      const [command, timeoutMs] = this.#prepare({ update: { ...toUpdate(channel, ops, options), ...since && { retry_since: since } } }, options);
       return this.#writes.add(command, (options?.timeoutMs ?? void 0) === void 0 ? void 0 : timeoutMs);
     } catch (error) {
       return this.#writes.refuse(channel, error);
@@ -5241,10 +5486,12 @@ var Hawser = class _Hawser {
       if (!mark || !channel || error.code !== 403) throw error;
       const retry = await new Promise((resolve) => {
         const stop = this.#env.after(deadline - this.#env.now(), () => resolve(false));
-        void tokens.renewAfterRefusal(mark, `call ${channel}`).then(resolve).finally(stop);
+        void tokens.renewAfterRefusal(mark, `call ${channel}`, error).then(resolve).finally(stop);
       });
       if (!retry || !this.session) throw error;
-      return this.#calls.call(prepared2, Math.max(0, Math.round(deadline - this.#env.now())));
+      const answer = await this.#calls.call(prepared2, Math.max(0, Math.round(deadline - this.#env.now())));
+      tokens.forgetRefusals(`call ${channel}`);
+      return answer;
     }
   }
   /** Checks the options of a call, and returns its command with the trace context, and its timeout. */

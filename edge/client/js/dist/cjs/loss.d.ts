@@ -13,6 +13,8 @@ export interface Loss {
     readonly demanded?: boolean;
     /** The connection had lasted for a tenth of `stableMs`. */
     readonly worked?: boolean;
+    /** The last attempt of a round has failed at once without a response, so the device or the cluster is offline. */
+    readonly offline?: boolean;
     /** The round over the URLs continues, so the next attempt follows without a backoff. */
     readonly moreUrls?: boolean;
     /** How long the attempt of a client with several URLs took, in ms. It counts toward the backoff. */
@@ -25,7 +27,7 @@ export declare const TOO_BIG = 1009;
  * before the close frame: it may be newer than our table, so its word wins.
  * Codes that neither knows mean a proxy or a newer server: retry. `refusal` is
  * the error that answered connect, which says more than the table's sentence.
- * `welcomed`: the connection had been up.
+ * `welcomed`: the connection had been up, or commands had been pipelined on it.
  */
 export declare function lossOfClose(code: number, reason: string, farewell?: Disconnect, refusal?: WireError, welcomed?: boolean): Loss;
 /** Reads an error that answered connect, when no close follows. */

@@ -89,6 +89,7 @@ export interface Command {
     };
     refresh?: {
         token: string;
+        channel?: string;
     };
     history?: GetHistory;
     presence?: {
@@ -137,6 +138,9 @@ export interface StateMessage {
         number?: number;
     }[];
     more?: boolean;
+    /** In a snapshot, the offset of the last purge or else of the first update. */
+    start_seq?: number;
+    purged?: boolean;
 }
 /** Asks for a page of what a channel keeps. */
 export interface GetHistory {
@@ -233,6 +237,8 @@ export interface Subscribed {
     recovered?: boolean;
     /** True for a state channel. */
     state?: boolean;
+    /** The time until the subscription token expires. It is absent if the subscription does not depend on one. */
+    expires_ms?: number;
     /** Pushed with it: the application has subscribed the client, which proves that by this text when it comes back. */
     grant?: string;
 }

@@ -17,7 +17,7 @@ export interface YjsStatus {
     readonly synced: boolean;
     /** True if the server has stored all local edits. */
     readonly saved: boolean;
-    /** The reason why edits cannot be saved, or why the subscription or the connection has ended. Code 413 means that the document is too large. */
+    /** The reason why edits cannot be saved, or why the subscription or the connection has ended. Code 413 means that the document is too large, and 410 that it has been purged. */
     readonly error: HawserError | undefined;
 }
 /** The detail of the event `status`. */

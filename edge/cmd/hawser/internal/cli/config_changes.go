@@ -33,6 +33,14 @@ func listChanges(cfg config.Config, lines, environ []string) (all []string) {
 		all = append(all, "edge.outbox_bytes: release 0.4.0 did not translate the size of Centrifugo's send queue, "+
 			"so a burst can disconnect healthy clients; set it to 1MiB")
 	}
+	if cfg.HasClosedDefault() {
+		all = append(all, "channels: without this section, subscribing needs a grant, whereas release 0.7.0 let every "+
+			`client subscribe to every channel; add rules with "subscribe: allow" for the public channels`)
+	}
+	if cfg.Hooks.Connect && len(cfg.Auth.PublicClaims)+len(cfg.Auth.AppClaims) == 0 {
+		all = append(all, "auth.public_claims: the claims from the connect hook are dropped, whereas release 0.7.0 "+
+			"showed them to other clients; list those that you need here or in auth.app_claims")
+	}
 	if cfg.Outbox.URL != "" {
 		all = append(all, "outbox.url: since 0.5.0, an outbox belongs to one cluster; run hawser outbox take-over "+
 			"after you restore a backup into a new cluster, or if a single node starts with an empty data directory")

@@ -13,7 +13,8 @@ import (
 // TestForeignEnvironment verifies that config check ignores HAWSER_ variables from an image
 // or a platform, and prints a single warning about them.
 func TestForeignEnvironment(t *testing.T) {
-	r := run("HAWSER_AUTH_HMAC_SECRET="+strings.Repeat("s", 32), "HAWSER_VERSION=1.0", "HAWSER_URL=ws://h/ws/demo", "config", "check")
+	r := run("HAWSER_AUTH_HMAC_SECRET="+strings.Repeat("s", 32), "HAWSER_VERSION=1.0", "HAWSER_URL=ws://h/ws/demo",
+		`HAWSER_CHANNELS=[{pattern: ">", subscribe: token}]`, "config", "check")
 	if r.Code != command.ExitOK || strings.Count(r.Stderr, "\n") != 1 || !strings.Contains(r.Stderr, "environment: ignoring HAWSER_URL, HAWSER_VERSION: ") {
 		t.Errorf("got exit code %d and %q, want 0 and one line that names both", r.Code, r.Stderr)
 	}

@@ -314,6 +314,12 @@ var harmless = []string{
 	checkup.LinkRunbook, checkup.TenantsRunbook, checkup.SettingsRunbook, checkup.CredentialsRunbook,
 }
 
+// isMisreading reports whether a node of release 0.7.0 runs with a placeholder or an unknown YAML tag.
+func isMisreading(f api.Finding) bool {
+	isPlaceholder := strings.Contains(f.What, "a placeholder that anyone could guess is used as the secret")
+	return isPlaceholder || strings.Contains(f.What, "because YAML reads it as a tag")
+}
+
 // errJitters stops a rolling restart if the new release degrades client latency, so that
 // the release is not deployed to more nodes.
 var errJitters = errors.New("the new release degrades client latency")
@@ -340,6 +346,9 @@ func (x *restart) check(state *clusterReport, next ...string) error {
 	}
 	for _, f := range all {
 		switch {
+		case isMisreading(f) && !rollingBack:
+			return fmt.Errorf("%s: %s; a node of this release would not serve with it, so correct it first: see %s",
+				f.Where, f.What, runbookLink(f.Runbook))
 		case slices.Contains(next, f.Where) || f.Runbook == checkup.ReleaseRunbook ||
 			slices.Contains(harmless, f.Runbook):
 		case x.apiFailed && f.Runbook == apiRunbook: // the restart is not the cause, and an outage has its own findings

@@ -205,8 +205,12 @@ func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 	return cfg, err
 }
 
-// edgeOf returns the subset of a node's configuration that the fleet model uses.
+// edgeOf returns the subset of a node's configuration that the fleet model uses. The model has no CPUs,
+// so its default accept rate stands for the pace of a node that has no ceiling.
 func edgeOf(c config.Config) fleet.Edge {
+	if d := fleet.DefaultConfig().Edge; c.Edge.AcceptRate == 0 {
+		c.Edge.AcceptRate, c.Edge.AcceptBurst = d.AcceptRate, d.AcceptBurst
+	}
 	return fleet.Edge{
 		AcceptRate: c.Edge.AcceptRate, AcceptBurst: c.Edge.AcceptBurst, MaxConnections: c.Edge.MaxConnections,
 		PingInterval: c.Edge.PingInterval, PongTimeout: c.Edge.PongTimeout,

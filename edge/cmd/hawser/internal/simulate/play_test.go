@@ -146,12 +146,13 @@ func TestSimSoakStops(t *testing.T) {
 func TestCombinationsAreInconclusive(t *testing.T) {
 	interrupt := func(c chan<- os.Signal, _ ...os.Signal) { c <- os.Interrupt }
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("empty", nil, 0o755); err != nil {
+	// A program that failed at once could end the seed before the interrupt has been noticed.
+	if err := os.WriteFile("stuck", []byte("#!/bin/sh\nexec sleep 600\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	for words, want := range map[string]string{
 		"combinations --for 1h --bin ./missing": "--bin must name a hawser binary",
-		"combinations --steps 0 --bin ./empty":  "interrupted",
+		"combinations --steps 0 --bin ./stuck":  "interrupted",
 	} {
 		got := simsOf(engine{Process: command.Process{Notify: interrupt}}, strings.Fields(words)...)
 		if got.Code != 2 || !strings.Contains(got.Stderr, want) {
