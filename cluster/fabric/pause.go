@@ -136,7 +136,8 @@ func (f *Fabric) completePlan(positions []*livev1.Progress) {
 			plan.Sender = f.live.ExportSender()
 		}
 		if !plan.Incomplete {
-			plan.Incomplete = f.live.TakeLosses() != nil
+			// The positions are already past a message that the Receiver has dropped, so nobody would fetch it.
+			plan.Incomplete = f.live.TakeLosses() != nil || f.absence.HasDropped()
 		}
 	}
 }

@@ -13,6 +13,10 @@ import (
 // Voters of every release store that record unchanged, so a pause needs no new command set.
 const MaxPause = 15 * time.Second
 
+// ExemptUntil returns the time before which a node cannot be evicted if it has frozen its connections at the given
+// time. It allows for the steps between the announcement of the pause and the freeze.
+func ExemptUntil(frozenAt time.Time) time.Time { return frozenAt.Add(MaxPause / 2) }
+
 // IsPaused reports whether n has announced a pause that has neither ended nor expired. The
 // answer depends on the node's clock, so the failure detector measures the pause itself.
 func IsPaused(n *clusterv1.Node, now time.Time) bool {

@@ -27,6 +27,8 @@
 //     a user. Such a node serves without a lease, after a round, while NATS confirms that it is not partitioned. If the
 //     node has been stalled, disconnected or stopped, the round must include a node that serves.
 //  4. A lane can be ahead of the peer heartbeats, so a message from a silent peer begins a new round too.
+//  5. A node cannot be marked as down during the pause of an in-place upgrade, so it needs no lease then. A node that
+//     is behind must not begin such a pause.
 //
 // The package starts no goroutine. Package directory fetches the removals.
 package absence

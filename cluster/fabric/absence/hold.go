@@ -45,11 +45,15 @@ func (w *Watch) HasServed() bool { return w.hasServed.Load() }
 func (w *Watch) AwaitDelivery() bool {
 	for !w.Serves() && w.HasServed() {
 		if w.isStopped.Load() || !ticks.Sleep(w.ctx, holdPoll) {
+			w.hasDropped.Store(true)
 			return false
 		}
 	}
 	return true
 }
+
+// HasDropped reports whether AwaitDelivery has ever returned false.
+func (w *Watch) HasDropped() bool { return w.hasDropped.Load() }
 
 // AwaitCommand blocks while the node is holding commands. It returns true if the command may run, and false if it
 // must be refused. An actor must not call it.
@@ -84,7 +88,7 @@ func (w *Watch) judge() verdict {
 // judgeAt returns the verdict, and records its changes. The caller holds mu.
 func (w *Watch) judgeAt(now time.Time) verdict {
 	hasLease := w.checkLease(now)
-	if w.behindSince.IsZero() || w.servesAlone(now) {
+	if w.behindSince.IsZero() || w.servesAlone(now) || now.Before(w.exemptUntil) {
 		w.hasServed.Store(true)
 		w.verdict, w.servedAt = serving, now
 		return serving

@@ -45,6 +45,7 @@ type Watch struct {
 	currentFor atomic.Int64
 	hasServed  atomic.Bool
 	isStopped  atomic.Bool
+	hasDropped atomic.Bool
 
 	mu          sync.Mutex // guards the remaining fields
 	isEnabled   bool
@@ -62,6 +63,7 @@ type Watch struct {
 	verdict      verdict
 	servedAt     time.Time // when the node was last known to serve
 	holdingSince time.Time
+	exemptUntil  time.Time // see BeginPause
 
 	// These fields decide whether the node serves without a lease.
 	hasFetched     bool            // the round has ended without a lease
@@ -134,6 +136,13 @@ func (w *Watch) EnableUpgraded(exemptUntil time.Time) {
 		w.isEnabled, w.graceEnd, w.leaseEnd = true, exemptUntil, exemptUntil
 		w.checkLease(now)
 	})
+}
+
+// BeginPause lets a process that is handing over its connections serve until the given time, even without a lease. Its
+// peers stop echoing it before its lanes have stopped. The node must have served after it announced its pause, and
+// that announcement must rule out an eviction before the given time.
+func (w *Watch) BeginPause(exemptUntil time.Time) {
+	w.update(func(time.Time) { w.exemptUntil = exemptUntil })
 }
 
 // Stop releases all waiting deliveries. Call it when nothing reads from Due any more.

@@ -275,6 +275,27 @@ func TestStoppedNodeDeliversNothing(t *testing.T) {
 		if r.Stop(); r.AwaitDelivery() || r.Serves() {
 			r.t.Error("a node that is behind serves while it stops")
 		}
+		if !r.HasDropped() {
+			r.t.Error("the dropped delivery was not recorded")
+		}
+	})
+}
+
+func TestPausingProcessDeliversAfterItsLastHeartbeat(t *testing.T) {
+	withNode(t, three, func(r *rig) {
+		r.BeginPause(time.Now().Add(5 * time.Second))
+		r.Stop()
+		for _, node := range three.cores { // they no longer list a process that has announced its exit
+			r.Receive(peers.Heartbeat{Status: statusOf(node)})
+		}
+		r.run(4)
+		if !r.AwaitDelivery() || r.HasDropped() {
+			r.t.Error("a message is dropped while the node cannot be evicted")
+		}
+		r.run(1)
+		if r.AwaitDelivery() || !r.HasDropped() {
+			r.t.Error("a message is delivered, or dropped without a record, after the exemption has ended")
+		}
 	})
 }
 

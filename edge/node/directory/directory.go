@@ -89,7 +89,7 @@ func New(env component.Env, deps Deps) *Directory {
 	if deps.IsUpgraded {
 		// Nothing is in progress yet; the adoption of the connections opens the gate.
 		_ = dr.access.Gate.Close(env.Life.Killed())
-		dr.absence.EnableUpgraded(deps.PausedAt.Add(ring.MaxPause / 2)) // the pause was announced earlier
+		dr.absence.EnableUpgraded(ring.ExemptUntil(deps.PausedAt))
 	} else {
 		dr.absence.Enable()
 	}

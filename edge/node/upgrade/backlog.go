@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/live"
+	"hawser/cluster/ring"
 	"hawser/proto/support/ticks"
 )
 
@@ -21,6 +22,7 @@ const (
 // startBacklog makes sure that the next process can get the messages for the frozen connections.
 func (up *Upgrader) startBacklog(d *departure) {
 	defer endStep(d.state, "backlog")
+	up.deps.Fabric.Absence().BeginPause(ring.ExemptUntil(time.Unix(0, d.state.GetPausedAt())))
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
 	if err := up.deps.Fabric.BeginPause(ctx, up.recipients); err != nil {

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/cluster/detector"
+	"hawser/cluster/fabric/absence"
 	"hawser/cluster/membership"
 	"hawser/edge/node/messaging"
 	pausev1 "hawser/proto/support/pause/v1"
@@ -53,7 +54,11 @@ func (up *Upgrader) beginPause(ctx context.Context) error {
 	if err := up.checkPause(); err != nil {
 		return err
 	}
-	if err := up.member.Pause(ctx); err != nil {
+	err := up.member.Pause(ctx)
+	if err == nil && !up.deps.Fabric.Absence().AwaitCommand() { // the next process assumes that nothing was missed
+		err = absence.ErrBehind
+	}
+	if err != nil {
 		up.withdrawPause()
 		return err
 	}
