@@ -59,8 +59,9 @@ func (j *SlowJudge) RecordReport(now time.Time, node string, r LagReport) {
 	j.reports[node] = datedReport{r, now}
 }
 
-// Step returns the verdict about the given core nodes, which must include those that are down.
-func (j *SlowJudge) Step(now time.Time, cores []string) SlowCore {
+// Step returns the verdict about the given core nodes, which must include those that are down. No case begins during a
+// shared overload, because the moves of the client nodes would add to it, and would only make the next core node slow.
+func (j *SlowJudge) Step(now time.Time, cores []string, isOverloadShared bool) SlowCore {
 	maps.DeleteFunc(j.reports, func(node string, _ datedReport) bool { return !slices.Contains(cores, node) })
 	if now.Before(j.until) {
 		return j.review(now, cores)
@@ -70,9 +71,9 @@ func (j *SlowJudge) Step(now time.Time, cores []string) SlowCore {
 		switch {
 		case !isComparable:
 			continue
-		case !c.isSlow(c.least) && c.isSilent:
+		case c.isSilent && (isOverloadShared || !c.isSlow(c.least)):
 			return SlowCore{Node: node, IsSilent: true}
-		case !c.isSlow(c.least):
+		case isOverloadShared || !c.isSlow(c.least):
 			continue
 		}
 		if now.Sub(j.until) > slowForget {

@@ -23,7 +23,11 @@ type coreGroup struct {
 	probeAt map[string]time.Time
 	pending []pendingTrip
 	judge   SlowJudge
+
+	isOverloadShared bool
 }
+
+func (g *coreGroup) step() SlowCore { return g.judge.Step(g.now, g.cores, g.isOverloadShared) }
 
 type pendingTrip struct {
 	from, to  string
@@ -54,7 +58,7 @@ func (g *coreGroup) run(d time.Duration, model tripModel) (verdicts []string, ch
 				g.probe(from, func(to string) time.Duration { return model(at, from, to) })
 			}
 		}
-		v := g.judge.Step(g.now, g.cores)
+		v := g.step()
 		if v.IsSilent {
 			v.Node = ""
 		}
@@ -162,14 +166,30 @@ func TestNoCoreStandsAside(t *testing.T) {
 	}
 }
 
+func TestSharedOverloadBeginsNoCase(t *testing.T) {
+	g := newCoreGroup("a", "b", "c")
+	g.isOverloadShared = true
+	if got, _ := g.run(time.Minute, onLinksOf(stutterDelay, "b")); !slices.Equal(got, []string{""}) {
+		t.Errorf("got %q during the overload, want no verdict", got)
+	}
+	g.run(10*time.Second, onLinksOf(fixedDelay(never), "b"))
+	if got := g.step(); !got.IsSilent {
+		t.Errorf("got %+v for a silent node during the overload, want it to be named", got)
+	}
+	g.isOverloadShared = false
+	if g.run(20*time.Second, onLinksOf(stutterDelay, "b")); g.step().Delay == 0 {
+		t.Errorf("got %+v after the overload, want the node to stand aside", g.step())
+	}
+}
+
 func TestSilentCoreIsNamedWithoutProbation(t *testing.T) {
 	g := newCoreGroup("a", "b", "c")
 	g.run(5*time.Second, onLinksOf(fixedDelay(never), "b"))
-	if got, want := g.judge.Step(g.now, g.cores), (SlowCore{Node: "b", IsSilent: true}); got != want {
+	if got, want := g.step(), (SlowCore{Node: "b", IsSilent: true}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 	g.run(2*time.Second, promptTrips)
-	if got := g.judge.Step(g.now, g.cores); got.Node != "" {
+	if got := g.step(); got.Node != "" {
 		t.Errorf("got %+v after the node has returned, want no verdict", got)
 	}
 }
@@ -181,7 +201,7 @@ func TestPingsRevealPacketLoss(t *testing.T) {
 		g.meters["c"].RecordPing(g.now, "b", 210*time.Millisecond)
 		g.run(2*time.Second, promptTrips)
 	}
-	if got := g.judge.Step(g.now, g.cores); got.Node != "b" || got.Delay == 0 {
+	if got := g.step(); got.Node != "b" || got.Delay == 0 {
 		t.Errorf("got %+v, want b to be slow", got)
 	}
 }
@@ -215,14 +235,14 @@ func TestOneCoreStandsAsideAtATime(t *testing.T) {
 func TestSlowCoreNamesItsCause(t *testing.T) {
 	g := newCoreGroup("a", "b", "c")
 	g.run(20*time.Second, onLinksOf(stutterDelay, "b"))
-	if got := g.judge.Step(g.now, g.cores); got.Delay < time.Second || got.IsStalling {
+	if got := g.step(); got.Delay < time.Second || got.IsStalling {
 		t.Errorf("got %+v, want a delay in the network", got)
 	}
 	for range 3 {
 		g.meters["b"].RecordStall(g.now, time.Second)
 		g.run(2*time.Second, onLinksOf(stutterDelay, "b"))
 	}
-	if got := g.judge.Step(g.now, g.cores); !got.IsStalling {
+	if got := g.step(); !got.IsStalling {
 		t.Errorf("got %+v, want a stalling process", got)
 	}
 }

@@ -610,7 +610,11 @@ func (s *portStage) openMonitors() (*monitorStage, error) {
 	})
 	s.components.Add("replicas", replicas)
 	s.later.replicas.Store(replicas)
-	slowCores := messaging.NewSlowCores(s.env, messaging.SlowCoresDeps{Fabric: s.nats, Member: s.member})
+	slowCores := messaging.NewSlowCores(s.env, messaging.SlowCoresDeps{
+		Fabric:           s.nats,
+		Member:           s.member,
+		IsOverloadShared: s.placement.IsOverloadShared,
+	})
 	s.components.Add("slow cores", slowCores)
 	s.components.Add("roles", messaging.NewRoles(s.env, messaging.RolesDeps{
 		Fabric:     s.nats,

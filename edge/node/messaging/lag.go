@@ -131,11 +131,11 @@ func (p *lagProber) send(subject string, m lagMessage) {
 }
 
 // findSlowCore returns this node's verdict.
-func (p *lagProber) findSlowCore() health.SlowCore {
+func (p *lagProber) findSlowCore(isOverloadShared bool) health.SlowCore {
 	cores := p.cores()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.judge.Step(time.Now(), cores)
+	return p.judge.Step(time.Now(), cores, isOverloadShared)
 }
 
 // isStalling calls health.SlowJudge.IsStalling.

@@ -34,6 +34,8 @@ var slowCall = nodecall.JSON[health.SlowCore, struct{}]("/nats/slow")
 type SlowCoresDeps struct {
 	Fabric *fabric.Fabric
 	Member *membership.Member
+	// IsOverloadShared reports whether the leader has found that many nodes are late.
+	IsOverloadShared func() bool
 }
 
 // SlowCores finds a core node that is slow while the others are healthy, and keeps the client nodes away from it.
@@ -115,7 +117,7 @@ func (sc *SlowCores) verdictLoop(ctx context.Context) {
 	defer calls.Wait()
 	for range ticks.Each(ctx, 2*ticks.Step) {
 		sc.avoidEvictedCore()
-		v := sc.prober.findSlowCore()
+		v := sc.prober.findSlowCore(sc.deps.IsOverloadShared())
 		if v.Node == "" || !sc.adopt(v) || v.Node == sc.env.Node { // a slow node's view of itself may be outdated
 			continue
 		}

@@ -135,6 +135,9 @@ func (pl *Placement) Grants() *access.Grants { return pl.grants }
 // StoreLoads stores the leader's load report.
 func (pl *Placement) StoreLoads(loads *clusterv1.Loads) { pl.loads.Update(loads) }
 
+// IsOverloadShared reports whether many nodes were late at the time of the leader's last report.
+func (pl *Placement) IsOverloadShared() bool { return pl.loads.IsOverloadShared() }
+
 // Run implements component.Runner.
 func (pl *Placement) Run(ctx context.Context) { pl.evacuator.Run(ctx) }
 
@@ -190,7 +193,7 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 		Delivers:            pl.servesClients,
 		Recovers:            func() bool { return pl.deps.Broker.Fabric().IsRecovering() && pl.isInGoodStanding() },
 		IsLate:              pl.isLate,
-		IsOverloadShared:    func() bool { return pl.loads.IsOverloadShared() },
+		IsOverloadShared:    pl.IsOverloadShared,
 		IsStranded:          pl.deps.Broker.Fabric().Role().IsStranded,
 		StandsAside:         pl.deps.Broker.Fabric().StandsAside,
 		Conns:               func() []*actors.Conn { return pl.deps.System().Snapshot() },
