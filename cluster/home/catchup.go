@@ -35,6 +35,15 @@ type CatchUpTasks struct {
 	Reauthorize bool
 }
 
+// With returns the tasks that are in t or in other.
+func (t CatchUpTasks) With(other CatchUpTasks) CatchUpTasks {
+	return CatchUpTasks{
+		FetchAccessLists:   t.FetchAccessLists || other.FetchAccessLists,
+		RestoreConnections: t.RestoreConnections || other.RestoreConnections,
+		Reauthorize:        t.Reauthorize || other.Reauthorize,
+	}
+}
+
 // Step returns the tasks that are due. The "works" parameter is true if NATS is available,
 // and "evicted" is true if the ring marks the node as down. The "retention" parameter is
 // how long the other nodes retain a kick.

@@ -2,8 +2,9 @@ package directory
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"hawser/actors"
 	"hawser/cluster/home"
@@ -19,10 +20,12 @@ import (
 func (dr *Directory) catchUpLoop(ctx context.Context) {
 	var (
 		rules      home.CatchUp
-		tasks      sync.WaitGroup // a task may wait for failed nodes, which must not delay a confirmation
+		tasks      errgroup.Group // a task may wait for failed nodes, which must not delay a confirmation
+		pending    home.CatchUpTasks
 		pauseUntil time.Time
 	)
-	defer tasks.Wait()
+	tasks.SetLimit(1)
+	defer func() { _ = tasks.Wait() }() // no task returns an error
 	for range ticks.Each(ctx, messaging.CheckInterval) {
 		if time.Now().After(pauseUntil) {
 			pauseUntil = dr.confirmExternal(ctx)
@@ -31,9 +34,13 @@ func (dr *Directory) catchUpLoop(ctx context.Context) {
 		due := rules.Step(time.Now(), works, member.IsEvicted(), member.Incarnation(), dr.env.Config().Auth.ResumeWindow)
 		afterUpgrade := works && dr.access.Gate.TakeReopened()
 		due.FetchAccessLists = afterUpgrade || due.FetchAccessLists && dr.deps.System.Conns() > 0
-		if due != (home.CatchUpTasks{}) {
-			selected := due // capturing due would allocate it on every tick
-			tasks.Go(func() { dr.catchUp(ctx, selected) })
+		pending = pending.With(due)
+		if pending == (home.CatchUpTasks{}) {
+			continue
+		}
+		selected := pending
+		if tasks.TryGo(func() error { dr.catchUp(ctx, selected); return nil }) {
+			pending = home.CatchUpTasks{}
 		}
 	}
 }
