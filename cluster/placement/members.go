@@ -189,7 +189,7 @@ func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 		return g.raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to))
 	})
 	if err != nil {
-		return fmt.Errorf("placement: transfer leadership to %q: %w", to, err)
+		return fmt.Errorf("placement: transfer leadership to %q: %w", to, g.translateError(err))
 	}
 	return nil
 }
