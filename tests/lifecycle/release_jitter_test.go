@@ -85,10 +85,8 @@ func TestReleaseJitter(t *testing.T) {
 		if event == "steady" && terms() != led {
 			break // the end is not logged if it happens during a leader change
 		}
-		if !slices.ContainsFunc(c.Nodes,
-			func(n *harness.Node) bool { return strings.Contains(n.Log.String(), `"event":"`+event+`"`) }) {
-			t.Errorf("no node has logged %s", event)
-		}
+		hasLogged := func(n *harness.Node) bool { return strings.Contains(n.Log.String(), `"event":"`+event+`"`) }
+		testkit.Eventually(t, "a node has logged "+event, func() bool { return slices.ContainsFunc(c.Nodes, hasLogged) })
 	}
 }
 
