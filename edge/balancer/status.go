@@ -11,7 +11,7 @@ type Status struct {
 	Drains bool
 	// Saturated is true while this node is full or over its accept rate limit, provided
 	// that another node has capacity. It is false if no node has capacity, so that load
-	// balancers keep all nodes in rotation.
+	// balancers keep all nodes in rotation. It is also true while an overload delays the node's deliveries.
 	Saturated bool
 	// Undrain makes the agent check cancel HAProxy's drain state. See MayHaveDrained.
 	Undrain bool

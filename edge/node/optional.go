@@ -102,6 +102,8 @@ func (s *trackingStage) openBalancers(
 		DiskErr:        disks.Ready,
 		CertificateErr: certificates.Ready,
 		Edge:           s.later.edge.Load,
+
+		RidesOutOverload: s.evacuator.RidesOutOverload,
 	})
 	s.components.Add("balancers", balancers)
 	return balancers

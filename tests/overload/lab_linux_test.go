@@ -37,6 +37,7 @@ type lab struct {
 	*harness.Cluster
 	crowd  *crowd
 	apis   []*app.Client
+	checks []string // the addresses at which the nodes respond to load balancers
 	events *events
 	epoch  string // of the history, before the overload
 }
@@ -51,8 +52,9 @@ func newLab(t *testing.T, nodes, channels int) *lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	apis := harness.FreeAddresses(t, nodes)
-	l := &lab{events: &events{counts: map[string]int{}}}
+	addresses := harness.FreeAddresses(t, 2*nodes)
+	apis := addresses[:nodes]
+	l := &lab{checks: addresses[nodes:], events: &events{counts: map[string]int{}}}
 	l.Cluster = harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  nodes,
 		Config: nodeConfig,
@@ -61,7 +63,10 @@ func newLab(t *testing.T, nodes, channels int) *lab {
 			"--edge.tls_key_file=" + certificate.KeyFile,
 			fmt.Sprintf("--applications.keys=backend:demo:publish:%x", sha256.Sum256([]byte(apiKey))),
 		},
-		Own: func(n *harness.Node) []string { return []string{"--applications.listen=" + apis[n.ID[1]-'1']} },
+		Own: func(n *harness.Node) []string {
+			i := n.ID[1] - '1'
+			return []string{"--applications.listen=" + apis[i], "--edge.balancer_listen=" + l.checks[i]}
+		},
 	})
 	transport := &http.Transport{MaxIdleConnsPerHost: 1024}
 	t.Cleanup(transport.CloseIdleConnections)
@@ -112,6 +117,20 @@ func (l *lab) run(during time.Duration) []float64 {
 		use[i] /= during.Seconds()
 	}
 	return use
+}
+
+// countStates checks the nodes as a load balancer does, and counts the states that they report during the given time.
+func (l *lab) countStates(during time.Duration) map[string]int {
+	web, states := http.Client{Timeout: during, Transport: &http.Transport{DisableKeepAlives: true}}, map[string]int{}
+	for end := time.Now().Add(during); time.Now().Before(end); ticks.Sleep(l.T.Context(), time.Second) {
+		for _, address := range l.checks {
+			if response, err := web.Get("http://" + address); err == nil {
+				states[response.Header.Get("X-Health-State")]++
+				response.Body.Close()
+			}
+		}
+	}
+	return states
 }
 
 // limit gives each node a number of CPUs until the returned function is called.

@@ -50,8 +50,12 @@ func TestOverloadedCoreKeepsClients(t *testing.T) {
 	need := l.run(sampleTime)
 
 	lift := l.limit(func(node int) float64 { return need[node] / 3 })
-	t.Logf("the nodes needed %.3f CPUs, and used %.3f", need, l.run(45*time.Second))
+	t.Logf("the nodes needed %.3f CPUs, and used %.3f", need, l.run(25*time.Second))
+	states := l.countStates(20 * time.Second)
 	lift()
+	if t.Logf("balancers saw %v", states); len(states) == 0 || states["unhealthy"] > 0 {
+		t.Error("the nodes did not all stay up for a load balancer")
+	}
 	if l.events.count(unpublished)+l.events.count(degraded) == 0 {
 		t.Error("no publication failed and no client was warned, so the budget was no overload")
 	}

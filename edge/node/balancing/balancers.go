@@ -45,6 +45,8 @@ type Deps struct {
 	DiskErr        func() error
 	CertificateErr func() error
 	Edge           func() *transport.Server // opened later; not called before that
+	// RidesOutOverload reports whether the node is late and keeps its clients.
+	RidesOutOverload func() bool
 }
 
 // Balancers holds the state that the node needs to respond to load balancers.

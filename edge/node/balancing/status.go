@@ -13,7 +13,7 @@ import (
 // balancerStatus returns the status that this node reports to load balancers.
 func (b *Balancers) balancerStatus() balancer.Status {
 	view := b.deps.Member.View()
-	return balancer.Status{
+	s := balancer.Status{
 		Unready:        cmp.Or(b.deps.Readiness.DeliveryErr(), b.deps.CertificateErr(), b.clientPortErr()),
 		Drains:         b.deps.DrainErr() != nil,
 		Saturated:      b.divertsClients(),
@@ -23,6 +23,16 @@ func (b *Balancers) balancerStatus() balancer.Status {
 		MaxConnections: b.env.Config().Edge.MaxConnections,
 		Ring:           view.State.GetVersion(),
 	}
+	// A shared overload must not take all nodes down, because their event streams still need to receive commands.
+	if s.Unready != nil && b.isOnlyOverloaded() {
+		s.Unready, s.Saturated = nil, true
+	}
+	return s
+}
+
+// isOnlyOverloaded reports whether an overload can explain why the node is not ready.
+func (b *Balancers) isOnlyOverloaded() bool {
+	return b.env.Life.HasStarted() && b.deps.RidesOutOverload() && cmp.Or(b.deps.DiskErr(), b.deps.CertificateErr()) == nil
 }
 
 var errNoLeader = errors.New("node: the cluster has no leader, so the placement ring cannot change")

@@ -94,6 +94,11 @@ func (e *Evacuator) Run(ctx context.Context) {
 // Active reports whether an evacuation is in progress.
 func (e *Evacuator) Active() bool { return e.active.Load() }
 
+// RidesOutOverload reports whether the node is late, and keeps its clients even if it cannot deliver.
+func (e *Evacuator) RidesOutOverload() bool {
+	return e.deps.IsLate() && !e.failing.Load() && !e.Active()
+}
+
 // Stats returns the counters.
 func (e *Evacuator) Stats() Stats {
 	return Stats{e.Active(), e.invitations.Load(), e.closed.Load(), e.rejected.Load(), e.applications.Load()}
