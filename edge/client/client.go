@@ -366,7 +366,8 @@ func (c *Client) currentSocket() (*socket, <-chan struct{}, error) {
 	if err := c.unusableError(); err != nil {
 		return nil, nil, err
 	}
-	if c.state == Connected && !c.held {
+	isRestoring := c.socket != nil && c.socket.isRestoring
+	if c.state == Connected && !c.held && !isRestoring {
 		return c.socket, c.changed, nil
 	}
 	return nil, c.changed, nil

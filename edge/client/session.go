@@ -50,6 +50,7 @@ func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan 
 		close(s.announced)
 	}
 	if s.isSuccessor {
+		c.restoreSubscriptions(ctx, s)
 		c.notifyMove(s)
 	}
 	return c.learnLimits(s, c.serve(ctx, s, c.recordExpiry(s, answer.ExpiresMs), retired))

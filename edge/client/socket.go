@@ -80,6 +80,7 @@ type socket struct {
 	phases         map[*Subscription]phase // guarded by Client.mu; a subscription without an entry is in the idle phase
 	presencePhases map[*Subscription]phase // guarded by Client.mu; status of each member list request
 	isStalled      bool                    // guarded by Client.mu; the client has begun to replace the socket, because its pong is late
+	isRestoring    bool                    // guarded by Client.mu; the application's commands wait for restoreSubscriptions
 	health         Degraded                // guarded by Client.mu; the node's last reported status
 	tokenExpires   time.Time               // guarded by Client.mu; when the accepted token expires; zero if it does not
 }

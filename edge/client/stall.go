@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"os"
 
@@ -84,9 +85,19 @@ func (c *Client) dropStalled(replaced bool) {
 		return // a state change follows, which releases the commands
 	}
 	c.mu.Lock()
-	c.socket.isSuccessor = true
+	c.socket.isSuccessor, c.socket.isRestoring = true, true
 	c.stats.Moves++
 	c.cfg.Logger.Info("client replaced a connection whose pong was late", "node", c.session.Node)
 	c.mu.Unlock()
 	c.releaseCommands()
+}
+
+// restoreSubscriptions subscribes on s, which has replaced a stalled socket, and only then lets the
+// waiting commands follow. A client therefore receives what it has published during the stall.
+func (c *Client) restoreSubscriptions(ctx context.Context, s *socket) {
+	_, _, _ = c.syncSubscriptions(ctx, s, false) // serve sends any remaining commands, and notices the end of s
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.isRestoring = false
+	c.wakeWaiters()
 }
