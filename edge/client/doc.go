@@ -35,7 +35,8 @@
 //
 // If the response to a ping is late, the client opens a second connection and keeps the one that
 // works first. The state remains Connected meanwhile, for up to 40 seconds by default, unless no node
-// can be reached.
+// can be reached. Each late response doubles the wait for the next one. A large message that is still
+// arriving counts as a response.
 //
 // A call made while the client is disconnected waits for a connection until its context ends. The
 // client never resends a publication or RPC that the server may have executed.

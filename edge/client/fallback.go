@@ -102,7 +102,7 @@ func (s *socket) silenceDoubt() float64 {
 	return 1
 }
 
-// startProof watches a WebSocket that the node has just accepted, until its next message arrives.
+// startProof watches a WebSocket that the node has just accepted, until its next message begins.
 // The heartbeat is not enough, because a proxy can pass control frames and drop data frames.
 func (c *Client) startProof(s *socket) {
 	if s.streams || s.ping.Load() == 0 {
@@ -111,27 +111,30 @@ func (c *Client) startProof(s *socket) {
 	c.mu.Lock()
 	atOnce := c.way.Doubts()
 	c.mu.Unlock()
-	frames, lastID := s.frames.Load(), s.lastID.Load()
+	progress, lastID := s.progress(), s.lastID.Load()
 	if s.announced != nil {
 		lastID = 1 // the commands after connect were pipelined, and readLoop has not read their responses yet
 	}
 	s.loops.Go(func() {
-		if atOnce || s.awaitOverdue(frames, lastID) {
-			s.probe(c.kill, frames)
+		if atOnce || s.awaitOverdue(progress, lastID) {
+			s.probe(c.kill, progress)
 		}
 	})
 }
 
+// progress returns a number that grows with each message from the server, and with each part of one.
+func (s *socket) progress() int64 { return s.frames.Load() + s.wire.parts.Load() }
+
 // awaitOverdue returns true once a ping interval has ended with a command after lastID. It
-// returns false if the socket has ended or has received more than the given number of frames.
-func (s *socket) awaitOverdue(frames int64, lastID uint32) bool {
+// returns false if the socket has ended or has made further progress.
+func (s *socket) awaitOverdue(progress int64, lastID uint32) bool {
 	for {
 		select {
 		case <-s.ended:
 			return false
 		case <-time.After(time.Duration(s.ping.Load())):
 		}
-		if s.frames.Load() != frames {
+		if s.progress() != progress {
 			return false
 		}
 		if s.lastID.Load() != lastID {
@@ -140,9 +143,9 @@ func (s *socket) awaitOverdue(frames int64, lastID uint32) bool {
 	}
 }
 
-// probe sends a ping command. The socket is stalled if it still has only the given number of frames
+// probe sends a ping command. The socket is stalled if it has made no further progress
 // after the pong timeout.
-func (s *socket) probe(ctx context.Context, frames int64) {
+func (s *socket) probe(ctx context.Context, progress int64) {
 	answered := make(chan struct{})
 	ping := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Ping{Ping: &clientv1.Ping{}}}
 	if _, err := s.send(ctx, ping, func(*clientv1.ServerMessage, error) { close(answered) }); err != nil {
@@ -152,7 +155,7 @@ func (s *socket) probe(ctx context.Context, frames int64) {
 		select {
 		case <-answered: // also when the socket ends
 		case <-time.After(time.Duration(wait)):
-			return s.frames.Load() == frames
+			return s.progress() == progress
 		}
 		return false
 	}
@@ -161,14 +164,14 @@ func (s *socket) probe(ctx context.Context, frames int64) {
 	case !s.wire.onStall() || staysSilent(s.wire.patience.Load()):
 		s.mute.Store(true)
 		s.closeNow()
-	case s.frames.Load() != frames:
+	case s.progress() != progress:
 		s.wire.onHeard()
 	}
 }
 
 // ruleOutOverload reports whether the client may switch to HTTP streaming. An overloaded node makes
 // WebSockets fail in the same ways as a proxy does, so the first URL of r that responds to a plain
-// health check must have capacity for new clients.
+// health check must have capacity for new clients, both before and after a failed WebSocket.
 func (c *Client) ruleOutOverload(ctx context.Context, r *round) bool {
 	c.mu.Lock()
 	urls := slices.Clone(r.queue)
@@ -179,15 +182,16 @@ func (c *Client) ruleOutOverload(ctx context.Context, r *round) bool {
 			status = c.requestAdmission(ctx, t)
 		}
 	}
-	if status != 0 && status < http.StatusInternalServerError {
-		return true
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ctx.Err() == nil {
-		c.way.Overloaded()
+	if ctx.Err() != nil {
+		return false
 	}
-	return false
+	if status == 0 || status >= http.StatusInternalServerError {
+		c.way.Overloaded()
+		return false
+	}
+	return c.way.Admitted()
 }
 
 // requestAdmission returns the status with which t responds to httpstream.Admission, or 0.

@@ -59,6 +59,11 @@ func (s *spoiled) Write(p []byte) (int, error) {
 
 // startBehind starts a client that connects to f through the proxy, and keeps trying to subscribe.
 func startBehind(t *testing.T, f *fake, proxy *spoiler) {
+	startWith(t, f, func(conn net.Conn) net.Conn { return &spoiled{Conn: conn, proxy: proxy} })
+}
+
+// startWith is like startBehind, but passes each connection through wrap.
+func startWith(t *testing.T, f *fake, wrap func(net.Conn) net.Conn) {
 	f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage {
 		answer := connectedAnswer(0)
 		answer.GetConnected().PingMs, answer.GetConnected().PongMs = 25_000, 10_000
@@ -67,7 +72,7 @@ func startBehind(t *testing.T, f *fake, proxy *spoiler) {
 	c := start(t, f, func(cfg *Config) {
 		cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := f.dial(ctx, network, address)
-			return &spoiled{Conn: conn, proxy: proxy}, err
+			return wrap(conn), err
 		}
 	})
 	go func() { // exits when the test ends
@@ -84,16 +89,16 @@ func TestFallbackAfterHandshake(t *testing.T) {
 		proxy   *spoiler
 		sockets int64
 	}{
-		"all frames are dropped":        {&spoiler{}, 2},
-		"cut at the first frame":        {&spoiler{cuts: true}, 2},
-		"later frames are dropped":      {&spoiler{passes: 1}, 2},
-		"later data frames are dropped": {&spoiler{passes: 1, control: true}, 2},
-		"cut at a later frame":          {&spoiler{passes: 1, cuts: true}, 4},
+		"all frames are dropped":        {&spoiler{}, 3},
+		"cut at the first frame":        {&spoiler{cuts: true}, 3},
+		"later frames are dropped":      {&spoiler{passes: 1}, 3},
+		"later data frames are dropped": {&spoiler{passes: 1, control: true}, 3},
+		"cut at a later frame":          {&spoiler{passes: 1, cuts: true}, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
 				startBehind(t, newFake(t), tt.proxy)
-				<-time.After(35 * time.Second)
+				<-time.After(40 * time.Second)
 				if got, streams := tt.proxy.sockets.Load(), tt.proxy.streams.Load(); got != tt.sockets || streams == 0 {
 					t.Errorf("got %d WebSockets and then %d streams, want a stream after %d", got, streams, tt.sockets)
 				}
@@ -153,7 +158,7 @@ func TestStreamThatHasWorkedIsPreferred(t *testing.T) {
 		synctest.Wait()
 		tried.mu.Lock()
 		defer tried.mu.Unlock()
-		if got, want := strings.Join(tried.lines, ""), "WWHS"+"SSSSSSSW"+"SSSSSSSW"; !strings.HasPrefix(got, want) {
+		if got, want := strings.Join(tried.lines, ""), "WWHWHS"+"SSSSSSSW"+"SSSSSSSW"; !strings.HasPrefix(got, want) {
 			t.Errorf("got the attempts %s, want them to begin with %s", got, want)
 		}
 	})
@@ -176,6 +181,37 @@ func TestNoFallbackInAnOverload(t *testing.T) {
 				pass(5 * time.Minute)
 				if sockets, streams := proxy.sockets.Load(), proxy.streams.Load(); sockets < 5 || streams != 0 {
 					t.Errorf("got %d WebSockets and %d streams, want only WebSockets", sockets, streams)
+				}
+			})
+		})
+	}
+}
+
+// TestNoFallbackAfterAnOverload imitates a node that fails two WebSockets, and has recovered by the
+// time of the health check. The second overload needs its own health check.
+func TestNoFallbackAfterAnOverload(t *testing.T) {
+	for name, overload := range map[string]func(net.Conn) net.Conn{
+		"handshakes are cut":       func(conn net.Conn) net.Conn { _ = conn.Close(); return conn },
+		"connect gets no response": func(conn net.Conn) net.Conn { return &spoiled{Conn: conn, proxy: &spoiler{}} },
+		"pongs are late":           func(conn net.Conn) net.Conn { return &spoiled{Conn: conn, proxy: &spoiler{passes: 1}} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				f, proxy := newFake(t), &spoiler{passes: 1000}
+				var failures atomic.Int64
+				failures.Store(2)
+				startWith(t, f, func(conn net.Conn) net.Conn {
+					if failures.Add(-1) >= 0 {
+						return overload(conn)
+					}
+					return &spoiled{Conn: conn, proxy: proxy}
+				})
+				pass(2 * time.Minute)
+				failures.Store(2)
+				f.kill()
+				pass(2 * time.Minute)
+				if sockets, streams := proxy.sockets.Load(), proxy.streams.Load(); sockets != 2 || streams != 0 {
+					t.Errorf("got %d working WebSockets and %d streams, want one WebSocket after each overload", sockets, streams)
 				}
 			})
 		})

@@ -8,6 +8,11 @@ const (
 	soonPing = 10 * time.Second
 	soonPong = 5 * time.Second
 
+	// Each late response doubles the pong timeout, up to maxPongDoublings times, so that a slow
+	// link does not cause an attempt at every ping. The timeout is reset after calmPeriod without one.
+	maxPongDoublings = 6
+	calmPeriod       = time.Minute
+
 	never = 1000 * time.Hour
 )
 
@@ -22,6 +27,7 @@ func (s *socket) startHeartbeat(ping, pong time.Duration) {
 	s.wire.patience.Store(int64(stallPongs * pong))
 	s.pong.Store(int64(shortenInterval(pong, soonPong)))
 	s.ping.Store(int64(shortenInterval(ping, soonPing)))
+	s.wire.lateAfter.Store(s.ping.Load() + s.pong.Load())
 	s.pingTimer.Reset(shortenInterval(ping, soonPing))
 }
 
@@ -29,16 +35,24 @@ func (s *socket) startHeartbeat(ping, pong time.Duration) {
 // exceeds d.
 func shortenInterval(d, least time.Duration) time.Duration { return min(d, max(least, d*2/5)) }
 
-// pingIfIdle pings the server if nothing has been received for the ping interval. It runs on
-// writeLoop.
+// pingIfIdle pings the server if nothing has been received for the ping interval. It also pings
+// during a long message, because the server's own ping waits behind that message, and the server
+// closes a connection on which it receives nothing. It runs on writeLoop.
 func (s *socket) pingIfIdle() {
 	ping := time.Duration(s.ping.Load())
 	if rest := ping - s.wire.silentFor(); rest > 0 {
+		if parts := s.wire.parts.Load(); parts != s.pingedParts {
+			s.pingedParts = parts
+			_ = s.ws.WritePing(nil) // readLoop detects a broken connection
+		}
 		s.pingTimer.Reset(rest)
 		return
 	}
 	if !s.wire.isOverdue.Load() { // otherwise, the previous ping is still unanswered
-		s.wire.shortenRead(time.Duration(s.pong.Load()))
+		if read := s.wire.readStart.Load(); read >= s.unpingedRead { // a further ping does not postpone the timeout
+			s.unpingedRead = read + 1
+			s.wire.limitRead(time.Duration(s.pong.Load()) << s.wire.doublings.Load())
+		}
 		_ = s.ws.WritePing(nil) // readLoop detects a broken connection
 	}
 	s.pingTimer.Reset(ping)

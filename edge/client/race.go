@@ -66,6 +66,9 @@ func (c *Client) raceDials(ctx context.Context, r *round, attempt int, streams b
 				return o
 			}
 			c.cfg.Logger.Info("client handshake failed; other URLs are still being tried", "err", o.err)
+			if !c.hasUntriedURL(r) {
+				continue // a spare handshake repeats a URL, so it waits for the timer
+			}
 		}
 		if ctx.Err() == nil {
 			launch()
@@ -105,6 +108,12 @@ func (c *Client) limitAttempt(ctx context.Context, o opening) (context.Context, 
 		name = "the failover timeout"
 	}
 	return context.WithDeadlineCause(ctx, o.deadline, fmt.Errorf("connection not established within %s (%v)", name, o.timeout))
+}
+
+func (c *Client) hasUntriedURL(r *round) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(r.queue) > 0
 }
 
 func (c *Client) recordFailure(r *round, t target, err *DisconnectError) {

@@ -58,6 +58,10 @@ type socket struct {
 	greeted    bool                 // the server has accepted the connect command
 	tooLong    bool                 // the server closed the socket because a message was too large
 
+	// Owned by writeLoop.
+	unpingedRead int64 // reads with an earlier wire.readStart already have their pong timeout
+	pingedParts  int64 // wire.parts at the last ping during a long message
+
 	hungUp atomic.Bool  // closeGracefully has been called
 	frames atomic.Int64 // data frames received
 	mute   atomic.Bool  // the client closed the socket because it did not respond to a ping

@@ -32,6 +32,9 @@ type wire struct {
 	readStart    atomic.Int64 // start of the current read, in nanoseconds relative to w.begun
 	patience     atomic.Int64 // how much longer a read may wait after its timeout, in nanoseconds
 	isOverdue    atomic.Bool  // the current read is using that additional time
+	lateAfter    atomic.Int64 // a read that waits longer is late by the initial pong timeout, in nanoseconds
+	doublings    atomic.Int64 // how many times late responses have doubled the pong timeout
+	parts        atomic.Int64 // reads that ended in the middle of a message
 
 	// Set before the handshake.
 	onStall func() bool // called when a read times out; reports whether to wait longer
@@ -45,7 +48,8 @@ type wire struct {
 	ahead     []byte // bytes read from the socket but not yet returned
 	buffer    []byte // backing array of w.ahead during the handshake
 	guard     frame.Guard
-	ended     error // error to return after all valid bytes have been read
+	lateAt    time.Time // when data last arrived late
+	ended     error     // error to return after all valid bytes have been read
 
 	writeMu  sync.Mutex
 	finished bool  // guarded by writeMu; the close frame was written, or a write failed
@@ -80,6 +84,9 @@ func (w *wire) Read(p []byte) (int, error) {
 	}
 	if ok == 0 {
 		return 0, w.ended
+	}
+	if !w.guard.AtBoundary() {
+		w.parts.Add(1)
 	}
 	return ok, nil
 }
@@ -138,6 +145,9 @@ func (w *wire) fill(p []byte) (int, error) {
 	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && w.patience.Load() > 0 && w.onStall() {
 		n, err = w.readOverdue(p)
 	}
+	if n > 0 && w.doublings.Load() > 0 {
+		w.reviewPongTimeout()
+	}
 	if isTimeout(err) {
 		err = fmt.Errorf("no data received for %v: %w", w.silentFor().Round(time.Millisecond), err)
 	}
@@ -153,9 +163,21 @@ func (w *wire) readOverdue(p []byte) (int, error) {
 	}
 	n, err := w.Conn.Read(p)
 	if n > 0 {
+		w.doublings.Store(min(w.doublings.Load()+1, maxPongDoublings))
+		w.lateAt = time.Now()
 		w.onHeard()
 	}
 	return n, err
+}
+
+// reviewPongTimeout resets the pong timeout if no data has been late for calmPeriod. It must be
+// called when a read has returned data.
+func (w *wire) reviewPongTimeout() {
+	if w.silentFor() > time.Duration(w.lateAfter.Load()) {
+		w.lateAt = time.Now()
+	} else if time.Since(w.lateAt) > calmPeriod {
+		w.doublings.Store(0)
+	}
 }
 
 // silentFor returns how long the current read has been waiting.
@@ -172,8 +194,8 @@ func (w *wire) heardFor() time.Duration {
 	return time.Duration(w.readStart.Load())
 }
 
-// shortenRead makes the current read time out after d.
-func (w *wire) shortenRead(d time.Duration) {
+// limitRead makes the current read time out after d.
+func (w *wire) limitRead(d time.Duration) {
 	_ = w.SetReadDeadline(time.Now().Add(d)) // if this fails, the connection is broken and the read also fails
 }
 

@@ -149,7 +149,7 @@ func (s *stream) serve() error {
 		return answer.Write(s.far) // forward a rejection, or a response from a server other than hawser
 	}
 	said := bufio.NewReader(answer.Body)
-	first, err := s.readLine(said)
+	first, err := s.readLine(said, func() {})
 	if err != nil {
 		return err
 	}
@@ -170,8 +170,9 @@ func (s *stream) serve() error {
 		return err
 	}
 	s.work.Go(func() { s.cancel(s.sendCommands(in)) })
+	heartbeat := func() { _, _ = s.forwardLine(nil) } // if the client has gone, the next read fails
 	for {
-		line, err := s.readLine(said)
+		line, err := s.readLine(said, heartbeat)
 		if err != nil {
 			return err
 		}
@@ -188,23 +189,25 @@ func querySeparator(url string) string {
 	return "?"
 }
 
-// readLine reads one line and strips the newline. A line that is too long is truncated.
-func (s *stream) readLine(in *bufio.Reader) (line []byte, err error) {
+// readLine reads one line and strips the newline. A line that is too long is truncated. It calls
+// onPart whenever it has to wait for the rest of the line.
+func (s *stream) readLine(in *bufio.Reader, onPart func()) (line []byte, err error) {
 	limit := s.cfg.MaxMessageBytes
 	if !s.protocol.Text() {
 		limit = base64.StdEncoding.EncodedLen(limit) + len(`""`)
 	}
 	for {
-		part, err := in.ReadSlice('\n')
-		line = append(line, part...)
-		switch {
-		case err == nil:
-			return line[:len(line)-1], nil
-		case !errors.Is(err, bufio.ErrBufferFull):
+		if _, err := in.Peek(1); err != nil {
 			return nil, err
-		case len(line) > limit:
+		}
+		buffered, _ := in.Peek(in.Buffered()) // neither this call nor Discard can fail for buffered bytes
+		part, rest, complete := bytes.Cut(buffered, []byte("\n"))
+		line = append(line, part...)
+		_, _ = in.Discard(len(buffered) - len(rest))
+		if complete || len(line) > limit {
 			return line, nil
 		}
+		onPart()
 	}
 }
 

@@ -29,6 +29,7 @@ const (
 type Way struct {
 	failed  int           // consecutive WebSockets on which the node did not respond
 	broken  float64       // the sum of the doubts since the last WebSocket without a doubt
+	checked bool          // a health check has passed since WebSockets began to fail
 	streams bool          // the next connection uses HTTP streaming
 	look    time.Duration // the interval before the next check; 0 stands for FirstLook
 	lookAt  time.Time     // when the next check is due; zero if none is planned
@@ -44,7 +45,18 @@ func (w *Way) Streams() bool { return w.streams }
 func (w *Way) HasStreamed() bool { return w.streamed }
 
 // Overloaded records that the failures of the WebSockets may be due to an overloaded or absent server.
-func (w *Way) Overloaded() { w.failed, w.broken, w.streams = 0, 0, false }
+func (w *Way) Overloaded() { w.failed, w.broken, w.checked, w.streams = 0, 0, false, false }
+
+// Admitted records that the server has capacity for new clients, and reports whether the client may
+// switch to HTTP streaming. The server may have just recovered from an overload, so one more
+// WebSocket must fail after the first such check.
+func (w *Way) Admitted() bool {
+	if w.checked {
+		return true
+	}
+	w.failed, w.checked, w.streams = maxFailed-1, true, false
+	return false
+}
 
 // Blocked records that the node did not respond on a WebSocket, even though it was reachable.
 // It reports whether the client should try HTTP streaming. Pass true if the response shows
@@ -58,7 +70,10 @@ func (w *Way) Blocked(sure bool) bool {
 }
 
 // Answered records that the node has responded on a WebSocket.
-func (w *Way) Answered() { w.failed, w.streamed, w.lookAt = 0, false, time.Time{} }
+func (w *Way) Answered() {
+	w.failed, w.streamed, w.lookAt = 0, false, time.Time{}
+	w.checked = w.checked && w.Doubts() // such a WebSocket has yet to prove itself
+}
 
 // Streamed records a successful connection over HTTP streaming.
 func (w *Way) Streamed() { w.streams, w.streamed, w.missed = true, true, 0 }
@@ -69,7 +84,7 @@ func (w *Way) Missed(streams bool) {
 		w.missed++
 		w.streams = w.missed%(streamTries+1) < streamTries
 	} else if streams {
-		w.streams = false
+		w.streams, w.checked = false, false
 	}
 }
 
@@ -83,7 +98,7 @@ func (w *Way) Stream(streams bool) { w.streams = streams }
 // how much that end suggests that a proxy spoils frames.
 func (w *Way) Ended(doubt float64) {
 	if doubt == 0 {
-		w.broken, w.look = 0, 0
+		w.broken, w.look, w.checked = 0, 0, false
 		return
 	}
 	w.broken += doubt

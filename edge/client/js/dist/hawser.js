@@ -456,6 +456,8 @@ var PONG_MS = 1e4;
 var SOON_PING_MS = 1e4;
 var SOON_PONG_MS = 5e3;
 var STALL_PONGS = 4;
+var MAX_PATIENCE = 64;
+var CALM_MS = 6e4;
 var PROOF_MS = 2e4;
 var PONG_TIMEOUT = 4408;
 var CONNECT_TIMEOUT = 4440;
@@ -503,6 +505,8 @@ var Link = class {
   #pongMs = PONG_MS;
   #readAt = 0;
   // when the last message came
+  #lateAt = 0;
+  // when a message last came later than the initial pong timeout allows, or the welcome came
   #welcomedAt = Infinity;
   #used = false;
   // a command has followed the welcome
@@ -582,19 +586,26 @@ var Link = class {
     this.#outChars += command.length;
     if (this.#out.length === 1) queueMicrotask(() => this.#flush());
   }
-  /** Pings now and gives the server pong_ms to say anything. */
-  probe() {
+  /** Pings now and gives the server `factor` times the pong timeout to say anything. */
+  probe(factor = this.#owner.patience.factor) {
     if (this.#over || this.#probing || !this.#welcomed) return;
     this.#probing = true;
-    this.send(`{"ping":{}}`);
-    const pongMs = this.#sooner(this.#pongMs, SOON_PONG_MS);
-    this.#setTimer(pongMs, () => {
+    const pongMs = factor * this.#sooner(this.#pongMs, SOON_PONG_MS);
+    this.#pingFor(pongMs, () => {
+      const { patience } = this.#owner;
+      patience.factor = Math.min(2 * patience.factor, MAX_PATIENCE);
       this.#silent = true;
       const loss = timedOut("ping", pongMs);
       this.#measureDoubt(loss);
       this.#setTimer(STALL_PONGS * this.#pongMs, () => this.#drop(loss));
       if (!this.#owner.stalled?.(loss)) this.#drop(loss);
     });
+  }
+  /** Calls `late` after `ms`, and keeps pinging until then: the server's own ping may wait behind a long message, and the server closes a silent connection. */
+  #pingFor(ms, late) {
+    this.send(`{"ping":{}}`);
+    const restMs = ms - this.#pingMs;
+    this.#setTimer(Math.min(ms, this.#pingMs), restMs > 0 ? () => this.#pingFor(restMs, late) : late);
   }
   /** Gives the socket up for a reason of the owner's. */
   fail(error) {
@@ -637,7 +648,10 @@ var Link = class {
   }
   #read(data) {
     if (this.#over) return;
-    this.#readAt = this.#env.now();
+    const now = this.#env.now();
+    if (!this.#welcomed || now - this.#readAt > this.#sooner(this.#pingMs, SOON_PING_MS) + this.#sooner(this.#pongMs, SOON_PONG_MS)) this.#lateAt = now;
+    if (now - this.#lateAt > CALM_MS) this.#owner.patience.factor = 1;
+    this.#readAt = now;
     let messages;
     try {
       messages = decode(data, this.#json);
@@ -1226,6 +1240,8 @@ var Recovery = class {
 
 // src/catchup.ts
 var CatchUp = class {
+  /** How many requests have failed. */
+  attempt = 0;
   #reader;
   #host;
   #held = [];
@@ -1234,7 +1250,6 @@ var CatchUp = class {
   // every matching publication after this position is held
   #lastSeq;
   // of the last live publication that is not held; the history must reach it
-  #attempt = 0;
   #cancelled = false;
   #stopRetry;
   /** `position` and `lastSeq` are those of the channel. */
@@ -1314,7 +1329,7 @@ var CatchUp = class {
     });
   }
   #retry(again) {
-    this.#stopRetry = this.#host.backOff(this.#attempt++, again);
+    this.#stopRetry = this.#host.backOff(this.attempt++, again);
   }
   #finish(end) {
     this.#reader.start = void 0;
@@ -1920,6 +1935,7 @@ var Subscription = class _Subscription {
 };
 
 // src/channels.ts
+var MAX_TIMEOUT_DOUBLINGS = 6;
 var MARK_EPOCH = "incomplete";
 var nothing = () => {
 };
@@ -2271,7 +2287,7 @@ var Channels = class {
           return over();
         }
         this.#join(channel, asking, () => over);
-      });
+      }, channel.attempt);
       return true;
     }, true);
   }
@@ -2313,7 +2329,7 @@ var Channels = class {
           }
         }
         over();
-      });
+      }, channel.attempt);
       return true;
     });
   }
@@ -2369,8 +2385,9 @@ var Channels = class {
       this.#ask(channel);
     });
   }
-  #send(link, command, done) {
-    this.#calls.start(command, this.#settings.commandTimeoutMs, ({ answer, error }) => done(answer, error), link);
+  /** Each failed `attempt` doubles the timeout, because on a slow link the response may wait behind a large message every time. */
+  #send(link, command, done, attempt = 0) {
+    this.#calls.start(command, this.#settings.commandTimeoutMs * 2 ** Math.min(attempt, MAX_TIMEOUT_DOUBLINGS), ({ answer, error }) => done(answer, error), link);
   }
   /** Whether the answer to `asking` still matters. */
   #wants(channel, asking) {
@@ -2505,7 +2522,7 @@ var Channels = class {
         this.#send(link, { history }, (answer, error) => {
           answered();
           done(answer && toPage(name, answer.history ?? {}), error);
-        });
+        }, catchUp.attempt);
         return true;
       }, true),
       awaitReplay,
@@ -2805,6 +2822,7 @@ function prepend(urls, url) {
 
 // src/way.ts
 var MAX_FAILED = 2;
+var CHECKED = MAX_FAILED + 1;
 var STREAM_TRIES = 7;
 var FIRST_LOOK_MS = 1e4;
 var LAST_LOOK_MS = 36e5;
@@ -2843,22 +2861,26 @@ var Way = class {
   get doubts() {
     return !!this.#env.Stream && this.#broken >= MAX_FAILED;
   }
-  /** Whether enough WebSockets have failed for the next attempt to use a stream. */
+  /** Whether enough WebSockets have failed for a stream to be tried, once an overload has been ruled out. */
   get due() {
     return !!this.#env.Stream && this.#failed >= MAX_FAILED;
   }
   /** What the next link is made of. */
   next() {
-    return this.#streams || this.due ? this.#env.Stream : this.#WebSocket;
+    return this.#streams || this.due && this.#failed !== CHECKED ? this.#env.Stream : this.#WebSocket;
   }
   /**
-   * Cancels a switch to a stream unless one of `urls` responds to a plain health check and has capacity for new
-   * clients. An overloaded node makes WebSockets fail in the same ways as a proxy does.
+   * Cancels a switch to a stream unless a WebSocket has failed between two plain health checks, in which one of `urls` had
+   * capacity for new clients. An overloaded node makes WebSockets fail in the same ways as a proxy does, and may recover before a check.
    */
   async ruleOutOverload(urls) {
     if (this.#streamed || this.next() === this.#WebSocket || !this.#env.get) return;
-    for (const url of urls) if (await this.#env.get(`${healthOf(url).replace("ws", "http")}?admission`, OVERLOAD_TIMEOUT_MS, true)) return;
-    this.#failed = this.#broken = 0;
+    let passes = false;
+    for (const url of urls) passes ||= await this.#env.get(`${healthOf(url).replace("ws", "http")}?admission`, OVERLOAD_TIMEOUT_MS, true);
+    if (!passes) this.#failed = this.#broken = 0;
+    else if ((this.due ? this.#failed : this.#broken) > CHECKED) return;
+    else if (this.due) this.#failed = CHECKED;
+    else if (this.doubts) this.#broken = CHECKED;
     this.#streams = this.#streamed;
   }
   /** A link of `made` was never welcomed; `answered`: the node has responded on it. */
@@ -3284,7 +3306,7 @@ var Race = class {
     this.#pending.delete(link);
     if (!this.#abandoned) this.#route.recordFailure(this.round, link.url, loss);
     if (this.#pending.size > 0) {
-      this.#launch(STAGGER_MS);
+      if (this.round.queue.length > 0) this.#launch(STAGGER_MS);
       return false;
     }
     this.stop();
@@ -3628,6 +3650,8 @@ var Connection = class {
   // of the last connection, until a link has pipelined with them
   #restored;
   // whose subscriptions have been answered
+  #patience = { factor: 1 };
+  // see LinkOwner
   #retired;
   #health;
   #way;
@@ -3850,6 +3874,7 @@ var Connection = class {
     const choose = () => moving ? this.#heir = link : this.#link = link;
     const made = race.round.upgrade ? this.#settings.WebSocket : this.#way.next();
     const link = new Link(this.#env, this.#groups.linkSettings, made, url, hello, this.#slower, {
+      patience: this.#patience,
       opened: () => {
         choose();
         race.opened(link);
@@ -3860,7 +3885,7 @@ var Connection = class {
       heard: () => link === this.#stall?.link && !this.#asking && this.#resumeStalled(),
       welcomed: (connected) => {
         race.stop();
-        if (made !== this.#env.Stream && this.#way.doubts) link.probe();
+        if (made !== this.#env.Stream && this.#way.doubts) link.probe(1);
         if (moving) return this.#join(race, connected);
         this.#route.recordConnection(race.round, url, connected.node ?? "");
         this.#welcomed(connected);
@@ -4349,6 +4374,7 @@ var StreamSocket = class {
         for (const line of lines) {
           if (line) this.#take(line, named);
         }
+        if (rest && this.#name) this.#take("[]", named);
       }
     } catch (cause) {
       this.#end(1006, String(cause));

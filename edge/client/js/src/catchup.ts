@@ -26,12 +26,13 @@ export interface CatchUpHost {
  * Progress is recorded in the reader, so a new catch-up continues a cancelled one.
  */
 export class CatchUp {
+  /** How many requests have failed. */
+  attempt = 0;
   readonly #reader: Subscription;
   readonly #host: CatchUpHost;
   #held: { readonly publication: Publication; readonly at: Position | undefined }[] = []; // at most MAX_HELD
   #heldAfter: Position | undefined; // every matching publication after this position is held
   #lastSeq: number; // of the last live publication that is not held; the history must reach it
-  #attempt = 0;
   #cancelled = false;
   #stopRetry: Stop | undefined;
 
@@ -121,7 +122,7 @@ export class CatchUp {
   }
 
   #retry(again: () => void): void {
-    this.#stopRetry = this.#host.backOff(this.#attempt++, again);
+    this.#stopRetry = this.#host.backOff(this.attempt++, again);
   }
 
   #finish(end: Position | undefined): void {

@@ -25,6 +25,9 @@ import type { TokenMark, Tokens } from "./tokens.js";
 import { readPosition } from "./values.js";
 import { toPosition, type Command, type Position, type ServerMessage, type Attended, type StateMessage, type Subscribed, type WireError } from "./wire.js";
 
+/** How many times the timeout of a repeated subscribe or history request may double. */
+const MAX_TIMEOUT_DOUBLINGS = 6;
+
 /** The epoch of the position that makes older clients report a move as a gap. */
 const MARK_EPOCH = "incomplete";
 
@@ -425,7 +428,7 @@ export class Channels {
           return over(); // queued calls do not wait for a long history
         }
         this.#join(channel, asking, () => over);
-      });
+      }, channel.attempt);
       return true;
     }, true);
   }
@@ -468,7 +471,7 @@ export class Channels {
           }
         }
         over();
-      });
+      }, channel.attempt);
       return true;
     });
   }
@@ -529,8 +532,9 @@ export class Channels {
     });
   }
 
-  #send(link: Link, command: Command, done: (answer?: ServerMessage, error?: HawserError) => void): void {
-    this.#calls.start(command, this.#settings.commandTimeoutMs, ({ answer, error }) => done(answer, error), link);
+  /** Each failed `attempt` doubles the timeout, because on a slow link the response may wait behind a large message every time. */
+  #send(link: Link, command: Command, done: (answer?: ServerMessage, error?: HawserError) => void, attempt = 0): void {
+    this.#calls.start(command, this.#settings.commandTimeoutMs * 2 ** Math.min(attempt, MAX_TIMEOUT_DOUBLINGS), ({ answer, error }) => done(answer, error), link);
   }
 
   /** Whether the answer to `asking` still matters. */
@@ -679,7 +683,7 @@ export class Channels {
           this.#send(link, { history }, (answer, error) => {
             answered();
             done(answer && toPage(name, answer.history ?? {}), error);
-          });
+          }, catchUp.attempt);
           return true;
         }, true),
       awaitReplay,

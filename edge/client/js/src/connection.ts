@@ -87,6 +87,7 @@ export class Connection {
   #stall: Stall | undefined;
   #limits: WireLimits | undefined; // of the last connection, until a link has pipelined with them
   #restored: Link | undefined; // whose subscriptions have been answered
+  readonly #patience = { factor: 1 }; // see LinkOwner
   readonly #retired: Retired;
   readonly #health: Health;
   readonly #way: Way;
@@ -321,6 +322,7 @@ export class Connection {
     const choose = () => (moving ? (this.#heir = link) : (this.#link = link));
     const made = race.round.upgrade ? this.#settings.WebSocket : this.#way.next();
     const link: Link = new Link(this.#env, this.#groups.linkSettings, made, url, hello, this.#slower, {
+      patience: this.#patience,
       opened: () => {
         choose();
         race.opened(link);
@@ -331,7 +333,7 @@ export class Connection {
       heard: () => link === this.#stall?.link && !this.#asking && this.#resumeStalled(),
       welcomed: (connected) => {
         race.stop();
-        if (made !== this.#env.Stream && this.#way.doubts) link.probe();
+        if (made !== this.#env.Stream && this.#way.doubts) link.probe(1); // no large message is ahead of this pong yet
         if (moving) return this.#join(race, connected);
         this.#route.recordConnection(race.round, url, connected.node ?? "");
         this.#welcomed(connected);

@@ -33,6 +33,10 @@ const SOON_PONG_MS = 5_000;
 /** How long a link is kept after its pong has become late, as a multiple of the server's pong_ms. */
 const STALL_PONGS = 4;
 
+/** The largest factor of the pong timeout, and the time without a late message after which the factor is reset, in ms. */
+const MAX_PATIENCE = 64;
+const CALM_MS = 60_000;
+
 /** A link has proved its transport if the node was still heard so long after the welcome, in ms. */
 const PROOF_MS = 20_000;
 
@@ -45,6 +49,11 @@ const SHUTDOWN = 1012;
 
 /** What a link tells its owner. After `lost`, which comes at most once, and after `close()` it tells nothing. */
 export interface LinkOwner {
+  /**
+   * The factor of the pong timeout, which each late pong doubles. The links of a client share it, because a WebSocket
+   * hides a message that is still arriving, and the next link recovers the same message.
+   */
+  readonly patience: { factor: number };
   /** The socket is open, and connect has gone out. */
   opened?(): void;
   /** The pong is late. Returns true to keep the link for a while, and false to lose it now with `loss`. */
@@ -97,6 +106,7 @@ export class Link {
   #pingMs = PING_MS;
   #pongMs = PONG_MS;
   #readAt = 0; // when the last message came
+  #lateAt = 0; // when a message last came later than the initial pong timeout allows, or the welcome came
   #welcomedAt = Infinity;
   #used = false; // a command has followed the welcome
   #responded = false; // the node has responded to such a command
@@ -183,19 +193,27 @@ export class Link {
     if (this.#out.length === 1) queueMicrotask(() => this.#flush());
   }
 
-  /** Pings now and gives the server pong_ms to say anything. */
-  probe(): void {
+  /** Pings now and gives the server `factor` times the pong timeout to say anything. */
+  probe(factor = this.#owner.patience.factor): void {
     if (this.#over || this.#probing || !this.#welcomed) return;
     this.#probing = true;
-    this.send(`{"ping":{}}`);
-    const pongMs = this.#sooner(this.#pongMs, SOON_PONG_MS);
-    this.#setTimer(pongMs, () => {
+    const pongMs = factor * this.#sooner(this.#pongMs, SOON_PONG_MS);
+    this.#pingFor(pongMs, () => {
+      const { patience } = this.#owner;
+      patience.factor = Math.min(2 * patience.factor, MAX_PATIENCE);
       this.#silent = true;
       const loss = timedOut("ping", pongMs);
       this.#measureDoubt(loss);
       this.#setTimer(STALL_PONGS * this.#pongMs, () => this.#drop(loss));
       if (!this.#owner.stalled?.(loss)) this.#drop(loss);
     });
+  }
+
+  /** Calls `late` after `ms`, and keeps pinging until then: the server's own ping may wait behind a long message, and the server closes a silent connection. */
+  #pingFor(ms: number, late: () => void): void {
+    this.send(`{"ping":{}}`);
+    const restMs = ms - this.#pingMs;
+    this.#setTimer(Math.min(ms, this.#pingMs), restMs > 0 ? () => this.#pingFor(restMs, late) : late);
   }
 
   /** Gives the socket up for a reason of the owner's. */
@@ -244,7 +262,10 @@ export class Link {
 
   #read(data: unknown): void {
     if (this.#over) return;
-    this.#readAt = this.#env.now();
+    const now = this.#env.now();
+    if (!this.#welcomed || now - this.#readAt > this.#sooner(this.#pingMs, SOON_PING_MS) + this.#sooner(this.#pongMs, SOON_PONG_MS)) this.#lateAt = now;
+    if (now - this.#lateAt > CALM_MS) this.#owner.patience.factor = 1;
+    this.#readAt = now;
     let messages: ServerMessage[];
     try {
       messages = decode(data, this.#json);

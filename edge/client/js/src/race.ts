@@ -62,7 +62,7 @@ export class Race {
     this.#pending.delete(link);
     if (!this.#abandoned) this.#route.recordFailure(this.round, link.url, loss);
     if (this.#pending.size > 0) {
-      this.#launch(STAGGER_MS);
+      if (this.round.queue.length > 0) this.#launch(STAGGER_MS); // a spare handshake repeats a URL, so it waits for the timer
       return false;
     }
     this.stop();

@@ -108,6 +108,7 @@ export class StreamSocket implements WebSocketLike {
         for (const line of lines) {
           if (line) this.#take(line, named); // an empty one is a sign of life
         }
+        if (rest && this.#name) this.#take("[]", named); // an empty frame tells the link that a long message is still arriving
       }
     } catch (cause) {
       this.#end(1006, String(cause));

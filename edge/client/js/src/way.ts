@@ -5,6 +5,9 @@ import type { WebSocketConstructor } from "./options.js";
 /** WebSockets in a row that have failed before a stream is tried. */
 const MAX_FAILED = 2;
 
+/** What a count of failures becomes when the first health check has passed. One more failure takes it beyond this value. */
+const CHECKED = MAX_FAILED + 1;
+
 /**
  * After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt.
  * These attempts take about 25 seconds, so the client does not try a blocked WebSocket during a short outage.
@@ -53,24 +56,28 @@ export class Way {
     return !!this.#env.Stream && this.#broken >= MAX_FAILED;
   }
 
-  /** Whether enough WebSockets have failed for the next attempt to use a stream. */
+  /** Whether enough WebSockets have failed for a stream to be tried, once an overload has been ruled out. */
   get due(): boolean {
     return !!this.#env.Stream && this.#failed >= MAX_FAILED;
   }
 
   /** What the next link is made of. */
   next(): WebSocketConstructor {
-    return this.#streams || this.due ? this.#env.Stream! : this.#WebSocket;
+    return this.#streams || (this.due && this.#failed !== CHECKED) ? this.#env.Stream! : this.#WebSocket;
   }
 
   /**
-   * Cancels a switch to a stream unless one of `urls` responds to a plain health check and has capacity for new
-   * clients. An overloaded node makes WebSockets fail in the same ways as a proxy does.
+   * Cancels a switch to a stream unless a WebSocket has failed between two plain health checks, in which one of `urls` had
+   * capacity for new clients. An overloaded node makes WebSockets fail in the same ways as a proxy does, and may recover before a check.
    */
   async ruleOutOverload(urls: readonly string[]): Promise<void> {
     if (this.#streamed || this.next() === this.#WebSocket || !this.#env.get) return;
-    for (const url of urls) if (await this.#env.get(`${healthOf(url).replace("ws", "http")}?admission`, OVERLOAD_TIMEOUT_MS, true)) return;
-    this.#failed = this.#broken = 0;
+    let passes = false;
+    for (const url of urls) passes ||= await this.#env.get(`${healthOf(url).replace("ws", "http")}?admission`, OVERLOAD_TIMEOUT_MS, true);
+    if (!passes) this.#failed = this.#broken = 0;
+    else if ((this.due ? this.#failed : this.#broken) > CHECKED) return;
+    else if (this.due) this.#failed = CHECKED;
+    else if (this.doubts) this.#broken = CHECKED;
     this.#streams = this.#streamed;
   }
 

@@ -186,15 +186,21 @@ test("a node that closes its WebSockets is no reason for a stream", async () => 
 
 /** What a proxy does to one WebSocket after the handshake. Each function returns when the client has lost that socket. */
 const SPOILERS: Record<string, { sockets: number; spoil: (socket: Socket, world: World) => Promise<void> }> = {
-  "drops all frames": { sockets: 2, spoil: (socket, world) => socket.open().then(() => world.advance(10_000)) },
-  "cuts at the first frame": { sockets: 2, spoil: (socket) => socket.open().then(() => socket.die()) },
-  "closes at the first frame": { sockets: 2, spoil: (socket) => socket.open().then(() => socket.die(1008)) },
-  "drops the client's frames": { sockets: 2, spoil: (socket) => socket.open().then(() => closeBy(socket, 4440)) },
-  "drops the client's later frames": { sockets: 2, spoil: (socket) => socket.welcome().then(() => closeBy(socket, 4408)) },
-  "drops all later frames": { sockets: 2, spoil: (socket, world) => socket.welcome().then(() => world.advance(15_250)) },
-  "cuts at a later frame": { sockets: 4, spoil: (socket, world) => socket.welcome().then(() => world.advance(10_000)).then(() => socket.die()) },
-  "cuts after the welcome": { sockets: 8, spoil: (socket) => socket.welcome().then(() => socket.die()) },
+  "drops all frames": { sockets: 3, spoil: (socket, world) => socket.open().then(() => world.advance(10_000)) },
+  "cuts at the first frame": { sockets: 3, spoil: (socket) => socket.open().then(() => socket.die()) },
+  "closes at the first frame": { sockets: 3, spoil: (socket) => socket.open().then(() => socket.die(1008)) },
+  "drops the client's frames": { sockets: 3, spoil: (socket) => socket.open().then(() => closeBy(socket, 4440)) },
+  "drops the client's later frames": { sockets: 3, spoil: (socket) => socket.welcome().then(() => closeBy(socket, 4408)) },
+  "drops all later frames": { sockets: 3, spoil: (socket, world) => awaitPing(socket, world).then(() => world.advance(5_250)) },
+  "cuts at a later frame": { sockets: 5, spoil: (socket, world) => awaitPing(socket, world).then(() => socket.die()) },
+  "cuts after the welcome": { sockets: 9, spoil: (socket) => socket.welcome().then(() => socket.die()) },
 };
+
+/** Accepts the client, and waits for its first ping. */
+async function awaitPing(socket: Socket, world: World): Promise<void> {
+  await socket.welcome();
+  if (socket.frames.length === 1) await world.advance(10_000);
+}
 
 async function closeBy(socket: Socket, code: number): Promise<void> {
   await socket.say({ disconnect: { code, reconnect: true } });
@@ -207,7 +213,7 @@ async function spoiled(name: string, passes = true) {
   Object.assign(b.world, { get: async (url: string) => passes && url === "http://host/ws/health?admission" });
   void b.client.connect();
   await settled();
-  while (b.streams.length === 0 && b.sockets.length < 9) {
+  while (b.streams.length === 0 && b.sockets.length < 10) {
     await SPOILERS[name]!.spoil(b.socket(), b.world);
     if (b.client.state === "suspended") await b.redial();
     const dialed = b.sockets.length;
@@ -224,7 +230,29 @@ for (const [name, want] of Object.entries(SPOILERS)) {
 
   test(`no stream is used if it is an overloaded node that ${name}`, async () => {
     const { sockets, streams } = await spoiled(name, false);
-    assert.deepEqual([sockets.length, streams.length], [9, 0]);
+    assert.deepEqual([sockets.length, streams.length], [10, 0]);
+  });
+}
+
+for (const name of ["drops all frames", "cuts at the first frame", "drops all later frames"]) {
+  test(`no stream is used if a node that ${name} has recovered before the health check`, async () => {
+    const { client, world, streams, socket } = blocked();
+    let checks = 0;
+    Object.assign(world, { get: async () => ++checks > 0 });
+    void client.connect();
+    await settled();
+    for (let overloads = 1; overloads <= 2; overloads++) {
+      while (checks < overloads) {
+        await SPOILERS[name]!.spoil(socket(), world);
+        while (socket().readyState !== 0 && !streams.length) await world.advance(250);
+      }
+      assert.equal(streams.length, 0);
+      await socket().welcome();
+      for (let n = 0; n < 7; n++) await socket().say({ pong: {} }).then(() => world.advance(10_000));
+      assert.equal(client.state, "connected");
+      await socket().die();
+      await world.advance(500);
+    }
   });
 }
 

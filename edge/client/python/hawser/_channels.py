@@ -21,7 +21,7 @@ from ._permit import Permit
 from ._presence import Roll
 from ._renewals import Mark, Renewals
 from ._replica import EpochMismatch, Replica
-from ._settings import BACKOFF_MAX, BACKOFF_MIN, MAX_REFUSALS, Settings
+from ._settings import BACKOFF_MAX, BACKOFF_MIN, MAX_REFUSALS, Settings, extend_timeout
 from ._shared import SendUpdate, SharedState, Watcher, check_class
 from ._subscription import Feed, Subscription, is_at_or_before
 from ._types import Gap, Position
@@ -497,13 +497,13 @@ class Channels:
                         self._accepted(channel, asking, outcome.get("subscribed", {}), read)
                 over()
 
-            self._send(link, {"subscribe": subscribe}, done)
+            self._send(link, {"subscribe": subscribe}, done, channel.attempt)
             return True
 
         link.pace.add(job)
 
-    def _send(self, link: Link, command: Message, done: Done) -> None:
-        self._calls.start(command, self._settings.command_timeout, done, link)
+    def _send(self, link: Link, command: Message, done: Done, attempt: int = 0) -> None:
+        self._calls.start(command, extend_timeout(self._settings.command_timeout, attempt), done, link)
 
     def _wants(self, channel: Channel, asking: Asking) -> bool:
         """Whether the answer to ``asking`` still matters."""

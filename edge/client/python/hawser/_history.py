@@ -13,7 +13,7 @@ from ._channel import Channel
 from ._commands import MAX_PAGE
 from ._errors import HawserError
 from ._link import Link
-from ._settings import BACKOFF_MAX, BACKOFF_MIN
+from ._settings import BACKOFF_MAX, BACKOFF_MIN, extend_timeout
 from ._subscription import Feed, is_at_or_before
 from ._types import Page, Position
 from ._wire import Message, page_of, wire_position
@@ -135,7 +135,7 @@ class HistoryReader:
                 if end:
                     end()
 
-            self._calls.start({"history": request}, self._timeout, done, link)
+            self._calls.start({"history": request}, extend_timeout(self._timeout, attempt), done, link)
             return True
 
         def handle(outcome: Message | HawserError) -> None:

@@ -42,6 +42,10 @@ PROOF: Final = 20.0
 """A link has proved its transport if the node was still heard so many seconds after the welcome."""
 STALL_PONGS: Final = 4
 """How long a link is kept after its pong has become late, as a multiple of the server's pong timeout."""
+MAX_PATIENCE: Final = 64
+"""The largest factor of the pong timeout. Each late response doubles it, so that a slow link does not cause an attempt at every ping."""
+CALM: Final = 60.0
+"""The factor is reset after so many seconds without late data."""
 WELL: Final = Degraded(False, "")
 
 REFUSED: Final = {401: 4001, 403: 4403, 408: 1006, 425: 1006, 429: 4429, 503: 1013}
@@ -166,6 +170,10 @@ class Link:
         self._refusal: Message | None = None  # the error that answered connect
         self._ping, self._pong = PING, PONG
         self._probing = False  # a ping is out
+        self._probed_at = 0.0
+        self._receiving = False  # a part of the next message has arrived since the last ping
+        self._patience = 1  # the factor of the pong timeout
+        self._late_at = 0.0  # when data last came later than the initial pong timeout allows
         self._welcomed_at = 0.0
         self._used = False  # a command has followed the welcome
         self._foreign: Literal["", "maybe", "surely"] = ""
@@ -237,7 +245,13 @@ class Link:
             self._socket.send(encode({"id": CONNECT_ID, "connect": self._hello}))
             self._owner.opened(self)
 
+    def receiving(self) -> None:
+        self._receiving = True
+        if self._probing:
+            self._watch()
+
     def received(self, text: str) -> None:
+        self._receiving = False
         try:
             messages = decode(text)
         except (ValueError, RecursionError):
@@ -316,23 +330,40 @@ class Link:
     # after half a minute, so 40 % of them are taken.
 
     def _watch(self) -> None:
+        ping, read_at = shorten(self._ping, 10.0), self._socket.read_at
+        if self.silent:
+            self._patience, self._late_at = min(2 * self._patience, MAX_PATIENCE), read_at
+        elif self._probing and read_at - self._probed_at > shorten(self._pong, 5.0):
+            self._late_at = read_at
+        elif read_at - self._late_at > CALM:
+            self._patience = 1
         self._probing = False
-        ping = min(self._ping, max(10.0, 0.4 * self._ping))
-        silent = self._loop.time() - self._socket.read_at
-        if silent >= ping:
+        silent = self._loop.time() - read_at
+        if silent >= ping - 0.001:  # a timer may fire slightly early
             self.probe()
         else:
+            if self._receiving:
+                self._send_ping()
             self._set_timer(ping - silent, self._watch)
         if self.silent:
             self.silent, self.doubt = False, 0.0
             self._owner.heard(self)
 
+    def _send_ping(self) -> None:
+        """The server closes a connection on which it receives nothing, and its own ping may wait behind a long message."""
+        self._receiving = False
+        self.send(b'{"ping":{}}')
+
     def probe(self) -> None:
         """Pings now, and reports a stall if nothing comes."""
-        self._probing = True
-        self.send(b'{"ping":{}}')
-        pong = min(self._pong, max(5.0, 0.4 * self._pong))
+        self._probing, self._probed_at = True, self._loop.time()
+        pong = self._patience * shorten(self._pong, 5.0)
         read_at = self._socket.read_at
+
+        def ping_for(seconds: float) -> None:
+            self._send_ping()
+            rest = seconds - self._ping
+            self._set_timer(min(seconds, self._ping), (lambda: ping_for(rest)) if rest > 0 else unheard)
 
         def unheard() -> None:
             if self._socket.read_at > read_at:  # a ping frame
@@ -346,7 +377,7 @@ class Link:
             if not self._owner.stalled(self, loss):
                 self._drop(loss)
 
-        self._set_timer(pong, unheard)
+        ping_for(pong)
 
     def _set_timer(self, seconds: float, then: Callable[[], object]) -> None:
         self._timer.cancel()
@@ -382,6 +413,11 @@ class Link:
             self._logging_in.cancel()
         self._timer.cancel()
         self.pace.stop()
+
+
+def shorten(seconds: float, least: float) -> float:
+    """Returns 40 % of the server's interval, but not less than ``least``, unless the interval itself is shorter."""
+    return min(seconds, max(least, 0.4 * seconds))
 
 
 def loss_of_refusal(refusal: _websocket.Refusal, url: str) -> Loss:

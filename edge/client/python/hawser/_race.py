@@ -48,7 +48,8 @@ class Race:
         if not self._abandoned:
             self._route.record_failure(self.round, link.url, loss)
         if self._pending and not loss.floor:
-            self._launch(STAGGER)
+            if self.round.queue:  # a spare handshake repeats a URL, so it waits for the timer
+                self._launch(STAGGER)
             return False
         self.stop()
         return True

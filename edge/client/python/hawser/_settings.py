@@ -29,6 +29,7 @@ SLOT_JITTER: Final = 0.05
 BACKOFF_MIN: Final = 0.5
 """Ceiling of the wait before a retry; it doubles with each."""
 BACKOFF_MAX: Final = 20.0
+MAX_TIMEOUT_DOUBLINGS: Final = 6
 STABLE: Final = 60.0
 """How long a connection must last for the backoff to start anew."""
 CLOSE_TIMEOUT: Final = 5.0
@@ -164,3 +165,8 @@ def checked(url: str) -> str:
     if LOOPBACK.fullmatch(address.host) and re.match(r"/(ws(/|$))?$|/ws/", route) and not TENANT_PATH.fullmatch(route):
         raise usage_error(f"url {url!r}: expected the path /ws/TENANT, such as {address.scheme}://{address.netloc}/ws/demo")
     return f"{address.scheme}://{address.netloc}{address.path}"
+
+
+def extend_timeout(seconds: float, attempt: int) -> float:
+    """Doubles a timeout for each failed attempt, because on a slow link the response may wait behind a large message every time."""
+    return seconds * (1 << min(attempt, MAX_TIMEOUT_DOUBLINGS))

@@ -181,6 +181,8 @@ class Stream:
             size += len(end)
             if size > MAX_MESSAGE:
                 return 1006, f"received a message of more than {MAX_MESSAGE} bytes"
+            if end and self._owner:
+                self._owner.receiving()
             await asyncio.sleep(0)  # others have their turn
         return 1006, "the server ended the stream"
 

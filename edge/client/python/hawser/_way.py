@@ -17,6 +17,9 @@ log: Final = logging.getLogger("hawser")
 MAX_FAILED: Final = 2
 """WebSockets in a row that have failed before a stream is tried."""
 
+CHECKED: Final = MAX_FAILED + 1
+"""What a count of failures becomes when the first health check has passed. One more failure takes it beyond this value."""
+
 STREAM_TRIES: Final = 7
 """After losing an HTTP stream, the client makes this many streaming attempts before each WebSocket attempt.
 
@@ -93,20 +96,26 @@ class Way:
         self._failed = MAX_FAILED if link.blocked == "surely" else self._failed + 1
         if self._failed < MAX_FAILED:
             return loss
-        self.streams, self._failed, self._blocked = True, 0, loss
+        self.streams, self._blocked = True, loss
         return loss._replace(advice="retry")
 
     async def rule_out_overload(self, urls: Sequence[str]) -> None:
-        """Cancels a switch to a stream unless one of ``urls`` responds to a plain health check and has capacity for new clients.
+        """Cancels a switch to a stream unless a WebSocket has failed between two health checks in which one of ``urls`` had capacity.
 
-        An overloaded node makes WebSockets fail in the same ways as a proxy does.
+        An overloaded node makes WebSockets fail in the same ways as a proxy does, and may recover before a check.
         """
         if not self.streams or self._streamed:
             return
-        if self._certain or await self._has_capacity(urls):
-            log.info("WebSockets are blocked; falling back to HTTP streaming")
+        unanswered = self._failed >= MAX_FAILED
+        if not self._certain and not await self._has_capacity(urls):
+            self._failed, self._broken = 0, 0.0
+        elif self._certain or (self._failed if unanswered else self._broken) > CHECKED:
+            return log.info("WebSockets are blocked; falling back to HTTP streaming")
+        elif unanswered:
+            self._failed = CHECKED
         else:
-            self.streams, self._failed, self._broken, self._blocked = False, 0, 0.0, None
+            self._broken = CHECKED
+        self.streams, self._blocked = False, None
 
     async def _has_capacity(self, urls: Sequence[str]) -> bool:
         for url in urls:

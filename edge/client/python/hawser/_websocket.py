@@ -59,6 +59,9 @@ class Owner(Protocol):
 
     def opened(self) -> None: ...
 
+    def receiving(self) -> None:
+        """A part of a message has arrived."""
+
     def received(self, text: str) -> None: ...
 
     def refused(self, refusal: Refusal) -> None: ...
@@ -178,6 +181,8 @@ class WebSocket(asyncio.Protocol):
                 pass
         if self._open:
             self._read_frames()
+            if self._owner and (self._input or self._parts):
+                self._owner.receiving()
 
     def eof_received(self) -> None:
         if self._refusal:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import unittest
 import unittest.mock
 from collections.abc import Awaitable, Callable
@@ -27,6 +28,8 @@ def build_spoiler(welcomes: bool, code: int = 0, by_node: bool = False, pongs: i
 
     async def spoil(socket: Paper) -> None:
         await (socket.welcome() if welcomes else socket.open())
+        if pongs and "ping" in socket.commands[-1]:  # the client tests a doubtful WebSocket at once
+            await socket.say({"pong": {}})
         for _ in range(pongs):
             await asyncio.sleep(11)
             await socket.say({"pong": {}})
@@ -50,7 +53,7 @@ def patch_health(status: int | None) -> contextlib.AbstractContextManager[object
 
 
 def count_websockets(spoil: Spoil, health: int | None = 200) -> int:
-    """Returns how many WebSockets the client tries before a stream, or 9 if it tries at least so many."""
+    """Returns how many WebSockets the client tries before a stream, or 10 if it tries at least so many."""
     tried = 0
 
     async def story() -> None:
@@ -58,7 +61,7 @@ def count_websockets(spoil: Spoil, health: int | None = 200) -> int:
         client = hawser.connect(URL)
         connecting = asyncio.create_task(client.connect())
         await settled()
-        while tried < 9 and not isinstance(dials[-1], PaperStream):
+        while tried < 10 and not isinstance(dials[-1], PaperStream):
             dials[-1].reached = True
             await spoil(dials[-1])
             tried += 1
@@ -75,23 +78,29 @@ def count_websockets(spoil: Spoil, health: int | None = 200) -> int:
 class Fallback(unittest.TestCase):
     def test_websockets_before_a_stream(self) -> None:
         for name, spoil, want in [
-            ("all frames are dropped", build_spoiler(False), 2),
-            ("cut at the first frame", build_spoiler(False, 1006), 2),
-            ("the client's frames are dropped", build_spoiler(False, 4440, by_node=True), 2),
-            ("later frames are dropped", build_spoiler(True), 2),
-            ("the client's later frames are dropped", build_spoiler(True, 4408, by_node=True), 2),
-            ("cut at a later frame", build_spoiler(True, 1006, pongs=1), 4),
-            ("cut after the welcome", build_spoiler(True, 1006), 8),
-            ("an overloaded node", build_spoiler(False, 1013, by_node=True), 9),
-            ("a restarting node", build_spoiler(True, 1012, by_node=True), 9),
-            ("cut after the socket has worked", build_spoiler(True, 1006, pongs=2), 9),
+            ("all frames are dropped", build_spoiler(False), 3),
+            ("cut at the first frame", build_spoiler(False, 1006), 3),
+            ("the client's frames are dropped", build_spoiler(False, 4440, by_node=True), 3),
+            ("later frames are dropped", build_spoiler(True), 3),
+            ("the client's later frames are dropped", build_spoiler(True, 4408, by_node=True), 3),
+            ("cut at a later frame", build_spoiler(True, 1006, pongs=1), 5),
+            ("cut after the welcome", build_spoiler(True, 1006), 9),
+            ("an overloaded node", build_spoiler(False, 1013, by_node=True), 10),
+            ("a restarting node", build_spoiler(True, 1012, by_node=True), 10),
+            ("cut after the socket has worked", build_spoiler(True, 1006, pongs=2), 10),
         ]:
             with self.subTest(name):
                 self.assertEqual(count_websockets(spoil), want)
 
     def test_an_overloaded_node_is_not_taken_for_a_proxy(self) -> None:
         for spoil in [build_spoiler(False), build_spoiler(False, 1006), build_spoiler(True)]:
-            self.assertEqual([count_websockets(spoil, health) for health in (503, None, 404)], [9, 9, 2])
+            self.assertEqual([count_websockets(spoil, health) for health in (503, None, 404)], [10, 10, 3])
+
+    def test_a_node_that_recovers_before_the_health_check_is_not_taken_for_a_proxy(self) -> None:
+        for overload in [build_spoiler(False), build_spoiler(False, 1006), build_spoiler(True)]:
+            recovered = build_spoiler(True, 1006, pongs=2)
+            script = itertools.cycle([overload, overload, recovered])
+            self.assertEqual(count_websockets(lambda socket, script=script: next(script)(socket)), 10)
 
     def test_a_stream_that_has_worked_is_preferred(self) -> None:
         tried = ""
@@ -101,13 +110,13 @@ class Fallback(unittest.TestCase):
             client = hawser.connect(URL)
             connecting = asyncio.create_task(client.connect())
             await settled()
-            for _ in range(28):
+            for _ in range(29):
                 dial = dials[-1]
                 tried += "S" if isinstance(dial, PaperStream) else "W"
                 dial.reached = True
-                if len(tried) == 3:
+                if len(tried) == 4:
                     await dial.welcome()
-                answers = len(tried) >= 27  # the node responds on this WebSocket
+                answers = len(tried) >= 28  # the node responds on this WebSocket
                 await (build_spoiler(False, 1013, by_node=True)(dial) if answers else dial.die())
                 while dials[-1] is dial:
                     await asyncio.sleep(0.125)
@@ -116,7 +125,7 @@ class Fallback(unittest.TestCase):
 
         with paper() as dials, unittest.mock.patch.object(_stream, "Stream", PaperStream), unittest.mock.patch("hawser._connection.log"), patch_health(200):
             play(story)
-        self.assertEqual(tried, "WWS" + "SSSSSSSW" * 3 + "W")
+        self.assertEqual(tried, "WWWS" + "SSSSSSSW" * 3 + "W")
 
     def test_a_new_stream_does_not_postpone_the_health_check(self) -> None:
         is_healthy = unittest.mock.AsyncMock(return_value=False)

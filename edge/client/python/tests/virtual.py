@@ -122,6 +122,13 @@ class Paper:
             self.owner.received(json.dumps(list(messages)))
         await settled()
 
+    async def trickle(self) -> None:
+        """Delivers a part of a message."""
+        self.read_at = asyncio.get_running_loop().time()
+        if self.owner:
+            self.owner.receiving()
+        await settled()
+
     async def answer(self, kind: str, answer: Message) -> None:
         """Answers the last command of that kind."""
         await self.say({"id": self.last(kind)["id"], **answer})
