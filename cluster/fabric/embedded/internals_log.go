@@ -59,13 +59,18 @@ func copiedStream(format string, values []any) (name string) {
 
 // damagedStream returns the name of the stream in which a log line reports an invalid record, and that error. A
 // write fails in this way if it displaces such a record, and the server then stops the replica (see setWriteErr). A copy to a
-// follower fails too (see runCatchup).
+// follower fails too (see runCatchup). A write stops the replica in the same way if the record's file has been deleted.
 func damagedStream(format string, values []any) (name string, err error) {
 	if !strings.Contains(format, "'%s > %s'") || len(values) < 3 {
 		return "", nil
 	}
 	name, _ = values[1].(string)
-	if err, _ = values[len(values)-1].(error); err == nil || !isCorrupt(err) {
+	if err, _ = values[len(values)-1].(error); err == nil {
+		return "", nil
+	}
+	// A mere read can also miss a file, if a limit has just removed its block (see errNoBlkData).
+	lacksFile := strings.Contains(format, "critical write error") && err.Error() == "message block data missing"
+	if !lacksFile && !isCorrupt(err) {
 		return "", nil
 	}
 	return name, err

@@ -465,4 +465,30 @@ var regressions = []part{
 			},
 		},
 	},
+	// A write displaces a message whose file has been deleted, which stops the replica.
+	storagePlan{
+		seed: 1322026090, nodes: 3,
+		link:  network.Link{Latency: 100 * time.Microsecond, Jitter: 50 * time.Microsecond, Bandwidth: 262144},
+		limit: 4, historyBytes: 67108864, lingers: true, wideNode: 2,
+		incidents: []incident{
+			{
+				outages: []outage{
+					{
+						action: keepUp, node: 1,
+						damage: &machine.Damage{Harm: machine.DeletedFile, Stream: "HW_hw_quiet*", Seed: 6627973324910896536},
+					},
+				},
+				ends: []int{0}, length: 20 * time.Second, isAfterRaise: true,
+			},
+			{
+				outages: []outage{
+					{action: shutDown, node: 0},
+					{action: freeze, node: 1},
+					{action: freeze, node: 2, delay: 4764 * time.Millisecond},
+				},
+				ends: []int{0, 1, 2}, length: 2 * time.Second,
+			},
+		},
+		damaged: 1,
+	},
 }
