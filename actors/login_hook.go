@@ -103,8 +103,6 @@ func (s *System) requestApproval(l ports.LoginRequest, sessionID string, done fu
 	})
 }
 
-var errOtherUser = status.Permanent(status.Forbidden, "the credential belongs to a different user")
-
 // credentialHeader returns the header in which the connect hook receives e's token, or "" if the
 // node must verify the token.
 func (c *Conn) credentialHeader(e session.Authenticate) string {
@@ -141,7 +139,7 @@ func (c *Conn) authenticateByCredential(
 	}
 	s.requestApproval(login, c.sessionID, func(id ports.Identity, epoch uint64, err error) {
 		if err == nil && e.Refresh && id.User != user {
-			err = errOtherUser
+			err = session.ErrOtherUser
 		}
 		c.finishLogin(e, changes, session.Verified{Identity: id, Epoch: epoch, Err: err}, &login)
 	})

@@ -10,6 +10,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
+	"hawser/proto/support/status"
 	"hawser/proto/trace"
 )
 
@@ -187,13 +188,13 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 	s.refreshing = false
 	switch {
 	case e.Err != nil: // the old token remains valid until it expires
-		return append(out, errorReplyFor(e.ID, e.Err))
+		return append(out, s.rejectRefresh(e.ID, e.Err))
 	case s.SignsIn(e):
 		return s.signIn(e, out)
 	case e.Identity.User == "" && s.user != "":
 		return append(out, errorReply(e.ID, 403, "the token is empty or has no user, but the session has one", false))
 	case e.Identity.User != s.user:
-		return append(out, errorReply(e.ID, 403, "the token belongs to a different user", false))
+		return append(out, errorReplyFor(e.ID, ErrOtherUser))
 	}
 	before := s.publicClaims()
 	s.setIdentity(e)
@@ -209,6 +210,18 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 		out = s.announceAccess(&s.subs[i], out)
 	}
 	return confirmRefresh(e, out)
+}
+
+// ErrOtherUser rejects a refresh whose token identifies another user than the session's.
+var ErrOtherUser = status.Permanent(status.Forbidden, "the token belongs to a different user")
+
+// rejectRefresh reserves error 403 for a change of user, because clients end their session when they receive it.
+func (s *Session) rejectRefresh(id uint32, err error) Reply {
+	reply := errorReplyFor(id, err)
+	if failed := reply.Message.GetError(); failed.Code == status.Forbidden && err != ErrOtherUser && !s.config.isDialect {
+		failed.Code = status.Unauthorized
+	}
+	return reply
 }
 
 // confirmRefresh applies the expiry of a new credential. A sign-in adds to the login instead of

@@ -92,6 +92,11 @@ func (s *Session) handleAccepted(e Accepted, out []Effect) []Effect {
 	if s.awaitsLogin() {
 		l := s.transient.login
 		s.user, l.accepted, l.response = e.User, true, s.handleResponded(e.Response, nil)
+		for _, effect := range l.response {
+			if reply, ok := effect.(Reply); ok && reply.Message.GetRpc() != nil {
+				reply.Message.GetRpc().User = e.User // "connected" was sent before the user was known
+			}
+		}
 		open := l.reserved.Open
 		open.ID, open.User = e.Response.ID, e.User // use the RPC's id, so that a journal error is reported as the RPC's error
 		return append(out, Register{Open: open, Resumed: l.reserved.Resumed, From: l.reserved.From})

@@ -281,7 +281,8 @@ type jsonServer struct {
 	} `json:"published"`
 	RPC *struct {
 		payload
-		More bool `json:"more"`
+		More bool   `json:"more"`
+		User string `json:"user"`
 	} `json:"rpc"`
 	Refreshed *struct {
 		ExpiresMs uint64 `json:"expires_ms"`
@@ -377,7 +378,7 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 			Published: &clientv1.Published{Position: j.Published.Position.proto()},
 		}
 	case j.RPC != nil:
-		m.Body = &clientv1.ServerMessage_Rpc{Rpc: &clientv1.RpcResult{Data: j.RPC.bytes(), More: j.RPC.More}}
+		m.Body = &clientv1.ServerMessage_Rpc{Rpc: &clientv1.RpcResult{Data: j.RPC.bytes(), More: j.RPC.More, User: j.RPC.User}}
 	case j.Refreshed != nil:
 		m.Body = &clientv1.ServerMessage_Refreshed{Refreshed: &clientv1.Refreshed{ExpiresMs: j.Refreshed.ExpiresMs}}
 	case j.Pong != nil:
@@ -613,6 +614,7 @@ func appendServerJSON(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte 
 		o := object{b: append(b, `"rpc":{`...)}
 		o.writeData(body.Rpc.Data)
 		o.writeFlag("more", body.Rpc.More)
+		o.writeText("user", body.Rpc.User)
 		b = append(o.b, '}')
 	case *clientv1.ServerMessage_Refreshed:
 		o := object{b: append(b, `"refreshed":{`...)}

@@ -1692,7 +1692,10 @@ type RpcResult struct {
 	// True if another response with the same id follows. The final response of a
 	// streaming RPC may have no data, in which case it only marks the end. Since
 	// 1.2.
-	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// The session's user, in the response to the RPC that has logged the client
+	// in. Since 1.8.
+	User          string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1739,6 +1742,13 @@ func (x *RpcResult) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *RpcResult) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 // Stream controls the streaming RPC that has the same id as this command. The
@@ -3861,10 +3871,11 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\x03Rpc\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x16\n" +
-	"\x06stream\x18\x03 \x01(\rR\x06stream\"3\n" +
+	"\x06stream\x18\x03 \x01(\rR\x06stream\"G\n" +
 	"\tRpcResult\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"6\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x12\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\"6\n" +
 	"\x06Stream\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\rR\bmessages\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\"9\n" +
