@@ -3,7 +3,7 @@ import { type Goal, type Machine, type Step } from "./transition.js";
 export type { Effect, Machine, State, Step } from "./transition.js";
 /** What happens to a connection. `stray` comes ahead of the end of an attempt, or of a move, whose connect nobody answered. */
 export type Event = {
-    readonly type: "connect" | "close" | "welcome" | "stable" | "retry" | "wake" | "leave" | "stray";
+    readonly type: "connect" | "close" | "welcome" | "stable" | "retry" | "wake" | "leave" | "restart" | "stray";
 } | {
     readonly type: "lost";
     readonly loss: Loss;

@@ -128,28 +128,32 @@ function readClaims(token) {
 
 // src/login.ts
 var CHECK_TIMEOUT_MS = 1e4;
+var SERIAL_CLAIMS = ["iat", "nbf", "exp", "jti"];
 var Login = class {
-  /** Called when the client must be replaced, because it may belong to a former user. */
-  onChange = () => {
+  /** Called when the client must be replaced, because its user may have logged out or it has given up. */
+  onEnd = () => {
   };
   #source;
-  #verified;
-  // the function that last returned a token of the user
-  #user;
-  #changed = false;
+  #checked;
+  // the function that last returned a token, or refused for good
+  #claims;
+  // of the client's token; null after a refusal, and undefined before the first call
+  #fresh;
+  // the token of a check, until the client fetches it
   #checking = false;
   #client;
   constructor(source) {
     this.#source = source;
   }
-  /** The token function of the client. It never returns the token of another user. */
+  /** The token function of the client. */
   getToken = async (reason) => {
-    const token = await this.#callSource(reason);
-    if (this.#changed) throw new Error("the user has changed");
+    const token = this.#fresh ?? await this.#callSource(reason);
+    this.#fresh = void 0;
+    this.#claims = summarize(token);
     void this.#check();
     return token;
   };
-  /** Sets the newest token function of `client`, and checks its user unless that has been done. */
+  /** Sets the newest token function of `client`, and checks it unless that has been done. */
   update(source, client) {
     this.#source = source;
     this.#client = client;
@@ -158,62 +162,39 @@ var Login = class {
   async #callSource(reason) {
     const source = this.#source;
     try {
-      const token = await source(reason);
-      this.#recordUser(source, userOf(token));
+      const token = await source(reason) ?? "";
+      this.#checked = source;
       return token;
     } catch (error) {
       const { name, temporary } = error ?? {};
-      if (name === "HawserError" && !temporary) this.#recordUser(source, null);
+      if (name === "HawserError" && !temporary) {
+        if (typeof this.#claims === "string") this.onEnd();
+        this.#checked = source;
+        this.#claims = null;
+      }
       throw error;
     }
   }
-  #recordUser(source, user) {
-    const isSame = this.#user === void 0 || isSameUser(this.#user, user, this.#client?.session?.user);
-    if (this.#user === void 0) this.#user = user;
-    if (isSame !== void 0) this.#verified = source;
-    if (isSame === false) this.#reportChange();
-  }
   async #check() {
-    const source = this.#source;
-    if (this.#checking || this.#changed || this.#user === void 0 || source === this.#verified) return;
+    const [source, client] = [this.#source, this.#client];
+    if (!client || this.#checking || this.#claims === void 0 || source === this.#checked) return;
     this.#checking = true;
     let timer;
-    const timeout = new Promise((resolve) => timer = setTimeout(resolve, CHECK_TIMEOUT_MS));
-    await Promise.race([this.#callSource("connect").catch(() => {
-    }), timeout]);
+    const timeout = new Promise((resolve) => timer = setTimeout(() => resolve(void 0), CHECK_TIMEOUT_MS));
+    const token = await Promise.race([this.#callSource("connect").catch(() => void 0), timeout]);
     clearTimeout(timer);
     this.#checking = false;
-    if (this.#verified !== source && this.#client?.state === "connected") this.#reportChange();
-    else if (this.#source !== source) void this.#check();
-  }
-  #reportChange() {
-    this.#changed = true;
-    this.onChange();
+    const differs = token !== void 0 && summarize(token) !== this.#claims;
+    if (client.state === "connected" ? token === void 0 : differs && client.state === "failed") return this.onEnd();
+    this.#fresh = differs ? token : void 0;
+    if (differs) client.refreshToken().catch(() => {
+    });
+    if (this.#source !== source) void this.#check();
   }
 };
-function userOf(token) {
-  try {
-    if (!token?.trim()) return "";
-    return readClaims(token);
-  } catch {
-    return void 0;
-  }
-}
-function isSameUser(a, b, id) {
-  if (!a || !b) return a === b;
-  if (String(a["sub"]) !== String(b["sub"])) return false;
-  if (id === void 0) return a["sub"] === void 0 ? void 0 : true;
-  if (id === "" || String(a["sub"]) === id) return true;
-  return String(findClaims(a, id)) === String(findClaims(b, id));
-}
-function findClaims(value, id, path = "") {
-  if (typeof value === "number") return value === Number(id) ? [path] : [];
-  if (typeof value === "string") return value === id || value === toBytes(id) ? [path] : [];
-  if (typeof value !== "object" || !value || Array.isArray(value)) return [];
-  return Object.entries(value).flatMap(([name, inner]) => findClaims(inner, id, `${path}.${name}`)).sort();
-}
-function toBytes(text) {
-  return encodeURIComponent(text).replace(/%(..)/g, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
+function summarize(token) {
+  const claims = readClaims(token);
+  return claims ? JSON.stringify(Object.entries(claims).filter(([name]) => !SERIAL_CLAIMS.includes(name))) : token;
 }
 
 // src/mistakes.ts
@@ -280,24 +261,29 @@ var Store = class {
 };
 
 // src/view.ts
-function followState(client, channel, key, options, show) {
+function followState(client, channel, key, options, show, onEnd) {
   let scheduled = false;
   let stopped = false;
   let shown;
-  const copy = (from, previous) => {
-    const entries = key === void 0 ? [...from] : from.has(key) ? [[key, from.get(key)]] : [];
-    return previous?.size === entries.length && entries.every(([name, entry]) => previous.get(name) === entry) ? previous : new Map(entries);
+  const copy = (all, ...known) => {
+    const from = key === void 0 ? all : new Map(all.has(key) ? [[key, all.get(key)]] : []);
+    return known.find((map) => map && hasSameEntries(map, from)) ?? new Map(from);
   };
-  const update = () => {
-    scheduled = false;
-    if (stopped) return;
+  const read = () => {
     const { position, state, error, pending, writeError, canWrite } = shared;
     const saved = state === "active" && pending === 0 && !writeError;
     const entries = copy(shared.entries, shown?.entries);
-    const confirmed = options.optimistic ? copy(shared.confirmed, shown?.confirmed) : entries;
+    const confirmed = options.optimistic ? copy(shared.confirmed, shown?.confirmed, entries) : entries;
     const optional = { ...position && { position }, ...error && { error }, ...writeError && { writeError }, ...canWrite !== void 0 && { canWrite } };
     const next = { entries, confirmed, pending, saved, state, ...optional };
-    if (Object.keys({ ...shown, ...next }).some((name) => next[name] !== shown?.[name])) show(shown = next);
+    if (Object.keys({ ...shown, ...next }).some((name) => next[name] !== shown?.[name])) shown = next;
+    return shown;
+  };
+  const update = () => {
+    scheduled = false;
+    if (stopped || key !== void 0 && shown === read()) return;
+    let view;
+    show(() => view ??= read());
   };
   const scheduleUpdate = () => {
     if (!scheduled) queueMicrotask(update);
@@ -305,13 +291,22 @@ function followState(client, channel, key, options, show) {
   };
   const shared = client.watch(channel, (_, keys) => (key === void 0 || keys.includes(key)) && scheduleUpdate(), options);
   if (key === void 0) shared.onWrites = (inCall) => inCall ? update() : scheduleUpdate();
-  shared.on("state", scheduleUpdate);
+  shared.on("state", ({ state }) => {
+    if (state === "ended" && !stopped) onEnd();
+    scheduleUpdate();
+  });
   shared.on("access", scheduleUpdate);
   update();
   return () => {
     stopped = true;
+    onEnd();
     shared.unsubscribe();
   };
+}
+function hasSameEntries(a, b) {
+  if (a.size !== b.size) return false;
+  for (const key of a.keys()) if (a.get(key) !== b.get(key)) return false;
+  return true;
 }
 
 // src/react.ts
@@ -328,7 +323,7 @@ function HawserProvider({ children, client: given, ...options }) {
   const current = client ?? own.client;
   const error = given && !client ? invalidClient : own?.error;
   const userChanges = useUserChanges(current);
-  const value = useMemo(() => ({ client: current, error }), [current, error, userChanges]);
+  const value = useMemo(() => ({ client: current, error, views: /* @__PURE__ */ new Map() }), [current, error, userChanges]);
   useEffect(() => {
     if (client?.state === "initialized") void client.connect();
   }, [client]);
@@ -336,13 +331,7 @@ function HawserProvider({ children, client: given, ...options }) {
 }
 function useUserChanges(client) {
   const [changes, setChanges] = useState(0);
-  useEffect(() => {
-    let user = client.session?.user;
-    return client.on("connect", (session) => {
-      if (user !== void 0 && user !== session.user) setChanges((count) => count + 1);
-      user = session.user;
-    });
-  }, [client]);
+  useEffect(() => client.on("userchange", () => setChanges((count) => count + 1)), [client]);
   return changes;
 }
 function useOwn(options) {
@@ -356,9 +345,10 @@ function useOwn(options) {
     const { client, login } = own;
     const { token } = own.options.now = options;
     if (!login || typeof token !== "function") return void 0;
-    login.onChange = () => setLogins(logins + 1);
+    login.onEnd = () => setLogins(logins + 1);
     login.update(token, client);
-    return client.on("connect", () => login.update(token, client));
+    const stops = [client.on("userchange", login.onEnd), client.on("connect", () => login.update(token, client))];
+    return () => stops.forEach((stop) => stop());
   });
   useEffect(() => {
     if (!own) return void 0;
@@ -546,21 +536,25 @@ function useView(channel, key, options, optimistic = false) {
   const scope = useScope();
   const token = useLatest(options?.token);
   const store = useMemo(() => viewOf(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]);
-  return useWithFailure(scope, useStore(store));
+  return useWithFailure(scope, useStore(store)());
 }
-function viewOf({ client, error }, channel, key, options) {
+function viewOf({ client, error, views }, channel, key, options) {
+  const id = keyOf([channel, key, !options.optimistic, typeof options.token === "function" || options.token]);
   const empty = { entries: /* @__PURE__ */ new Map(), confirmed: /* @__PURE__ */ new Map(), pending: 0, saved: false, state: "pending" };
-  return new Store(empty, (set) => {
+  const forget = () => void (views.get(id) === store && views.delete(id));
+  const start = (set) => {
     try {
       if (error) throw error;
-      return channel ? followState(client, channel, key, options, set) : () => {
-      };
+      return channel ? followState(client, channel, key, options, set, forget) : forget;
     } catch (cause) {
-      set({ ...empty, state: "ended", error: toHawserError(cause) });
-      return () => {
-      };
+      const ended = { ...empty, state: "ended", error: toHawserError(cause) };
+      set(() => ended);
+      return forget;
     }
-  });
+  };
+  const store = views.get(id) ?? new Store(() => empty, start);
+  views.set(id, store);
+  return store;
 }
 function toHawserError(cause) {
   return cause instanceof HawserError ? cause : new HawserError("usage", 400, describe(cause), false, { cause });

@@ -279,6 +279,7 @@ export interface ServerMessage {
     member?: Attended;
     rpc?: Payload & {
         more?: boolean;
+        user?: string;
     };
     refreshed?: {
         expires_ms?: number;

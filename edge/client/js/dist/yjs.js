@@ -621,6 +621,7 @@ var UpdateLog = class {
   #shared;
   #guard;
   #gc;
+  #checkAuthor;
   #records = /* @__PURE__ */ new Map();
   // The thresholds differ between clients, so that they rarely compact at the same time.
   #maxSmall = 64 + 32 * Math.random();
@@ -631,7 +632,10 @@ var UpdateLog = class {
   // the last compaction has made way for an edit
   /** The size limit of the channel. It depends on NATS, so it is estimated from the last write that the server has refused. */
   #maxBytes;
-  constructor(client, shared, guard, gc) {
+  /** @param checkAuthor Throws if the client's user must not store the edits. */
+  constructor(client, shared, guard, gc, checkAuthor = () => {
+  }) {
+    this.#checkAuthor = checkAuthor;
     this.#client = client;
     this.#shared = shared;
     this.#guard = guard;
@@ -846,6 +850,7 @@ var UpdateLog = class {
   async #write(ops, earlier = []) {
     const purged = this.#guard.check(this.#shared);
     if (purged) throw purged;
+    this.#checkAuthor();
     const before = this.#storedBytes;
     try {
       this.written = await this.#shared.updateUnlessPurged(ops);
@@ -920,8 +925,6 @@ var DocumentSync = class {
   #compare;
   // the document may have unsaved edits that are not in the queue
   #unsaved;
-  #author;
-  // the user who has made the unsaved edits
   #saveError;
   #purgeError;
   #readAt;
@@ -935,17 +938,24 @@ var DocumentSync = class {
   // the earliest time for the next compaction
   #wake;
   // makes #waitFor check its condition
-  /** @param author The user who has made the unsaved edits in the document, if that is known. */
-  constructor(options, author) {
+  constructor(options) {
     const { client, channel, token, doc, awareness } = options;
     this.#options = options;
-    this.#author = author ?? client.session?.user;
     this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token });
     this.#guard = PurgeGuard.of(doc, channel);
-    this.#log = new UpdateLog(client, this.#shared, this.#guard, doc.gc);
+    this.#log = new UpdateLog(client, this.#shared, this.#guard, doc.gc, () => this.#checkAuthor());
     this.#peers = new AwarenessKeys(client, this.#shared, awareness);
     this.#compare = this.#unsaved = doc.store.clients.size > 0;
-    this.#shared.on("state", ({ state }) => this.#onSubscription(state === "active"));
+    const stopListening = client.on("userchange", ({ previous }) => this.#unsaved && (options.author ??= previous));
+    this.#shared.on("state", ({ state }) => {
+      if (state === "ended") stopListening();
+      this.#onSubscription(state === "active");
+    });
+    this.#shared.observer.editor = {
+      isBusy: () => this.#unsaved && !this.#saveError,
+      sendLast: () => this.#sendLast(),
+      end: (error) => queueMicrotask(() => this.#unsaved && this.#fail(error))
+    };
     this.#shared.on("access", () => this.#onAccess());
   }
   get shared() {
@@ -956,9 +966,6 @@ var DocumentSync = class {
     ready.catch(() => {
     });
     return ready;
-  }
-  get author() {
-    return this.#author;
   }
   get stopped() {
     return this.#stopped;
@@ -974,7 +981,6 @@ var DocumentSync = class {
   }
   /** Queues a local edit. */
   add(transaction) {
-    this.#followUser();
     this.#queue.push(outlineTransaction(transaction));
     if (this.#queue.length > MAX_QUEUED) {
       this.#queue = this.#queue.slice(-1);
@@ -992,8 +998,25 @@ var DocumentSync = class {
     this.#peers.destroy();
     this.#advance();
   }
-  #followUser() {
-    if (!this.#unsaved || this.#author === void 0) this.#author = this.#options.client.session?.user ?? this.#author;
+  #checkAuthor() {
+    const { author, client } = this.#options;
+    if (author === void 0 || author === client.session?.user) return;
+    throw new HawserError5("usage", 403, "the client has changed to a different user; create a new Y.Doc for that user", false);
+  }
+  /** Sends the edits that wait for the previous update. They stay in the queue, because no response may come. */
+  #sendLast() {
+    const update = this.#hasWork && this.#encodeWork();
+    if (update) this.#log.append(update).catch(() => {
+    });
+  }
+  #encodeWork() {
+    const doc = this.#final ?? this.#options.doc;
+    return this.#compare ? this.#log.diff(doc) : encode(this.#queue, doc);
+  }
+  #fail(cause) {
+    const error = this.#explain(cause);
+    if (error.code !== this.#saveError?.code) this.#saveError = error;
+    this.#advance();
   }
   /** Stops for good if the channel has been purged, and reports whether it has. */
   #stopIfPurged() {
@@ -1048,7 +1071,6 @@ var DocumentSync = class {
   }
   /** Acts on any change: it updates the status, starts to save, or unsubscribes after `stop`. */
   #advance() {
-    this.#followUser();
     if (this.#stopped && (!this.#unsaved || this.#saveError?.temporary === false)) this.#shared.unsubscribe();
     if (this.#isLoaded && this.#compare && !this.#unsaved) this.#compare = this.#unsaved = this.#hasLostEdits();
     this.#options.onChange();
@@ -1075,10 +1097,9 @@ var DocumentSync = class {
       } catch (cause) {
         if (this.#stopIfPurged()) break;
         this.#compare = this.#unsaved = true;
-        const error = this.#explain(cause);
-        const expected = failures === 0 && (error.code === 409 || error.code === 412);
-        if (!expected && error.code !== this.#saveError?.code) this.#saveError = error;
-        this.#advance();
+        const { code } = cause;
+        if (failures === 0 && (code === 409 || code === 412)) this.#advance();
+        else this.#fail(cause);
         await this.#waitFor(() => false, MIN_RETRY_MS);
         await this.#waitFor(() => this.#queue.length > 0, Math.min(MAX_RETRY_MS, MIN_RETRY_MS * 2 ** failures++) - MIN_RETRY_MS);
       }
@@ -1089,18 +1110,15 @@ var DocumentSync = class {
   async #save() {
     if (this.#compare) await this.#awaitOwnWrites();
     if (!this.#hasWork) return false;
-    const doc = this.#final ?? this.#options.doc;
-    const update = this.#compare ? this.#log.diff(doc) : encode(this.#queue, doc);
+    const update = this.#encodeWork();
     this.#compare = false;
     this.#queue = [];
     if (update) {
-      if (this.#options.client.session?.user !== this.#author) {
-        throw new HawserError5("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
-      }
       await this.#append(update);
       if (!this.#stopped) this.#peers.allow();
     }
     this.#unsaved = this.#queue.length > 0 || !!this.#purgeError;
+    if (!this.#unsaved) this.#options.author = void 0;
     this.#saveError = void 0;
     this.#advance();
     return !!update;
@@ -1243,7 +1261,11 @@ var YjsProvider = class _YjsProvider {
     const reportSubdocument = ({ guid }) => {
       this.#report(new HawserError6("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
     };
-    this.#stops = [client.on("state", () => this.#updateStatus()), watchSubdocuments(doc, reportSubdocument)];
+    this.#stops = [
+      client.on("state", () => this.#updateStatus()),
+      client.on("userchange", ({ previous }) => this.#hasDetachedEdits && (this.#options.author ??= previous)),
+      watchSubdocuments(doc, reportSubdocument)
+    ];
   }
   get synced() {
     return this.#status.synced;
@@ -1281,7 +1303,7 @@ var YjsProvider = class _YjsProvider {
   connect() {
     if (this.#destroyed) return this.#mistakes.warn("YjsProvider: connect has no effect after destroy; use disconnect to pause a provider");
     if (this.#isAttached) return;
-    this.#sync = new DocumentSync(this.#options, this.saved ? void 0 : this.#sync?.author);
+    this.#sync = new DocumentSync(this.#options);
     this.#hasDetachedEdits = false;
     this.#connecting.resolve();
     this.#connecting = new Deferred();
@@ -1297,6 +1319,8 @@ var YjsProvider = class _YjsProvider {
     this.#destroyed = true;
     providerCounts.set(this.doc, providerCounts.get(this.doc) - 1);
     this.doc.off("destroy", this.#onDestroy);
+    this.doc.off("update", this.#onUpdate);
+    _YjsProvider.#awaitLateEdit(this.doc, this.#options.channel, new WeakRef(this));
     for (const stop of this.#stops) stop();
     this.disconnect();
     this.#connecting.reject(new HawserError6("closed", 1e3, "the provider has been destroyed", false));
@@ -1310,16 +1334,19 @@ var YjsProvider = class _YjsProvider {
     if (origin === this) return;
     if (this.#isAttached) return this.#sync.add(transaction);
     this.#hasDetachedEdits = true;
-    if (this.#destroyed) return this.#reportLateEdit();
     this.#updateStatus();
   };
-  /** Handles the first edit after `destroy`. If the document has another provider, the events of that one describe the edit. */
-  #reportLateEdit() {
-    this.doc.off("update", this.#onUpdate);
-    if (providerCounts.get(this.doc)) return;
-    const message = `${this.#options.channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
-    this.#lateEdit = new HawserError6("closed", 1e3, message, false);
-    this.#updateStatus();
+  /** Handles the first edit after `destroy`, without keeping the provider in memory. If the document has another provider, the events of that one describe the edit. */
+  static #awaitLateEdit(doc, channel, reference) {
+    doc.once("update", () => {
+      const provider = reference.deref();
+      if (provider) provider.#hasDetachedEdits = true;
+      if (providerCounts.get(doc)) return;
+      const message = `${channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
+      if (!provider) return console.warn(`hawser: ${message}`);
+      provider.#lateEdit = new HawserError6("closed", 1e3, message, false);
+      provider.#updateStatus();
+    });
   }
   #updateStatus() {
     const { client } = this.#options;

@@ -3,10 +3,14 @@ import { HawserError, timeoutError, toNotSent } from "./errors.js";
 import type { Json } from "./json.js";
 import { FIRST_CALL_ID, type Link } from "./link.js";
 import { serverError, TOO_BIG } from "./loss.js";
+import type { TokenMark, Tokens } from "./tokens.js";
 import { encodeCommand } from "./values.js";
 import { byteLength, type Command, type ServerMessage } from "./wire.js";
 
 const MAX_ID = 2 ** 32 - 1; // uint32 in client.proto
+
+/** The room in the queue for calls that wait for an earlier command on a working connection. A burst must fit, which would otherwise have been sent. */
+const MAX_HELD = 1_000;
 
 /** How a call ended: exactly one member is there. A stream has one for each answer. */
 export interface Outcome {
@@ -19,7 +23,14 @@ interface Call {
   readonly id: number;
   /** See `nextOrder`. */
   readonly order: number;
+  readonly command: Command;
   readonly text: string;
+  /** The channel in whose order an application's call takes its place. */
+  readonly channel: string | undefined;
+  /** Set while error 403 would make the call try a new token. An rpc never does, because its backend may have acted. */
+  mark: TokenMark | false | undefined;
+  /** The error 403 after which the call waits for its second attempt. */
+  refusal?: HawserError;
   readonly done: (outcome: Outcome) => void;
   readonly timeoutMs: number;
   stopTimer: Stop;
@@ -35,8 +46,10 @@ interface Call {
 
 /** The methods of Writes that Calls uses. */
 interface WriteQueue {
-  attach(link: Link): void;
+  readonly isBusy: boolean;
+  attach(): void;
   flush(link: Link, before: number): boolean;
+  sendLast(): void;
   end(error: HawserError): void;
 }
 
@@ -45,17 +58,25 @@ interface WriteQueue {
  * server is used up, they wait in a queue of at most `maxQueue`; what goes
  * beyond is refused with `queue_full`. Urgent ones, which the SDK makes itself,
  * overtake the queue once there is a link. Each call ends within its timeout,
- * whatever happens.
+ * whatever happens. The commands of one channel keep their order; see "Waiting
+ * commands" in PROTOCOL.md.
  */
 export class Calls {
-  /** The updates of state channels, which have their own queue. */
+  /** The updates of state channels, which take their turns between the calls. */
   writes: WriteQueue | undefined;
+  /** Provides a new token after error 403. */
+  tokens: Tokens | undefined;
+  /** Reports whether a subscribe is under way that the channel's calls must follow. */
+  isSubscribing = (_channel: string): boolean => false;
   readonly #env: Environment;
   readonly #json: Json | undefined;
   readonly #maxQueue: number;
   readonly #calls = new Map<number, Call>(); // by id; in the order of the calls
   readonly #drains = new Map<Link, () => void>(); // links that wait for their last answer
+  readonly #renewals = new Map<string, number>(); // by channel, the refused commands that wait for a new token
   #queued = 0; // calls not sent yet
+  #blocked = false; // a call may have to wait for an earlier command
+  #refresh: Call | undefined; // the unanswered refresh of the connection's token
   #link: Link | undefined;
   #maxBytes = Infinity; // of a message, as far as it was learned from servers that do not say
   #ready = false; // the link takes what is not urgent, too
@@ -68,6 +89,11 @@ export class Calls {
     this.#maxQueue = maxQueue;
   }
 
+  /** True while a command of the application is unfinished, apart from streams and ephemeral keys. */
+  get isBusy(): boolean {
+    return !!this.writes?.isBusy || [...this.#calls.values()].some((call) => !call.urgent && !call.streams);
+  }
+
   /** Returns an increasing number, by which calls and writes are sent in the order in which they were made. */
   nextOrder(): number {
     return ++this.#order;
@@ -75,18 +101,16 @@ export class Calls {
 
   /** Sends `command`, now or once there is a link, and resolves with its answer. */
   call(command: Command, timeoutMs: number, urgent = false): Promise<ServerMessage> {
-    return new Promise((resolve, reject) => {
-      this.start(command, timeoutMs, ({ answer, error }) => (answer ? resolve(answer) : reject(error)), urgent && this.#link, urgent);
-    });
+    return new Promise((resolve, reject) => this.start(command, timeoutMs, ({ answer, error }) => (answer ? resolve(answer) : reject(error)), urgent));
   }
 
   /**
    * The same with a callback, which is called exactly once, before the message
-   * behind the answer is looked at: a promise would be later than that. With
-   * `by` it goes out by that link, now.
+   * behind the answer is looked at: a promise would be later than that. If `by`
+   * is a link, the command goes out by it now. If it is true, the command is urgent.
    */
-  start(command: Command, timeoutMs: number, done: (outcome: Outcome) => void, by?: Link | false, urgent = !!by): void {
-    this.#start(this.#nextId(), command, timeoutMs, done, by, urgent);
+  start(command: Command, timeoutMs: number, done: (outcome: Outcome) => void, by: Link | boolean): void {
+    this.#start(this.#nextId(), command, timeoutMs, done, by === true ? this.#link : by, !!by);
   }
 
   /**
@@ -118,13 +142,36 @@ export class Calls {
       return done({ error: error as HawserError });
     }
     const order = this.nextOrder();
-    const link = by || (this.#ready && this.#queued === 0 && this.#link && this.#takeTurn(this.#link, order) ? this.#link : undefined);
+    const channel = urgent ? undefined : (command.publish ?? command.history ?? command.presence)?.channel;
+    this.#blocked ||= !by && (!!this.#refresh || this.#isHeld(channel));
+    const link = by || (this.#ready && !this.#blocked && this.#queued === 0 && this.#takeTurn(this.#link!, order) ? this.#link : undefined);
     const full = this.#overflow(link);
     if (full) return done({ error: full });
-    const call: Call = { id, order, text, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: undefined };
+    const mark = !!channel && this.tokens?.mark();
+    const call: Call = { id, order, command, text, channel, mark, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: undefined };
     this.#calls.set(id, call);
     this.#queued++;
     if (link) this.#send(call, link);
+    else if (this.#blocked) this.resume();
+  }
+
+  #isHeld(channel: string | undefined): boolean {
+    return !!channel && (this.isRenewing(channel) || this.isSubscribing(channel));
+  }
+
+  /** Reports whether the commands of a channel wait for a new token. */
+  isRenewing(channel: string): boolean {
+    return this.#renewals.has(channel);
+  }
+
+  /** Holds the commands of a channel while a refused one gets a new token. It calls `giveUp` if a second attempt is pointless. */
+  async renew(channel: string, mark: TokenMark, refusal: HawserError, giveUp: () => void): Promise<void> {
+    const renewals = this.#renewals;
+    renewals.set(channel, (renewals.get(channel) ?? 0) + 1);
+    if (!(await this.tokens!.renewAfterRefusal(mark, channel, refusal))) giveUp();
+    renewals.set(channel, renewals.get(channel)! - 1);
+    if (!renewals.get(channel)) renewals.delete(channel);
+    this.resumeSoon();
   }
 
   /** Sends the earlier writes, and reports whether the rate limit then admits a call. */
@@ -134,14 +181,16 @@ export class Calls {
 
   #startTimer(id: number, timeoutMs: number): Stop {
     return this.#env.after(timeoutMs, () => {
-      this.#settle(id, { error: timeoutError(timeoutMs) });
+      const call = this.#calls.get(id);
+      this.#settle(id, { error: (!call?.link && call?.refusal) || timeoutError(timeoutMs) });
     });
   }
 
   /** Urgent calls go out by `link` from now on. */
   attach(link: Link): void {
     this.#link = link;
-    this.writes?.attach(link);
+    this.#blocked = [...this.#calls.values()].some((call) => call.channel && call.link);
+    this.writes?.attach();
     link.pace.more = () => this.#ready && this.#link === link && this.flush();
   }
 
@@ -155,17 +204,39 @@ export class Calls {
     const link = this.#link;
     if (!link) return;
     this.#ready = true;
-    for (const call of this.#queued > 0 ? this.#calls.values() : []) {
-      if (call.link) continue;
-      if (!this.#takeTurn(link, call.order)) return;
-      this.#send(call, link);
+    const held = new Set<string | undefined>();
+    const waiting = this.#queued > 0;
+    for (const call of waiting ? this.#calls.values() : []) {
+      const { channel } = call;
+      if (call.link) {
+        if (channel && call.link !== link) held.add(channel);
+      } else if (this.#refresh?.link === link) {
+        return; // the token, and even the user, of a command that follows a refresh is uncertain
+      } else if (held.has(channel) || this.#isHeld(channel) || (call.refusal && this.#isFollowed(call))) {
+        held.add(channel);
+      } else if (this.#takeTurn(link, call.order)) {
+        this.#send(call, link);
+      } else {
+        return;
+      }
     }
-    this.writes?.flush(link, Infinity);
+    if (waiting) this.#blocked = held.size > 0;
+    if (this.#refresh?.link !== link) this.writes?.flush(link, Infinity);
+  }
+
+  /** Reports whether a later call on the same channel is unanswered, which may yet succeed. */
+  #isFollowed({ channel, order }: Call): boolean {
+    return [...this.#calls.values()].some((later) => later.link && later.channel === channel && later.order > order);
   }
 
   /** Sends what is waiting, if a link is ready for it. */
   resume(): void {
     if (this.#ready) this.flush();
+  }
+
+  /** Like `resume`, but after the current code. */
+  resumeSoon(): void {
+    queueMicrotask(() => this.resume());
   }
 
   /** `link` is gone: calls without an answer end with `error`, those not sent wait for the next one. */
@@ -191,24 +262,32 @@ export class Calls {
     this.#drained(link);
   }
 
-  /** Every call ends with `error`. There is no link by now. */
+  /** Every command ends with `error`, except those that the SDK has sent for itself, which end with their link. */
   end(error: HawserError): void {
-    for (const id of this.#calls.keys()) this.#settle(id, { error });
+    for (const { id, link, urgent } of this.#calls.values()) if (!link || !urgent) this.#settle(id, { error });
     this.writes?.end(error);
   }
 
   /** Takes a message that may be an answer. Late and unknown ids are ignored. */
   answer(message: ServerMessage): void {
-    const call = message.rpc?.more && this.#calls.get(message.id!);
-    if (call && call.streams) {
+    const call = this.#calls.get(message.id!);
+    if (!call?.link) return;
+    const error = message.error && serverError(message.error);
+    if (call.streams && message.rpc?.more) {
       call.begun = true;
       call.done({ answer: message });
-    } else if (message.id) {
-      this.#settle(message.id, message.error ? { error: serverError(message.error) } : { answer: message });
+    } else if (error?.code === 403 && call.mark) {
+      void this.renew(call.channel!, call.mark, error, () => this.#settle(call.id, { error }));
+      call.mark = undefined;
+      call.refusal = error;
+      this.repeat(call.id);
+    } else {
+      if (!error && call.refusal) this.tokens!.forgetRefusals(call.channel!);
+      this.#settle(call.id, error ? { error } : { answer: message });
     }
   }
 
-  /** The call `id` was refused for the link's sake: it waits for another one. Reports whether it may. */
+  /** Queues the call `id` again, which the server has not executed. Reports whether it may be repeated. */
   repeat(id: number): boolean {
     const call = this.#calls.get(id);
     const link = call?.link;
@@ -216,6 +295,7 @@ export class Calls {
     if (call.streams) call.stopTimer = this.#startTimer(id, call.timeoutMs);
     call.link = undefined;
     this.#queued++;
+    this.#blocked = true;
     this.#drained(link);
     return true;
   }
@@ -228,6 +308,7 @@ export class Calls {
     call.link = link;
     this.#queued--;
     if (call.streams) call.stopTimer();
+    if (call.command.refresh && !call.command.refresh.channel) this.#refresh = call;
     link.send(call.text);
   }
 
@@ -236,9 +317,23 @@ export class Calls {
     if (!call) return;
     this.#calls.delete(id);
     if (!call.link) this.#queued--;
+    if (call === this.#refresh) this.#refresh = undefined;
     call.stopTimer();
-    call.done(outcome.error && !call.link ? { error: toNotSent(outcome.error) } : outcome);
+    const { error } = outcome;
+    if (call.link && call.command.publish && !(error?.kind === "server" && error.code < 500)) this.#overtake(call);
+    call.done(error && !call.link && error !== call.refusal ? { error: toNotSent(error) } : outcome);
     if (call.link) this.#drained(call.link);
+    this.resumeSoon();
+  }
+
+  /** A publication may have taken effect, so the earlier ones of its channel get no second attempt. */
+  #overtake({ channel, order }: Call): void {
+    for (const earlier of this.#calls.values()) {
+      if (earlier.order > order) return;
+      if (earlier.command.publish?.channel !== channel) continue;
+      earlier.mark = undefined;
+      if (earlier.refusal && !earlier.link) this.#settle(earlier.id, { error: earlier.refusal });
+    }
   }
 
   #drained(link: Link): void {
@@ -249,14 +344,12 @@ export class Calls {
   }
 
   #overflow(link: Link | undefined): HawserError | undefined {
-    const full = link ? !link.writable : this.#queued >= this.#maxQueue;
+    const held = this.#ready && this.#blocked;
+    const full = link ? !link.writable : this.#queued >= this.#maxQueue + (held ? MAX_HELD : 0);
     if (!full) return undefined;
-    const most = `${this.#maxQueue} commands are already waiting`;
     const why = link
       ? "the socket's send buffer exceeds maxBufferedBytes"
-      : this.#ready
-        ? `${most} because of the server's rate limit (edge.rate_messages)`
-        : `${most} for a connection`;
+      : `${this.#queued} commands are already waiting ${held ? "for earlier ones" : this.#ready ? "because of the server's rate limit (edge.rate_messages)" : "for a connection"}`;
     return new HawserError("queue_full", 429, `not sent: ${why}`, true);
   }
 

@@ -21,7 +21,7 @@ import { toPublication } from "./publication.js";
 import { Replica } from "./replica.js";
 import type { Reports } from "./reports.js";
 import { checkSubscribeOptions, Subscription, type Handler, type SubscribeOptions } from "./subscription.js";
-import type { TokenMark, Tokens } from "./tokens.js";
+import type { TokenMark } from "./tokens.js";
 import { readPosition } from "./values.js";
 import { toPosition, type Command, type Position, type ServerMessage, type Attended, type StateMessage, type Subscribed, type WireError } from "./wire.js";
 
@@ -54,8 +54,6 @@ type Begin = () => () => void;
  * reads it after that subscription has been accepted, see catchup.ts.
  */
 export class Channels {
-  /** Provides a new token after error 403. */
-  tokens: Tokens | undefined;
   /** Called synchronously after a replica has applied a message. */
   onState: ((name: string, replica: Replica, keys: readonly string[]) => void) | undefined;
   readonly #env: Environment;
@@ -76,6 +74,11 @@ export class Channels {
     this.#calls = calls;
     this.#announcer = announcer;
     this.#reports = reports;
+    // After a prelude, the subscription starts at a position, so it includes what the client publishes in the meantime.
+    calls.isSubscribing = (name) => {
+      const { asking, prelude } = this.#channels.get(name) ?? {};
+      return !!asking && !asking.accepted && !prelude;
+    };
   }
 
   /**
@@ -222,8 +225,18 @@ export class Channels {
   /** The client is closed: whoever waits is told. Subscriptions stay wanted. */
   end(error: HawserError): void {
     this.#held = false;
-    for (const { permit } of this.#channels.values()) permit?.replace(); // the next connection may belong to another user
-    for (const { subscriptions } of this.#channels.values()) for (const s of subscriptions) s.giveUp(error); // none is active by now
+    for (const { permit, subscriptions } of this.#channels.values()) {
+      permit?.replace(); // the next connection may belong to another user
+      for (const s of subscriptions) s.giveUp(error); // none is active by now
+    }
+  }
+
+  /** Forgets what belongs to the previous user. A subscription that has never started may be the new user's. */
+  forgetUser(): void {
+    for (const channel of this.#channels.values()) {
+      channel.permit?.replace();
+      if (channel.begun) channel.member = "";
+    }
   }
 
   /** Hands a publication to its handlers, unless it was read before or is not of the link that counts. */
@@ -318,7 +331,7 @@ export class Channels {
     if (channel.asking?.link !== link || !channel.asking.accepted) return this.#suspend(channel);
     this.#forgetAsking(channel);
     this.#suspend(channel);
-    channel.dropMark = this.tokens?.mark();
+    channel.dropMark = this.#calls.tokens?.mark();
     this.#refused(channel, serverError(why ?? { code: 500, message: "the server ended the subscription", temporary: true }));
   }
 
@@ -391,7 +404,7 @@ export class Channels {
     this.#read(channel, asking, channel.prelude, begin);
   }
 
-  /** Fetches the subscription token and then subscribes. Queued calls do not wait for it. */
+  /** Fetches the subscription token and then subscribes. The calls of other channels do not wait for it. */
   #fetchToken(channel: Channel, asking: Asking, permit: Permit): void {
     permit.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs).then(
       (token) => {
@@ -444,7 +457,7 @@ export class Channels {
       const since = channel.position ?? channel.replica?.position;
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
-      const mark = permit ? undefined : (channel.dropMark ?? this.tokens?.mark());
+      const mark = permit ? undefined : (channel.dropMark ?? this.#calls.tokens?.mark());
       channel.dropMark = undefined;
       asking.access = [...channel.subscriptions].some((s) => s.watcher);
       const subscribe = {
@@ -464,7 +477,7 @@ export class Channels {
           if (error) this.#retryOrEnd(channel, asking, permit, mark, error);
           else {
             channel.renewals = 0;
-            this.tokens?.forgetRefusals(`subscribe ${name}`);
+            this.#calls.tokens?.forgetRefusals(`subscribe ${name}`);
             if (permit) this.#keepGrant(channel, asking, permit, answer?.subscribed?.expires_ms);
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
@@ -523,7 +536,7 @@ export class Channels {
   /** Repeats a refused subscribe with a new connection token, which may grant the channel. */
   #renewToken(channel: Channel, asking: Asking, mark: TokenMark, refusal: HawserError): void {
     const { permit } = channel;
-    void this.tokens!.renewAfterRefusal(mark, `subscribe ${channel.name}`, refusal).then((retry) => {
+    void this.#calls.tokens!.renewAfterRefusal(mark, `subscribe ${channel.name}`, refusal).then((retry) => {
       if (!this.#wants(channel, asking)) return;
       if (!retry && channel.permit === permit) return this.#refused(channel, refusal);
       channel.renewals++;
@@ -756,6 +769,7 @@ export class Channels {
   #refused(channel: Channel, error: HawserError): void {
     const { asking, subscriptions } = channel;
     channel.asking = undefined;
+    this.#calls.resumeSoon();
     // Refused for a newer link's sake, which says nothing of the channel.
     if (this.#held && error.kind === "server" && error.code === 409) return;
     const heard = [...subscriptions].some((s) => s.heard);
@@ -797,6 +811,7 @@ export class Channels {
     this.#stopTimers(channel);
     this.#cancelCatchUps(channel);
     this.#channels.delete(channel.name);
+    this.#calls.resumeSoon();
     if (source) this.#drained(source);
   }
 

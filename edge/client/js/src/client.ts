@@ -106,9 +106,9 @@ export class Hawser {
   }
 
   /**
-   * Closes for now: calls under way reject, subscriptions wait for another
-   * `connect()`, and session and token are forgotten. Resolves once the socket
-   * has closed, or after 5 s.
+   * Closes for now. Unfinished calls and writes get 5 s to finish, and then reject.
+   * Subscriptions wait for another `connect()`, and session and token are
+   * forgotten. Resolves once the socket has closed, or after another 5 s.
    */
   close(): Promise<void> {
     this.#reminder.cancel();
@@ -116,8 +116,9 @@ export class Hawser {
   }
 
   /**
-   * Calls the token function and applies the new token's permissions without reconnecting. If the client
-   * is offline, the call resolves at once, and the next connection fetches a new token.
+   * Calls the token function and applies the new token's permissions without reconnecting. With the token
+   * of another user, it resolves once the client has connected as that user. If the client is offline,
+   * the call resolves at once, and the next connection fetches a new token.
    */
   refreshToken(): Promise<void> {
     return this.#connection.refreshToken();
@@ -180,7 +181,7 @@ export class Hawser {
 
   #update(channel: string, ops: readonly Operation[], options: UpdateOptions | undefined, since?: Position): Promise<Position> {
     try {
-      const [command, timeoutMs] = this.#prepare({ update: { ...toUpdate(channel, ops, options), ...(since && { retry_since: since }) } }, options);
+      const [command, timeoutMs] = this.#prepare({ update: { ...toUpdate(channel, ops, options), ...(since && { retry_since: since }) } }, options, !!since);
       return this.#writes.add(command, (options?.timeoutMs ?? undefined) === undefined ? undefined : timeoutMs);
     } catch (error) {
       return this.#writes.refuse(channel, error as HawserError);
@@ -281,31 +282,13 @@ export class Hawser {
     return this.#env.now() - sentAt;
   }
 
-  async #call(command: Parameters<Calls["call"]>[0], options?: CallOptions): Promise<ServerMessage> {
-    const [prepared, timeoutMs] = this.#prepare(command, options);
-    const { tokens } = this.#connection;
-    const mark = tokens.mark();
-    const deadline = this.#env.now() + timeoutMs;
-    try {
-      return await this.#calls.call(prepared, timeoutMs);
-    } catch (error) {
-      // An rpc is not repeated, because its 403 can come from a backend that has already acted.
-      const channel = (command.publish ?? command.history ?? command.presence)?.channel;
-      if (!mark || !channel || (error as HawserError).code !== 403) throw error;
-      const retry = await new Promise<boolean>((resolve) => {
-        const stop = this.#env.after(deadline - this.#env.now(), () => resolve(false));
-        void tokens.renewAfterRefusal(mark, `call ${channel}`, error as HawserError).then(resolve).finally(stop);
-      });
-      if (!retry || !this.session) throw error;
-      const answer = await this.#calls.call(prepared, Math.max(0, Math.round(deadline - this.#env.now())));
-      tokens.forgetRefusals(`call ${channel}`);
-      return answer;
-    }
+  #call(command: Command, options?: CallOptions): Promise<ServerMessage> {
+    return this.#calls.call(...this.#prepare(command, options));
   }
 
-  /** Checks the options of a call, and returns its command with the trace context, and its timeout. */
-  #prepare<C extends Command>(command: C, options: CallOptions | undefined): [C, number] {
-    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
+  /** Checks the options of a call, and returns its command with the trace context, and its timeout. `finishes` admits it while the client is closing. */
+  #prepare<C extends Command>(command: C, options: CallOptions | undefined, finishes = false): [C, number] {
+    if (this.state === "failed" || (this.state === "closed" && !(finishes && this.#connection.isClosing))) throw toNotSent(closedError());
     const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
     this.#reminder.start();

@@ -1,8 +1,8 @@
 import { retryMs, backoffMs, type Wait } from "./backoff.js";
-import type { Calls } from "./calls.js";
+import type { Calls, Outcome } from "./calls.js";
 import type { Channels } from "./channels.js";
 import type { Environment, Stop } from "./environment.js";
-import { closedError, HawserError, notConnectedError, toNotSent, usageError } from "./errors.js";
+import { closedError, HawserError, notConnectedError, toNotSent, usageError, userChangedError } from "./errors.js";
 import { Deferred } from "./events.js";
 import { Groups } from "./groups.js";
 import { blocksDelivery, Health } from "./health.js";
@@ -46,6 +46,10 @@ const RATE_LIMITED = 4429;
 
 /** How long running calls may continue on the old link after a move that the server did not request, in ms. */
 const FAILBACK_WITHIN_MS = 30_000;
+
+/** How long `close` waits for unfinished commands, and how often it checks them, in ms. */
+const FINISH_MS = 5_000;
+const FINISH_POLL_MS = 10;
 
 /**
  * A link whose pong is late. Its node may be dead or merely overloaded, so the client keeps the link while the
@@ -101,10 +105,12 @@ export class Connection {
   #connectedAt = 0; // by env.now(), when connected
   #slower = 0; // how often the rate of commands was too high, since the last stable connection
   #session: Session | undefined;
+  #user: string | undefined; // of the last session, even after a close
   #error: HawserError | undefined;
   #resumeToken: string | undefined;
   #connecting = new Deferred<void>(); // what connect() returned
   #closing: Promise<void> = Promise.resolve(); // what close() returned
+  #finish: (() => void) | undefined; // set while close() waits for commands; it ends the wait
 
   // Timers and listeners; each stops when its state is left.
   #stopRetry: Stop = () => {};
@@ -125,11 +131,16 @@ export class Connection {
     this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
     this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error));
-    channels.tokens = this.#tokens;
+    calls.tokens = this.#tokens;
   }
 
   get state(): State {
-    return this.#stall ? "connected" : this.#machine.state;
+    return this.#finish ? "closed" : this.#stall ? "connected" : this.#machine.state;
+  }
+
+  /** True while a closed client finishes its commands. */
+  get isClosing(): boolean {
+    return !!this.#finish;
   }
 
   /** Whether an attempt has sent connect, which takes the session over. */
@@ -164,37 +175,90 @@ export class Connection {
   async refreshToken(): Promise<void> {
     if (!this.#tokens.renewable) throw usageError("refreshToken: the option token must be a function");
     if (this.state === "suspended") this.#tokens.discard("refresh");
-    else if (this.state === "connected" || this.state === "connecting") await this.#tokens.renew();
+    if (this.state !== "connected" && this.state !== "connecting") return;
+    await this.#tokens.renew();
+    if (!this.#session) await this.#connecting.promise;
   }
 
-  async #present(token: string): Promise<number> {
-    if (this.state === "suspended") throw notConnectedError();
-    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
-    // During a move, the command waits for the new connection.
-    const { refreshed } = await this.#calls.call({ refresh: { token } }, this.#settings.commandTimeoutMs, !this.#held);
-    return refreshed?.expires_ms ?? 0;
+  #present(token: string): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const { state } = this.#machine;
+      if (state === "closed" || state === "failed") throw toNotSent(closedError());
+      // This must not wait for a promise, because the queued commands would be sent in the meantime.
+      const switchUser = (): void => {
+        this.#changeUser(token, true);
+        resolve(0);
+      };
+      if (!token) return switchUser();
+      if (state === "suspended" && !this.#stall) throw notConnectedError();
+      const done = ({ answer, error }: Outcome): void => {
+        if (error?.code === 403) switchUser();
+        else if (error) reject(error);
+        else resolve(answer!.refreshed?.expires_ms ?? 0);
+      };
+      // During a move, the command waits for the new connection.
+      this.#calls.start({ refresh: { token } }, this.#settings.commandTimeoutMs, done, !this.#held);
+    });
+  }
+
+  /** Ends the session of the previous user and its commands. With `restart`, the client connects again with `token`. */
+  #changeUser(token: string | undefined, restart: boolean): void {
+    const error = userChangedError();
+    if (this.#user !== undefined) this.#reports.emit("userchange", { previous: this.#user });
+    this.#user = undefined;
+    this.#channels.forgetUser();
+    this.#tokens.discard("connect", token);
+    if (restart) {
+      if (this.#session) this.#connecting = new Deferred();
+      this.#dispatch({ type: "restart" });
+      this.#route.endRound();
+      this.#resumeToken = undefined;
+    }
+    if (this.#session || restart) this.#calls.end(error); // after a close, the commands are those of the new user
+    this.#session = undefined;
   }
 
   connect(): Promise<void> {
+    this.#finish?.();
     this.#dispatch({ type: "connect" });
     return this.#connecting.promise;
   }
 
   close(): Promise<void> {
-    this.#dispatch({ type: "close" });
-    return this.#closing;
+    const previous = this.state;
+    if (this.#finish) return this.#closing;
+    if (!this.#stopWake || !this.#calls.isBusy) {
+      this.#dispatch({ type: "close" });
+      return (this.#closing = this.#retired.closeAll());
+    }
+    this.#announce(previous, undefined, "closed");
+    return (this.#closing = new Promise((resolve) => {
+      const deadline = this.#env.now() + FINISH_MS;
+      const poll = (): Stop => this.#env.after(FINISH_POLL_MS, () => (this.#calls.isBusy && this.#env.now() < deadline ? (stop = poll()) : this.#finish!()));
+      let stop = poll();
+      this.#finish = () => {
+        stop();
+        this.#dispatch({ type: "close" });
+        this.#finish = undefined;
+        resolve(this.#retired.closeAll());
+      };
+    }));
   }
 
   #dispatch(event: Event, previous = this.state): void {
-    if (this.#stall && (event.type === "close" || event.type === "leave")) {
+    const leaves = event.type === "close" || event.type === "leave";
+    if (event.type === "restart" && this.#stall) this.#dropStalled();
+    if (leaves && this.#stall) {
       if (this.#stall.ended) this.#dropStalled();
       else this.#resumeStalled(); // in order to close it normally
     }
+    if (leaves) this.#calls.writes?.sendLast();
     const rules = { renewable: this.#tokens.renewable, maxTokenRefusals: this.#settings.maxTokenRefusals };
     const { machine, effects } = step(this.#machine, event, rules);
     this.#machine = machine;
     let error = event.type === "lost" || event.type === "heir_lost" ? event.loss.error : undefined;
     if (event.type === "leave") error = new HawserError("disconnected", PAGE_LEFT, "disconnected: the page was left or frozen", true);
+    if (event.type === "restart") error = userChangedError();
     // The client's own move or stray attempt has replaced the link, so the application may retry its calls.
     if (error?.code === REPLACED && machine.state === "connected") error = movedError();
     if (error?.code === REPLACED && machine.state === "suspended") error = new HawserError(error.kind, error.code, error.message, true);
@@ -333,6 +397,14 @@ export class Connection {
       heard: () => link === this.#stall?.link && !this.#asking && this.#resumeStalled(),
       welcomed: (connected) => {
         race.stop();
+        // After a login by RPC, an older node does not name the user.
+        const user = (connected.user ||= (this.#settings.login && this.#user) || "");
+        if (user !== (this.#user ?? user)) {
+          const restart = moving || !!connected.resumed; // the new user must not continue the session
+          this.#changeUser(token, restart);
+          if (restart) return;
+        }
+        this.#user = user;
         if (made !== this.#env.Stream && this.#way.doubts) link.probe(1); // no large message is ahead of this pong yet
         if (moving) return this.#join(race, connected);
         this.#route.recordConnection(race.round, url, connected.node ?? "");
@@ -522,6 +594,7 @@ export class Connection {
   #received(message: ServerMessage, link: Link): void {
     const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state, access } = message;
     if (message.id) this.#answered(message, link);
+    else if (this.#finish && (publication || direct || subscribed)) return; // the positions stay, so connect() recovers them
     else if (publication) this.#channels.deliver(publication, link);
     else if (state) this.#channels.applyState(state, link);
     else if (access) this.#channels.applyAccess(access, link);
@@ -647,7 +720,7 @@ export class Connection {
     const link = this.#former;
     if (!link) return; // it has ended before
     const idle = (done: () => void) => this.#channels.drain(link, () => this.#calls.drain(link, done));
-    this.#retired.add(link, withinMs, idle, () => this.#bury(link, this.state === "closed" ? closedError() : movedError()));
+    this.#retired.add(link, withinMs, idle, () => this.#bury(link, this.#machine.state === "closed" ? closedError() : movedError()));
   }
 
   /** A link is gone, and what it was to answer or to deliver. */
@@ -708,7 +781,7 @@ export class Connection {
       this.#retired.close(this.#link);
       this.#bury(this.#link, closedError()); // it may have pipelined commands
     }
-    this.#closing = this.#retired.closeAll();
+    void this.#retired.closeAll();
   }
 
   #wait(wait: Wait): void {
@@ -756,7 +829,9 @@ export class Connection {
     this.#connecting.reject(error);
   }
 
-  #announce(previous: State, error?: HawserError, state = this.state): void {
+  #announce(previous: State, cause?: HawserError, state = this.state): void {
+    if (this.#finish) return;
+    const error = state === "suspended" && cause?.kind === "closed" ? undefined : cause; // a change of user is not a failure
     const earlier = previous === "failed" ? undefined : this.#error;
     this.#error = state === "connected" || state === "closed" ? undefined : (error ?? earlier);
     const retryInMs = state === "suspended" ? { retryInMs: Math.max(0, this.#retryAt - this.#env.now()) } : {};
@@ -765,7 +840,7 @@ export class Connection {
     if (error && !parked) this.#reports.error(error, "", this.#worked && state === "suspended" && error.kind === "disconnected" && !WORTH_KNOWING.includes(error.code));
     if (state === "connected") this.#reports.emit("connect", this.#session!);
     if (previous === "connected") {
-      this.#reports.emit("disconnect", { error: error ?? closedError(), willReconnect: state === "suspended" });
+      this.#reports.emit("disconnect", { error: cause ?? closedError(), willReconnect: state === "suspended" });
     }
   }
 }

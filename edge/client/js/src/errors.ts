@@ -8,7 +8,7 @@
  * - `disconnected`: the connection ended; `code` is the close code. A command
  *   that was under way may or may not have been done.
  * - `closed`: the client is closed, by `close()` or for good by a close that
- *   advises `stop` (1000).
+ *   advises `stop` (1000), or its user has changed (401).
  * - `token`: the token callback failed or took too long (401).
  * - `recover`: the recover function of a subscription failed; it has ended (500).
  * - `usage`: the call cannot work as it is; the message says why (400; 413 for
@@ -59,6 +59,11 @@ export function timeoutError(ms: number): HawserError {
 /** The error of a call on a client that is closed. */
 export function closedError(): HawserError {
   return new HawserError("closed", 1000, "the client is closed: call connect() first", false);
+}
+
+/** @internal The error of a command whose user is no longer the client's. */
+export function userChangedError(): HawserError {
+  return new HawserError("closed", 401, "the client has changed to a different user", false);
 }
 
 /** The error of a call that cannot work. */

@@ -12,7 +12,7 @@ export const CLIENT_OPTIONS: Names<Options> = {
   url: 1, failoverUrls: 1, failbackMs: 1, token: 1, login: 1, WebSocket: 1, clientName: 1, clientVersion: 1, connectTimeoutMs: 1, commandTimeoutMs: 1, firstRetryMs: 1,
   backoffMinMs: 1, backoffMaxMs: 1, stableMs: 1, maxQueue: 1, maxBufferedBytes: 1, maxTokenRefusals: 1, recover: 1, accept: 1, askPlace: 1, AppState: 1, json: 1,
 };
-export const CLIENT_EVENTS: Names<HawserEvents> = { state: 1, connect: 1, disconnect: 1, direct: 1, degraded: 1, group: 1, gap: 1, error: 1 };
+export const CLIENT_EVENTS: Names<HawserEvents> = { state: 1, connect: 1, disconnect: 1, userchange: 1, direct: 1, degraded: 1, group: 1, gap: 1, error: 1 };
 export const WATCH_OPTIONS: Names<WatchOptions> = { token: 1, member: 1, join: 1, leave: 1, change: 1, optimistic: 1 };
 export const HISTORY_OPTIONS: Names<HistoryQuery> = { since: 1, newest: 1, before: 1, limit: 1, filter: 1 };
 export const CALL_OPTIONS: Names<CallOptions> = { timeoutMs: 1, traceparent: 1, tracestate: 1 };

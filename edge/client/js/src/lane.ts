@@ -6,9 +6,20 @@ import { absorb, overlaps, supersedes, type Write } from "./write.js";
 /** The most unanswered numbered writes of a client. Together with the disposable ones, they stay below the server's limit of 256. */
 export const MAX_IN_FLIGHT = 200;
 
+/** Something that holds edits back and turns them into writes later, as the Yjs provider does. */
+export interface Editor {
+  /** Reports whether it still has edits to save. */
+  isBusy(): boolean;
+  /** Makes its writes now, because the connection is about to end. */
+  sendLast(): void;
+  /** Learns that its remaining edits cannot be saved in this session. */
+  end(error: HawserError): void;
+}
+
 /** A view of a state channel that follows the client's writes. */
 export interface Observer {
   readonly optimistic: boolean;
+  editor?: Editor;
   isEnded(): boolean;
   /** Called synchronously after a change to the writes or to the confirmed state of `keys`. */
   changed(lane: Lane, keys: Iterable<string>, cause: "call" | "response" | "state"): void;
@@ -23,8 +34,6 @@ export class Lane {
   failure: { readonly error: HawserError; readonly number: number } | undefined;
   /** The limit on unanswered writes. It shrinks after a refusal, because the server then returns all later writes too. */
   window = MAX_IN_FLIGHT;
-  /** The number of writes that wait for a new token. Nothing is sent in the meantime. */
-  renewals = 0;
   /** Set during a backoff. */
   stopBackoff: Stop | undefined;
   /** The current series of temporary failures. */

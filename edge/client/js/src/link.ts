@@ -77,8 +77,6 @@ export class Link {
   pace!: Pace;
   /** The token with which the link connects. */
   readonly token: string | undefined;
-  /** The user that the server has accepted. */
-  user = "";
   /** True if commands have followed connect without waiting for the welcome. */
   pipelined = false;
   /** True if the node recognizes a repeated update. */
@@ -311,7 +309,8 @@ export class Link {
   #awaitLogin(early: ServerMessage[], message: ServerMessage): void {
     if (message.id !== CONNECT_ID) return void early.push(message);
     this.#early = undefined;
-    this.#welcome(early.shift()!.connected!);
+    const user = message.rpc?.user;
+    this.#welcome({ ...early.shift()!.connected!, ...(user && { user }) });
     for (const held of early) this.#take(held);
   }
 
@@ -327,7 +326,6 @@ export class Link {
     this.#pingMs = connected.ping_ms || PING_MS;
     this.#pongMs = connected.pong_ms || PONG_MS;
     this.#maxBytes = connected.limits?.message_bytes ?? 0;
-    this.user = connected.user ?? "";
     this.numbersUpdates = !!connected.limits?.numbered_updates;
     if (this.pipelined) this.pace.setLimits(connected.limits);
     else this.pace = new Pace(this.#env, connected.limits, this.#slower);

@@ -1,26 +1,24 @@
 import type { Hawser, HawserError, TokenReason, TokenSource } from "./hawser.js";
 import { readClaims } from "./jwt.js";
 
-/** How long a token function may take to show who the user is, in ms. */
+/** How long a new token function may take, in ms. */
 const CHECK_TIMEOUT_MS = 10_000;
 
-type Claims = Record<string, unknown>;
-
-/** The claims of a token, "" without a token, null if the user has logged out, and undefined if it is not known. */
-type User = Claims | "" | null | undefined;
+/** The claims that differ between any two tokens. */
+const SERIAL_CLAIMS: readonly string[] = ["iat", "nbf", "exp", "jti"];
 
 /**
- * Binds the client of a HawserProvider to one user. A function written inline
- * is a new function in every render, so only its token can show whether the user
- * has changed. Each new function is therefore called once, one at a time.
+ * Gives the client of a HawserProvider the newest token function. A function written inline is a new function
+ * in every render, so each one is called once, and only a token with other claims is presented to the server.
+ * The client's event `userchange` then tells whether the user has changed.
  */
 export class Login {
-  /** Called when the client must be replaced, because it may belong to a former user. */
-  onChange = (): void => {};
+  /** Called when the client must be replaced, because its user may have logged out or it has given up. */
+  onEnd = (): void => {};
   #source: TokenSource;
-  #verified: TokenSource | undefined; // the function that last returned a token of the user
-  #user: User;
-  #changed = false;
+  #checked: TokenSource | undefined; // the function that last returned a token, or refused for good
+  #claims: string | null | undefined; // of the client's token; null after a refusal, and undefined before the first call
+  #fresh: string | undefined; // the token of a check, until the client fetches it
   #checking = false;
   #client: Hawser | undefined;
 
@@ -28,15 +26,16 @@ export class Login {
     this.#source = source;
   }
 
-  /** The token function of the client. It never returns the token of another user. */
+  /** The token function of the client. */
   readonly getToken = async (reason: TokenReason): Promise<string> => {
-    const token = await this.#callSource(reason);
-    if (this.#changed) throw new Error("the user has changed");
+    const token = this.#fresh ?? (await this.#callSource(reason));
+    this.#fresh = undefined;
+    this.#claims = summarize(token);
     void this.#check();
     return token;
   };
 
-  /** Sets the newest token function of `client`, and checks its user unless that has been done. */
+  /** Sets the newest token function of `client`, and checks it unless that has been done. */
   update(source: TokenSource, client: Hawser): void {
     this.#source = source;
     this.#client = client;
@@ -46,76 +45,41 @@ export class Login {
   async #callSource(reason: TokenReason): Promise<string> {
     const source = this.#source;
     try {
-      const token = await source(reason);
-      this.#recordUser(source, userOf(token));
+      const token = (await source(reason)) ?? "";
+      this.#checked = source;
       return token;
     } catch (error) {
       const { name, temporary } = (error ?? {}) as Partial<HawserError>;
-      if (name === "HawserError" && !temporary) this.#recordUser(source, null);
+      if (name === "HawserError" && !temporary) {
+        if (typeof this.#claims === "string") this.onEnd();
+        this.#checked = source;
+        this.#claims = null;
+      }
       throw error;
     }
   }
 
-  #recordUser(source: TokenSource, user: User): void {
-    const isSame = this.#user === undefined || isSameUser(this.#user, user, this.#client?.session?.user);
-    if (this.#user === undefined) this.#user = user;
-    if (isSame !== undefined) this.#verified = source; // otherwise the provider repeats the check on connect
-    if (isSame === false) this.#reportChange();
-  }
-
   async #check(): Promise<void> {
-    const source = this.#source;
-    if (this.#checking || this.#changed || this.#user === undefined || source === this.#verified) return;
+    const [source, client] = [this.#source, this.#client];
+    if (!client || this.#checking || this.#claims === undefined || source === this.#checked) return;
     this.#checking = true;
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const timeout = new Promise((resolve) => (timer = setTimeout(resolve, CHECK_TIMEOUT_MS)));
-    await Promise.race([this.#callSource("connect").catch(() => {}), timeout]);
+    const timeout = new Promise<undefined>((resolve) => (timer = setTimeout(() => resolve(undefined), CHECK_TIMEOUT_MS)));
+    const token = await Promise.race([this.#callSource("connect").catch(() => undefined), timeout]);
     clearTimeout(timer);
     this.#checking = false;
     // A function that fails may mean that the user has logged out. Without a connection
     // the network is the likelier cause, and the provider repeats the check on connect.
-    if (this.#verified !== source && this.#client?.state === "connected") this.#reportChange();
-    else if (this.#source !== source) void this.#check();
-  }
-
-  #reportChange(): void {
-    this.#changed = true;
-    this.onChange();
+    const differs = token !== undefined && summarize(token) !== this.#claims;
+    if (client.state === "connected" ? token === undefined : differs && client.state === "failed") return this.onEnd();
+    this.#fresh = differs ? token : undefined;
+    if (differs) client.refreshToken().catch(() => {}); // the client keeps its token
+    if (this.#source !== source) void this.#check();
   }
 }
 
-/** Reads a JWT without verifying it. The result is only compared with another one. */
-function userOf(token: string | null | undefined): User {
-  try {
-    if (!token?.trim()) return "";
-    return readClaims(token);
-  } catch {
-    return undefined; // the node rejects such a token
-  }
-}
-
-/**
- * Reports whether two tokens belong to one user. Only the node knows which claim holds the user (auth.user_claim),
- * so this compares the claims that hold `id`, the user of the session. The result is undefined if it depends on
- * an `id` that is not known yet.
- */
-function isSameUser(a: User, b: User, id: string | undefined): boolean | undefined {
-  if (!a || !b) return a === b;
-  if (String(a["sub"]) !== String(b["sub"])) return false;
-  if (id === undefined) return a["sub"] === undefined ? undefined : true;
-  if (id === "" || String(a["sub"]) === id) return true;
-  return String(findClaims(a, id)) === String(findClaims(b, id));
-}
-
-/** Returns the sorted paths of the claims whose value is the user ID. */
-function findClaims(value: unknown, id: string, path = ""): string[] {
-  if (typeof value === "number") return value === Number(id) ? [path] : [];
-  // readClaims returns the bytes of UTF-8, unless the token has escaped the characters.
-  if (typeof value === "string") return value === id || value === toBytes(id) ? [path] : [];
-  if (typeof value !== "object" || !value || Array.isArray(value)) return [];
-  return Object.entries(value).flatMap(([name, inner]) => findClaims(inner, id, `${path}.${name}`)).sort();
-}
-
-function toBytes(text: string): string {
-  return encodeURIComponent(text).replace(/%(..)/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
+/** Returns a text that is equal for two tokens that differ only in their time of issue. */
+function summarize(token: string): string {
+  const claims = readClaims(token);
+  return claims ? JSON.stringify(Object.entries(claims).filter(([name]) => !SERIAL_CLAIMS.includes(name))) : token;
 }

@@ -23,6 +23,7 @@
 // | connecting  | leave            | suspended   | hang_up, park                    |
 // | connected   | leave            | suspended   | detach, hang_up, park            |
 // | suspended   | leave            | suspended   | stop_waiting, park               |
+// | any active  | restart          | suspended   | as for leave, but wait           |
 // | failed      | close            | closed      |                                  |
 // | closed, failed | connect       | connecting  | dial (all counters start anew)   |
 //
@@ -37,7 +38,7 @@ export type { Effect, Machine, State, Step } from "./transition.js";
 
 /** What happens to a connection. `stray` comes ahead of the end of an attempt, or of a move, whose connect nobody answered. */
 export type Event =
-  | { readonly type: "connect" | "close" | "welcome" | "stable" | "retry" | "wake" | "leave" | "stray" }
+  | { readonly type: "connect" | "close" | "welcome" | "stable" | "retry" | "wake" | "leave" | "restart" | "stray" }
   | { readonly type: "lost"; readonly loss: Loss }
   | { readonly type: "move"; readonly goal: Goal; readonly heir: boolean }
   | { readonly type: "joined" | "moved" }
@@ -95,8 +96,11 @@ export function step(machine: Machine, event: Event, rules: Rules): Step {
       if (state === "connected") return to(state, { do: "probe" });
       return state === "suspended" ? to(state, { do: "hurry" }) : to(state);
     case "leave":
+    case "restart": {
       if (!live && state !== "suspended") return to(state);
-      return { machine: { ...machine, state: "suspended", moving: undefined }, effects: [...givingUp(machine), ...closing(state, { do: "park" })] };
+      const last: Effect = event.type === "leave" ? { do: "park" } : { do: "wait", wait: { attempt: 0, floorMs: 0, kind: "first" } };
+      return { machine: { ...machine, state: "suspended", moving: undefined }, effects: [...givingUp(machine), ...closing(state, last)] };
+    }
     case "close":
       return { machine: { ...machine, state: "closed", moving: undefined }, effects: [...givingUp(machine), ...closing(state, { do: "end" })] };
     case "move":

@@ -44,6 +44,8 @@ export type SendUpdate = (ops: readonly Operation[], options?: UpdateOptions, si
 export class SharedState<T = unknown> {
   /** @internal Called synchronously when the writes have changed. `inCall` is true during the call that makes a write. */
   onWrites: ((inCall: boolean) => void) | undefined;
+  /** @internal */
+  readonly observer: Observer;
   readonly #subscription: Subscription;
   readonly #replica: Replica;
   readonly #overlay: Overlay | undefined;
@@ -59,7 +61,7 @@ export class SharedState<T = unknown> {
     this.#overlay = optimistic ? new Overlay(replica) : undefined;
     this.#send = send;
     const isEnded = (): boolean => subscription.state === "ended";
-    const release = observe({ optimistic, isEnded, changed: (lane, keys, cause) => this.#refresh(lane, keys, cause, session()) });
+    const release = observe((this.observer = { optimistic, isEnded, changed: (lane, keys, cause) => this.#refresh(lane, keys, cause, session()) }));
     subscription.on("state", () => isEnded() && release());
   }
 
@@ -166,7 +168,7 @@ export class SharedState<T = unknown> {
     return this.#send(ops, options);
   }
 
-  /** @internal Like `update`, but fails with code 412 if the channel may have been purged after the current position. */
+  /** @internal Like `update`, but fails with code 412 if the channel may have been purged after the current position. A client that is closing still accepts it. */
   updateUnlessPurged(ops: readonly Operation<T>[]): Promise<Position> {
     return this.#send(ops, undefined, this.position);
   }

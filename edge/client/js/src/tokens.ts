@@ -4,7 +4,7 @@ import { LAST_REFRESH_MS, NEXT_SECOND_MS, renewInTime } from "./expiry.js";
 import type { Settings, TokenReason } from "./options.js";
 import { describe } from "./values.js";
 
-/** Presents a token on a live connection; resolves with its life in ms, 0 for unlimited. */
+/** Presents a token on a live connection; resolves with its life in ms, 0 for unlimited. The empty token is a logout. */
 export type Present = (token: string) => Promise<number>;
 
 /** The state of the token when a command was made. */
@@ -71,10 +71,10 @@ export class Tokens {
     return token;
   }
 
-  /** Never presents the token again; the next one is asked for with `reason`. */
-  discard(reason: TokenReason): void {
+  /** Never presents the token again. The next one is `next`, or is asked for with `reason`. */
+  discard(reason: TokenReason, next?: string): void {
     this.#life++;
-    this.#token = undefined;
+    this.#token = next;
     this.#wanted = reason;
     this.#expiresAt = Infinity;
   }
@@ -168,7 +168,7 @@ export class Tokens {
     const life = this.#life;
     const token = await this.#ask("refresh");
     if (life !== this.#life) return; // the next connection fetches its own token
-    if (!token) throw tokenError("returned no token");
+    if (token === undefined || !(token || this.#accepted)) throw tokenError("returned no token");
     try {
       const lifeMs = await this.#present(token);
       if (life !== this.#life) return;

@@ -269,7 +269,7 @@ export interface ServerMessage {
   updated?: { position?: WirePosition; numbered?: boolean };
   state?: StateMessage;
   member?: Attended;
-  rpc?: Payload & { more?: boolean };
+  rpc?: Payload & { more?: boolean; user?: string };
   refreshed?: { expires_ms?: number };
   pong?: object;
   error?: WireError;

@@ -4,7 +4,7 @@ import type { Channels } from "./channels.js";
 import type { Environment, Stop } from "./environment.js";
 import { HawserError, timeoutError, toNotSent } from "./errors.js";
 import { parseMessage } from "./json.js";
-import { Lane, MAX_IN_FLIGHT, type Observer } from "./lane.js";
+import { Lane, MAX_IN_FLIGHT, type Editor, type Observer } from "./lane.js";
 import type { Link } from "./link.js";
 import type { Settings } from "./options.js";
 import { OwnKeys } from "./ownkeys.js";
@@ -55,7 +55,7 @@ export class Writes {
   #ownKeys = new WeakMap<Replica, OwnKeys>(); // ephemeral keys end with their subscription, as its replica does
   #sizeInFlight = 0; // of the numbered writes
   #writer: string | undefined;
-  #user: string | undefined; // the user of the last connection
+  #maxSizeInFlight = MAX_SIZE_IN_FLIGHT;
   #stopPoll: Stop | undefined;
 
   constructor(env: Environment, settings: Settings, calls: Calls, channels: Channels, connection: Connection, reports: Reports) {
@@ -123,10 +123,25 @@ export class Writes {
     return () => this.#tidy(lane);
   }
 
-  /** Discards the writes of a previous user, for example after a change of the login cookie. */
-  attach({ user }: Link): void {
-    if (this.#user !== undefined && this.#user !== user) this.end(new HawserError("closed", 1000, "the client has reconnected as a different user", false));
-    this.#user = user;
+  get #editors(): Editor[] {
+    return [...this.#lanes.values()].flatMap((lane) => [...lane.observers].flatMap((observer) => (!observer.isEnded() && observer.editor) || []));
+  }
+
+  /** True while an edit or a write is not stored. Ephemeral keys do not count, because they end with the session. */
+  get isBusy(): boolean {
+    return this.#editors.some((editor) => editor.isBusy()) || [...this.#lanes.values()].some((lane) => lane.unsettled.some((write) => !write.disposable));
+  }
+
+  /** Sends what it can without waiting for a response, because the connection is about to end. */
+  sendLast(): void {
+    for (const editor of this.#editors) editor.sendLast();
+    this.#maxSizeInFlight = Infinity;
+    this.#calls.resume();
+    this.#maxSizeInFlight = MAX_SIZE_IN_FLIGHT;
+  }
+
+  /** Prepares for a new link. */
+  attach(): void {
     for (const lane of this.#lanes.values()) lane.trouble = undefined;
     if (this.#connection.left) for (const channel of this.#channels.names) this.#restoreKeys(channel);
   }
@@ -162,8 +177,9 @@ export class Writes {
   /** Fails all unsettled writes. */
   end(error: HawserError): void {
     this.#stopPoll?.();
-    this.#stopPoll = this.#user = undefined;
+    this.#stopPoll = undefined;
     this.#ownKeys = new WeakMap();
+    for (const editor of this.#editors) editor.end(error);
     for (const lane of this.#lanes.values()) {
       for (const write of lane.writes) {
         if (write.storedAt) this.#remove(lane, write);
@@ -223,9 +239,9 @@ export class Writes {
     let oldest: { lane: Lane; write: Write; after?: number | undefined } | undefined;
     if (this.#numbered.count + this.#disposable.count === 0) return undefined;
     for (const lane of this.#lanes.values()) {
-      if (lane.writes.size === 0 || lane.renewals > 0 || lane.stopBackoff) continue;
+      if (lane.writes.size === 0 || this.#calls.isRenewing(lane.channel) || lane.stopBackoff) continue;
       const disposable = spare && this.#disposable.count > 0 && this.#disposable.inFlight < MAX_DISPOSABLE_IN_FLIGHT && lane.nextDisposable(link);
-      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && this.#sizeInFlight < MAX_SIZE_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
+      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && this.#sizeInFlight < this.#maxSizeInFlight && lane.nextNumbered(link), disposable && { write: disposable }]) {
         if (!next || (oldest && oldest.write.number < next.write.number)) continue;
         if (next.write.command.update.ops.some((op) => op.ephemeral) && this.#channels.isJoining(lane.channel)) this.#poll();
         else oldest = { lane, ...next };
@@ -259,7 +275,6 @@ export class Writes {
       this.#usageOf(write).inFlight--;
       this.#sizeInFlight -= size;
       if (lane.writes.has(write) && !write.storedAt) this.#handle(lane, write, link, outcome);
-      queueMicrotask(() => this.#calls.resume());
     };
     this.#calls.start({ ...command, update }, this.#settings.commandTimeoutMs, done, link);
   }
@@ -277,22 +292,15 @@ export class Writes {
       write.resolve(successor.result);
       return this.#remove(lane, write);
     }
-    if (responded && code === 403 && write.mark) return this.#renewToken(lane, write, error);
+    const { mark } = write;
+    if (responded && code === 403 && mark) {
+      write.mark = undefined;
+      return void this.#calls.renew(lane.channel, mark, error, () => lane.writes.has(write) && !write.storedAt && this.#fail(lane, write, error));
+    }
     if (!temporary || (!link.numbersUpdates && !moved && code !== TOO_EARLY)) return this.#fail(lane, write, error);
     if (responded && code === TOO_EARLY) lane.window = 1;
     else if (moved) this.#connection.abandon(link);
     else if (kind !== "disconnected") this.#backOff(lane, write, error);
-  }
-
-  #renewToken(lane: Lane, write: Write, refusal: HawserError): void {
-    const mark = write.mark!;
-    write.mark = undefined;
-    lane.renewals++;
-    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`, refusal).then((retry) => {
-      lane.renewals--;
-      if (!retry && lane.writes.has(write) && !write.storedAt) this.#fail(lane, write, refusal);
-      this.#calls.resume();
-    });
   }
 
   #backOff(lane: Lane, write: Write, error: HawserError): void {

@@ -121,7 +121,11 @@ export class YjsProvider implements YjsStatus {
     const reportSubdocument = ({ guid }: Y.Doc): void => {
       this.#report(new HawserError("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
     };
-    this.#stops = [client.on("state", () => this.#updateStatus()), watchSubdocuments(doc, reportSubdocument)];
+    this.#stops = [
+      client.on("state", () => this.#updateStatus()),
+      client.on("userchange", ({ previous }) => this.#hasDetachedEdits && (this.#options.author ??= previous)),
+      watchSubdocuments(doc, reportSubdocument),
+    ];
   }
 
   get synced(): boolean {
@@ -167,7 +171,7 @@ export class YjsProvider implements YjsStatus {
   connect(): void {
     if (this.#destroyed) return this.#mistakes.warn("YjsProvider: connect has no effect after destroy; use disconnect to pause a provider");
     if (this.#isAttached) return;
-    this.#sync = new DocumentSync(this.#options, this.saved ? undefined : this.#sync?.author);
+    this.#sync = new DocumentSync(this.#options);
     this.#hasDetachedEdits = false;
     this.#connecting.resolve();
     this.#connecting = new Deferred();
@@ -186,6 +190,8 @@ export class YjsProvider implements YjsStatus {
     this.#destroyed = true;
     providerCounts.set(this.doc, providerCounts.get(this.doc)! - 1);
     this.doc.off("destroy", this.#onDestroy);
+    this.doc.off("update", this.#onUpdate);
+    YjsProvider.#awaitLateEdit(this.doc, this.#options.channel, new WeakRef(this));
     for (const stop of this.#stops) stop();
     this.disconnect();
     this.#connecting.reject(new HawserError("closed", 1000, "the provider has been destroyed", false));
@@ -202,17 +208,20 @@ export class YjsProvider implements YjsStatus {
     if (origin === this) return;
     if (this.#isAttached) return this.#sync!.add(transaction);
     this.#hasDetachedEdits = true;
-    if (this.#destroyed) return this.#reportLateEdit();
     this.#updateStatus();
   };
 
-  /** Handles the first edit after `destroy`. If the document has another provider, the events of that one describe the edit. */
-  #reportLateEdit(): void {
-    this.doc.off("update", this.#onUpdate);
-    if (providerCounts.get(this.doc)) return;
-    const message = `${this.#options.channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
-    this.#lateEdit = new HawserError("closed", 1000, message, false);
-    this.#updateStatus();
+  /** Handles the first edit after `destroy`, without keeping the provider in memory. If the document has another provider, the events of that one describe the edit. */
+  static #awaitLateEdit(doc: Y.Doc, channel: string, reference: WeakRef<YjsProvider>): void {
+    doc.once("update", () => {
+      const provider = reference.deref();
+      if (provider) provider.#hasDetachedEdits = true;
+      if (providerCounts.get(doc)) return;
+      const message = `${channel}: edits are not saved, because the YjsProvider has been destroyed; in React, create the provider in the effect that destroys it`;
+      if (!provider) return console.warn(`hawser: ${message}`);
+      provider.#lateEdit = new HawserError("closed", 1000, message, false);
+      provider.#updateStatus();
+    });
   }
 
   #updateStatus(): void {

@@ -42,6 +42,7 @@ export class UpdateLog {
   readonly #shared: SharedState;
   readonly #guard: PurgeGuard;
   readonly #gc: boolean;
+  readonly #checkAuthor: () => void;
   readonly #records = new Map<string, LogRecord>();
   // The thresholds differ between clients, so that they rarely compact at the same time.
   readonly #maxSmall = 64 + 32 * Math.random();
@@ -52,7 +53,9 @@ export class UpdateLog {
   /** The size limit of the channel. It depends on NATS, so it is estimated from the last write that the server has refused. */
   #maxBytes: number | undefined;
 
-  constructor(client: Hawser, shared: SharedState, guard: PurgeGuard, gc: boolean) {
+  /** @param checkAuthor Throws if the client's user must not store the edits. */
+  constructor(client: Hawser, shared: SharedState, guard: PurgeGuard, gc: boolean, checkAuthor = (): void => {}) {
+    this.#checkAuthor = checkAuthor;
     this.#client = client;
     this.#shared = shared;
     this.#guard = guard;
@@ -296,6 +299,7 @@ export class UpdateLog {
   async #write(ops: Operation[], earlier: readonly Operation[] = []): Promise<void> {
     const purged = this.#guard.check(this.#shared);
     if (purged) throw purged;
+    this.#checkAuthor();
     const before = this.#storedBytes;
     try {
       this.written = await this.#shared.updateUnlessPurged(ops);

@@ -36,6 +36,8 @@ export interface SyncOptions {
   /** Called whenever the status may have changed. */
   onChange(): void;
   report(error: HawserError): void;
+  /** The user who has made the unsaved edits, if the client has left that user since. */
+  author?: string | undefined;
 }
 
 /** One subscription to the channel of a document. After `stop`, it only saves the remaining edits. */
@@ -48,7 +50,6 @@ export class DocumentSync {
   #queue: Outline[] = [];
   #compare: boolean; // the document may have unsaved edits that are not in the queue
   #unsaved: boolean;
-  #author: string | undefined; // the user who has made the unsaved edits
   #saveError: HawserError | undefined;
   #purgeError: HawserError | undefined;
   #readAt: Position | undefined;
@@ -59,17 +60,24 @@ export class DocumentSync {
   #compactAt = 0; // the earliest time for the next compaction
   #wake: (() => void) | undefined; // makes #waitFor check its condition
 
-  /** @param author The user who has made the unsaved edits in the document, if that is known. */
-  constructor(options: SyncOptions, author: string | undefined) {
+  constructor(options: SyncOptions) {
     const { client, channel, token, doc, awareness } = options;
     this.#options = options;
-    this.#author = author ?? client.session?.user;
     this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token });
     this.#guard = PurgeGuard.of(doc, channel);
-    this.#log = new UpdateLog(client, this.#shared, this.#guard, doc.gc);
+    this.#log = new UpdateLog(client, this.#shared, this.#guard, doc.gc, () => this.#checkAuthor());
     this.#peers = new AwarenessKeys(client, this.#shared, awareness);
     this.#compare = this.#unsaved = doc.store.clients.size > 0;
-    this.#shared.on("state", ({ state }) => this.#onSubscription(state === "active"));
+    const stopListening = client.on("userchange", ({ previous }) => this.#unsaved && (options.author ??= previous));
+    this.#shared.on("state", ({ state }) => {
+      if (state === "ended") stopListening();
+      this.#onSubscription(state === "active");
+    });
+    this.#shared.observer.editor = {
+      isBusy: () => this.#unsaved && !this.#saveError,
+      sendLast: () => this.#sendLast(),
+      end: (error) => queueMicrotask(() => this.#unsaved && this.#fail(error)),
+    };
     this.#shared.on("access", () => this.#onAccess());
   }
 
@@ -81,10 +89,6 @@ export class DocumentSync {
     const ready = this.#shared.ready.catch((error) => Promise.reject(this.#purgeError ?? error));
     ready.catch(() => {}); // the caller need not wait for it
     return ready;
-  }
-
-  get author(): string | undefined {
-    return this.#author;
   }
 
   get stopped(): boolean {
@@ -105,7 +109,6 @@ export class DocumentSync {
 
   /** Queues a local edit. */
   add(transaction: Y.Transaction): void {
-    this.#followUser();
     this.#queue.push(outlineTransaction(transaction));
     if (this.#queue.length > MAX_QUEUED) {
       this.#queue = this.#queue.slice(-1);
@@ -126,8 +129,27 @@ export class DocumentSync {
     this.#advance();
   }
 
-  #followUser(): void {
-    if (!this.#unsaved || this.#author === undefined) this.#author = this.#options.client.session?.user ?? this.#author;
+  #checkAuthor(): void {
+    const { author, client } = this.#options;
+    if (author === undefined || author === client.session?.user) return;
+    throw new HawserError("usage", 403, "the client has changed to a different user; create a new Y.Doc for that user", false);
+  }
+
+  /** Sends the edits that wait for the previous update. They stay in the queue, because no response may come. */
+  #sendLast(): void {
+    const update = this.#hasWork && this.#encodeWork();
+    if (update) this.#log.append(update).catch(() => {});
+  }
+
+  #encodeWork(): Uint8Array | undefined {
+    const doc = this.#final ?? this.#options.doc;
+    return this.#compare ? this.#log.diff(doc) : encode(this.#queue, doc);
+  }
+
+  #fail(cause: unknown): void {
+    const error = this.#explain(cause);
+    if (error.code !== this.#saveError?.code) this.#saveError = error;
+    this.#advance();
   }
 
   /** Stops for good if the channel has been purged, and reports whether it has. */
@@ -190,7 +212,6 @@ export class DocumentSync {
 
   /** Acts on any change: it updates the status, starts to save, or unsubscribes after `stop`. */
   #advance(): void {
-    this.#followUser();
     if (this.#stopped && (!this.#unsaved || this.#saveError?.temporary === false)) this.#shared.unsubscribe();
     if (this.#isLoaded && this.#compare && !this.#unsaved) this.#compare = this.#unsaved = this.#hasLostEdits();
     this.#options.onChange();
@@ -219,11 +240,10 @@ export class DocumentSync {
       } catch (cause) {
         if (this.#stopIfPurged()) break;
         this.#compare = this.#unsaved = true;
-        const error = this.#explain(cause);
+        const { code } = cause as Partial<HawserError>;
         // These codes mean that an upload was discarded, or that its outcome or the channel is in doubt, which the next attempt resolves.
-        const expected = failures === 0 && (error.code === 409 || error.code === 412);
-        if (!expected && error.code !== this.#saveError?.code) this.#saveError = error;
-        this.#advance();
+        if (failures === 0 && (code === 409 || code === 412)) this.#advance();
+        else this.#fail(cause);
         await this.#waitFor(() => false, MIN_RETRY_MS);
         await this.#waitFor(() => this.#queue.length > 0, Math.min(MAX_RETRY_MS, MIN_RETRY_MS * 2 ** failures++) - MIN_RETRY_MS);
       }
@@ -235,18 +255,15 @@ export class DocumentSync {
   async #save(): Promise<boolean> {
     if (this.#compare) await this.#awaitOwnWrites();
     if (!this.#hasWork) return false;
-    const doc = this.#final ?? this.#options.doc;
-    const update = this.#compare ? this.#log.diff(doc) : encode(this.#queue, doc);
+    const update = this.#encodeWork();
     this.#compare = false;
     this.#queue = [];
     if (update) {
-      if (this.#options.client.session?.user !== this.#author) {
-        throw new HawserError("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
-      }
       await this.#append(update);
       if (!this.#stopped) this.#peers.allow();
     }
     this.#unsaved = this.#queue.length > 0 || !!this.#purgeError;
+    if (!this.#unsaved) this.#options.author = undefined;
     this.#saveError = undefined;
     this.#advance();
     return !!update;

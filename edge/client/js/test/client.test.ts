@@ -174,6 +174,9 @@ test("close() ends everything and resolves with the socket's close", async () =>
   await settled();
   let closed = false;
   void client.close().then(() => (closed = true));
+  await world.advance(4_990);
+  assert.deepEqual([client.state, socket().closed], ["closed", undefined]);
+  await world.advance(10);
   assert.equal((await call).kind, "closed");
   assert.equal(socket().closed, 1000);
   await settled();

@@ -73,7 +73,7 @@ test("a state channel shows that its grant has ended, and a later string does no
   assert.deepEqual([board.state, board.error?.code, board.error?.temporary, fetches], ["ended", 403, false, 3]);
 });
 
-test("a write is repeated with a new token a second after a temporary 403, unless the client closes", async () => {
+test("a write is repeated with a new token a second after a temporary 403, even while the client closes", async () => {
   let fetches = 0;
   const { client, world, socket } = await connectedBench({ token: () => `t${++fetches}` });
   const refuse = () => settled().then(() => socket().answer("update", { error: { code: 403, temporary: true } }));
@@ -88,6 +88,6 @@ test("a write is repeated with a new token a second after a temporary 403, unles
   const abandoned = failure(client.update("board", [{ op: "delete", key: "b" }]));
   await refuse();
   void client.close();
-  await world.advance(5_000);
-  assert.deepEqual([(await abandoned).kind, fetches, world.timers.size], ["closed", 2, 0]);
+  await world.advance(10_000);
+  assert.deepEqual([(await abandoned).kind, socket().last("refresh").refresh.token, world.timers.size], ["closed", "t3", 0]);
 });

@@ -66,11 +66,13 @@ describe("tokens", { concurrency: true, ...options }, () => {
     assert.equal(client.session?.id, id);
   });
 
-  test("a token of another user does not take the session over", async (t) => {
+  test("a token of another user starts a new session", async (t) => {
     const client = start(t, (reason) => (reason === "refresh" ? tokens.bob : short()));
-    const refused = new Promise<HawserError>((resolve) => client.on("error", resolve));
+    const changed = new Promise((resolve) => client.on("userchange", resolve));
     await client.connect();
-    assert.equal((await refused).code, 403);
-    assert.equal(client.session?.user, "ann");
+    const { id } = client.session!;
+    assert.deepEqual(await changed, { previous: "ann" });
+    await client.connect();
+    assert.deepEqual([client.session!.user, client.session!.resumed, client.session!.id === id], ["bob", false, false]);
   });
 });

@@ -27,6 +27,7 @@ export class Peer {
   readonly outbox: { message: ServerMessage; replayed?: boolean }[] = [];
   subscription: Command["subscribe"];
   superseded = false;
+  user: string | undefined;
   taken = 0;
 
   constructor(readonly socket: Socket) {}
@@ -44,8 +45,8 @@ export class FakeNode {
   readonly log: Entry[] = [];
   readonly peers: Peer[] = [];
   hasHistory = true;
-  /** The user of the next connection. */
-  user: string | undefined;
+  /** Returns the user that a token identifies. */
+  userOf = (_token: string | undefined): string | undefined => undefined;
   /** Only a subscriber may read the history, as under the rule `subscribe: app`. */
   hookDecides = false;
   /** The number of publications that fit into a page. */
@@ -116,13 +117,15 @@ export class FakeNode {
     }
   }
 
-  #respond(peer: Peer, { connect, ping, subscribe, unsubscribe, history }: Command): ServerMessage[] {
+  #respond(peer: Peer, { connect, refresh, ping, subscribe, unsubscribe, history }: Command): ServerMessage[] {
     const fail = (code: number, temporary = false) => [{ error: { code, message: `error ${code}`, temporary } }];
     if (connect) {
       for (const other of this.peers) other.superseded = other !== peer;
       const limits = { message_bytes: 65_536 };
-      return [{ connected: { session: "s1", resume_token: "r1", resumed: !!connect.resume_token, limits, ...(this.user && { user: this.user }) } }];
+      const user = (peer.user = this.userOf(connect.token));
+      return [{ connected: { session: "s1", resume_token: "r1", resumed: !!connect.resume_token, limits, ...(user && { user }) } }];
     }
+    if (refresh) return this.userOf(refresh.token) === peer.user ? [{ refreshed: {} }] : fail(403);
     if (ping) return [{ pong: {} }];
     if (peer.superseded) return fail(409, true);
     if (unsubscribe) {

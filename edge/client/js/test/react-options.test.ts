@@ -5,6 +5,7 @@ import { Window } from "happy-dom";
 import { act, createElement as h, StrictMode, type ReactNode } from "react";
 import type { Root } from "react-dom/client";
 import { HawserError, type WebSocketConstructor } from "../src/hawser.js";
+import { readClaims } from "../src/jwt.js";
 import { HawserProvider, useChannel, useConnection, usePresence, type Channel, type ChannelOptions, type Connection, type Members } from "../src/react.js";
 import { CHANNEL, FakeNode } from "./node.js";
 import { Socket } from "./world.js";
@@ -15,8 +16,13 @@ for (const [name, value] of Object.entries({ window, document: window.document, 
 }
 const { createRoot } = await import("react-dom/client"); // it looks for the DOM when it is loaded
 
+/** Returns a node that finds the user in the first claim of a token. */
+function newNode(): FakeNode {
+  return Object.assign(new FakeNode([]), { userOf: (token?: string) => token && JSON.stringify(Object.values(readClaims(token) ?? {})[0]) });
+}
+
 let root: Root | undefined;
-let node = new FakeNode([]);
+let node = newNode();
 let channels: Channel[] = [];
 let members: Members;
 let connection: Connection;
@@ -65,7 +71,7 @@ afterEach(async () => {
   await flush();
   for (const socket of node.sockets) await act(() => socket.die(1000));
   root = undefined;
-  node = new FakeNode([]);
+  node = newNode();
   channels = [];
 });
 
@@ -142,10 +148,9 @@ test("a token function of another user replaces the connection and the data", as
   assert.equal(node.live[0]!.socket.last("connect").connect.resume_token, undefined);
 });
 
-for (const [id, ann, bob] of [["42", { user_id: 42 }, { user_id: 43 }], ["zoë", { user: { name: "zoë" } }, { user: { name: "bob" } }]] as const) {
+for (const [ann, bob] of [[{ user_id: 42 }, { user_id: 43 }], [{ user: { name: "zoë" } }, { user: { name: "bob" } }]] as const) {
   test(`a change of user is detected in the claims ${JSON.stringify(ann)}`, async () => {
     const sign = (claims: object, jti: number): string => `e30.${Buffer.from(JSON.stringify({ ...claims, jti })).toString("base64url")}.c2ln`;
-    node.user = id;
     await render({ token: async () => sign(ann, 1) }, h(Reader));
     await publish("eu");
     await render({ token: async () => sign(ann, 2) }, h(Reader));
@@ -154,6 +159,14 @@ for (const [id, ann, bob] of [["42", { user_id: 42 }, { user_id: 43 }], ["zoë",
     assert.deepEqual([tokens(), regions()], [[sign(bob, 3)], []]);
   });
 }
+
+test("a token function with new grants keeps the connection and the data", async () => {
+  const token = `e30.${Buffer.from(JSON.stringify({ sub: "ann", hw: { sub: ["news"] } })).toString("base64url")}.c2ln`;
+  await render({ token: async () => jwt("ann") }, h(Reader));
+  await publish("eu");
+  await render({ token: async () => token }, h(Reader));
+  assert.deepEqual([tokens(), node.sockets[0]!.last("refresh").refresh.token, regions()], [[jwt("ann")], token, ["eu"]]);
+});
 
 test("a token function that stays the same is called once", async () => {
   let calls = 0;

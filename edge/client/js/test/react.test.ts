@@ -93,7 +93,7 @@ test("a component that renders again keeps connection and subscription, and its 
   const App = () => {
     const [turn, setTurn] = useState(0);
     again = setTurn;
-    const token = () => `${tokens.push(`t${turn}`)}`;
+    const token = () => `e30.${btoa(JSON.stringify({ sub: "ann", jti: tokens.push(`t${turn}`) }))}.c2ln`;
     return h(HawserProvider, { ...options(), token }, h(Room, { turn }));
   };
   await render(h(App));
@@ -107,7 +107,7 @@ test("a component that renders again keeps connection and subscription, and its 
   assert.deepEqual([sockets.length, socket.commands.length, socket.closed], [1, 2, undefined]);
   await act(() => socket.die(4401));
   while (sockets.length < 2) await rest(); // at most 500 ms
-  assert.deepEqual(tokens, ["t0", "t3"]);
+  assert.deepEqual(tokens, ["t0", "t1", "t2", "t3", "t3"]);
 });
 
 test("another user or url is another connection; unmounted, it is closed", async () => {

@@ -53,6 +53,7 @@ class Stage {
     this.client = new Hawser({ url, token, WebSocket, recover: (gap) => this.missed(gap), accept: (sub) => this.follow(sub) }, this.world);
     this.client.on("degraded", ({ on, reason }) => this.events.push({ event: "degraded", on, reason }));
     this.client.on("direct", (data) => this.events.push({ event: "direct", data }));
+    this.client.on("userchange", ({ previous }) => this.events.push({ event: "userchange", previous }));
     this.client.on("state", ({ state }) => state !== "connecting" && this.events.push({ event: state }));
   }
 
@@ -107,6 +108,10 @@ class Stage {
         return this.subs.get(channel)!.unsubscribe();
       case "publish":
         return this.called(more.as, this.client.publish(channel, more.data, { tags: more.tags }));
+      case "refresh":
+        return this.called(more.as, this.client.refreshToken());
+      case "update":
+        return this.called(more.as, this.client.update(channel, more.ops).then(() => {}));
       case "rpc":
         return this.called(more.as, this.client.rpc(more.method));
       case "stream":
@@ -170,7 +175,7 @@ class Stage {
   called(as: string, call: Promise<unknown>): void {
     call.then(
       (data) => this.calls.push({ event: "done", as, ...(data !== undefined && { data }) }),
-      ({ code }: HawserError) => this.calls.push({ event: "error", as, code }),
+      ({ code, notSent }: HawserError) => this.calls.push({ event: "error", as, code, not_sent: notSent }),
     );
   }
 
@@ -185,14 +190,16 @@ class Stage {
     const wanted: Step[] = step.messages ?? [step.message];
     await this.until(() => conn.untaken.length >= wanted.length, received);
     for (const { id = 0, ...command } of conn.untaken.slice(0, wanted.length)) {
-      const token = command.connect?.resume_token;
-      const bare: Step = command.connect ? { connect: token ? { resume_token: token } : {} } : command;
+      const { connect, update } = command;
+      let bare: Step = update ? { update: { channel: update.channel, ops: update.ops } } : command;
+      if (connect) bare = { connect: { ...(connect.resume_token && { resume_token: connect.resume_token }), ...(wanted[0]!.connect?.token && { token: connect.token }) } };
       const index = wanted.findIndex((w) => isDeepStrictEqual(w, bare));
       assert.ok(index >= 0, received());
       wanted.splice(index, 1);
       conn.taken++;
       const [kind, body] = Object.entries<any>(bare)[0]!;
-      conn.ids.set([kind, body.channel ?? body.method].filter(Boolean).join(" "), id);
+      const name = [kind, body.channel ?? body.method].filter(Boolean).join(" ");
+      conn.ids.set(name, id).set(`${name} ${body.ops?.[0].key ?? body.data}`, id);
     }
   }
 
@@ -207,7 +214,7 @@ class Stage {
     if (!step.as && step.event !== "subscribed" && step.event !== "ended") {
       return assert.deepEqual(this.events.shift(), step);
     }
-    const index = this.calls.findIndex(({ code, ...call }) => isDeepStrictEqual(step.code ? { ...call, code } : call, step));
+    const index = this.calls.findIndex(({ code, not_sent, ...call }) => isDeepStrictEqual({ ...call, ...(step.code && { code }), ...("not_sent" in step && { not_sent }) }, step));
     assert.ok(index >= 0, `not among ${JSON.stringify(this.calls)}`);
     this.calls.splice(index, 1);
   }
@@ -231,7 +238,7 @@ for (const file of readdirSync(directory).filter((name) => name.endsWith(".json"
         }
       }
       const closing = stage.client.close();
-      await stage.world.advance(5_000);
+      await stage.world.advance(10_000);
       await closing;
       assert.equal(stage.world.timers.size, 0, "timers left behind");
     });

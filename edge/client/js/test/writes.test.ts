@@ -110,6 +110,7 @@ test("an error says whether its command was certainly not sent", async () => {
   const waiting = commands();
   await world.advance(100);
   void client.close();
+  await world.advance(5_000);
   for (const [group, want] of [[sent, false], [waiting, true], [commands(), true]] as const) {
     assert.deepEqual((await Promise.all(group)).map(({ notSent }) => notSent), [want, want, want, want]);
   }

@@ -44,14 +44,15 @@ export declare class Hawser {
      */
     connect(): Promise<void>;
     /**
-     * Closes for now: calls under way reject, subscriptions wait for another
-     * `connect()`, and session and token are forgotten. Resolves once the socket
-     * has closed, or after 5 s.
+     * Closes for now. Unfinished calls and writes get 5 s to finish, and then reject.
+     * Subscriptions wait for another `connect()`, and session and token are
+     * forgotten. Resolves once the socket has closed, or after another 5 s.
      */
     close(): Promise<void>;
     /**
-     * Calls the token function and applies the new token's permissions without reconnecting. If the client
-     * is offline, the call resolves at once, and the next connection fetches a new token.
+     * Calls the token function and applies the new token's permissions without reconnecting. With the token
+     * of another user, it resolves once the client has connected as that user. If the client is offline,
+     * the call resolves at once, and the next connection fetches a new token.
      */
     refreshToken(): Promise<void>;
     /**

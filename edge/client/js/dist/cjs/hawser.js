@@ -56,6 +56,9 @@ function timeoutError(ms) {
 function closedError() {
   return new HawserError("closed", 1e3, "the client is closed: call connect() first", false);
 }
+function userChangedError() {
+  return new HawserError("closed", 401, "the client has changed to a different user", false);
+}
 function usageError(message, cause) {
   return new HawserError("usage", 400, message, false, cause === void 0 ? void 0 : { cause });
 }
@@ -477,8 +480,6 @@ var Link = class {
   pace;
   /** The token with which the link connects. */
   token;
-  /** The user that the server has accepted. */
-  user = "";
   /** True if commands have followed connect without waiting for the welcome. */
   pipelined = false;
   /** True if the node recognizes a repeated update. */
@@ -702,7 +703,8 @@ var Link = class {
   #awaitLogin(early, message) {
     if (message.id !== CONNECT_ID) return void early.push(message);
     this.#early = void 0;
-    this.#welcome(early.shift().connected);
+    const user = message.rpc?.user;
+    this.#welcome({ ...early.shift().connected, ...user && { user } });
     for (const held of early) this.#take(held);
   }
   // Most refusals are followed by a close, which knows better what to do next.
@@ -716,7 +718,6 @@ var Link = class {
     this.#pingMs = connected.ping_ms || PING_MS;
     this.#pongMs = connected.pong_ms || PONG_MS;
     this.#maxBytes = connected.limits?.message_bytes ?? 0;
-    this.user = connected.user ?? "";
     this.numbersUpdates = !!connected.limits?.numbered_updates;
     if (this.pipelined) this.pace.setLimits(connected.limits);
     else this.pace = new Pace(this.#env, connected.limits, this.#slower);
@@ -779,9 +780,14 @@ function notOpened(code, why) {
   return lossOf(new HawserError("disconnected", code, message, true));
 }
 var MAX_ID = 2 ** 32 - 1;
+var MAX_HELD = 1e3;
 var Calls = class {
-  /** The updates of state channels, which have their own queue. */
+  /** The updates of state channels, which take their turns between the calls. */
   writes;
+  /** Provides a new token after error 403. */
+  tokens;
+  /** Reports whether a subscribe is under way that the channel's calls must follow. */
+  isSubscribing = (_channel) => false;
   #env;
   #json;
   #maxQueue;
@@ -789,8 +795,14 @@ var Calls = class {
   // by id; in the order of the calls
   #drains = /* @__PURE__ */ new Map();
   // links that wait for their last answer
+  #renewals = /* @__PURE__ */ new Map();
+  // by channel, the refused commands that wait for a new token
   #queued = 0;
   // calls not sent yet
+  #blocked = false;
+  // a call may have to wait for an earlier command
+  #refresh;
+  // the unanswered refresh of the connection's token
   #link;
   #maxBytes = Infinity;
   // of a message, as far as it was learned from servers that do not say
@@ -803,23 +815,25 @@ var Calls = class {
     this.#env = env;
     this.#maxQueue = maxQueue;
   }
+  /** True while a command of the application is unfinished, apart from streams and ephemeral keys. */
+  get isBusy() {
+    return !!this.writes?.isBusy || [...this.#calls.values()].some((call) => !call.urgent && !call.streams);
+  }
   /** Returns an increasing number, by which calls and writes are sent in the order in which they were made. */
   nextOrder() {
     return ++this.#order;
   }
   /** Sends `command`, now or once there is a link, and resolves with its answer. */
   call(command, timeoutMs, urgent = false) {
-    return new Promise((resolve, reject) => {
-      this.start(command, timeoutMs, ({ answer, error }) => answer ? resolve(answer) : reject(error), urgent && this.#link, urgent);
-    });
+    return new Promise((resolve, reject) => this.start(command, timeoutMs, ({ answer, error }) => answer ? resolve(answer) : reject(error), urgent));
   }
   /**
    * The same with a callback, which is called exactly once, before the message
-   * behind the answer is looked at: a promise would be later than that. With
-   * `by` it goes out by that link, now.
+   * behind the answer is looked at: a promise would be later than that. If `by`
+   * is a link, the command goes out by it now. If it is true, the command is urgent.
    */
-  start(command, timeoutMs, done, by, urgent = !!by) {
-    this.#start(this.#nextId(), command, timeoutMs, done, by, urgent);
+  start(command, timeoutMs, done, by) {
+    this.#start(this.#nextId(), command, timeoutMs, done, by === true ? this.#link : by, !!by);
   }
   /**
    * The same for an rpc with several answers: `done` is called with each, and a timeout is for
@@ -847,13 +861,33 @@ var Calls = class {
       return done({ error });
     }
     const order = this.nextOrder();
-    const link = by || (this.#ready && this.#queued === 0 && this.#link && this.#takeTurn(this.#link, order) ? this.#link : void 0);
+    const channel = urgent ? void 0 : (command.publish ?? command.history ?? command.presence)?.channel;
+    this.#blocked ||= !by && (!!this.#refresh || this.#isHeld(channel));
+    const link = by || (this.#ready && !this.#blocked && this.#queued === 0 && this.#takeTurn(this.#link, order) ? this.#link : void 0);
     const full = this.#overflow(link);
     if (full) return done({ error: full });
-    const call = { id, order, text, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: void 0 };
+    const mark = !!channel && this.tokens?.mark();
+    const call = { id, order, command, text, channel, mark, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: void 0 };
     this.#calls.set(id, call);
     this.#queued++;
     if (link) this.#send(call, link);
+    else if (this.#blocked) this.resume();
+  }
+  #isHeld(channel) {
+    return !!channel && (this.isRenewing(channel) || this.isSubscribing(channel));
+  }
+  /** Reports whether the commands of a channel wait for a new token. */
+  isRenewing(channel) {
+    return this.#renewals.has(channel);
+  }
+  /** Holds the commands of a channel while a refused one gets a new token. It calls `giveUp` if a second attempt is pointless. */
+  async renew(channel, mark, refusal, giveUp) {
+    const renewals = this.#renewals;
+    renewals.set(channel, (renewals.get(channel) ?? 0) + 1);
+    if (!await this.tokens.renewAfterRefusal(mark, channel, refusal)) giveUp();
+    renewals.set(channel, renewals.get(channel) - 1);
+    if (!renewals.get(channel)) renewals.delete(channel);
+    this.resumeSoon();
   }
   /** Sends the earlier writes, and reports whether the rate limit then admits a call. */
   #takeTurn(link, order) {
@@ -861,13 +895,15 @@ var Calls = class {
   }
   #startTimer(id, timeoutMs) {
     return this.#env.after(timeoutMs, () => {
-      this.#settle(id, { error: timeoutError(timeoutMs) });
+      const call = this.#calls.get(id);
+      this.#settle(id, { error: !call?.link && call?.refusal || timeoutError(timeoutMs) });
     });
   }
   /** Urgent calls go out by `link` from now on. */
   attach(link) {
     this.#link = link;
-    this.writes?.attach(link);
+    this.#blocked = [...this.#calls.values()].some((call) => call.channel && call.link);
+    this.writes?.attach();
     link.pace.more = () => this.#ready && this.#link === link && this.flush();
   }
   /** What is not urgent waits: another link is about to come. */
@@ -879,16 +915,36 @@ var Calls = class {
     const link = this.#link;
     if (!link) return;
     this.#ready = true;
-    for (const call of this.#queued > 0 ? this.#calls.values() : []) {
-      if (call.link) continue;
-      if (!this.#takeTurn(link, call.order)) return;
-      this.#send(call, link);
+    const held = /* @__PURE__ */ new Set();
+    const waiting = this.#queued > 0;
+    for (const call of waiting ? this.#calls.values() : []) {
+      const { channel } = call;
+      if (call.link) {
+        if (channel && call.link !== link) held.add(channel);
+      } else if (this.#refresh?.link === link) {
+        return;
+      } else if (held.has(channel) || this.#isHeld(channel) || call.refusal && this.#isFollowed(call)) {
+        held.add(channel);
+      } else if (this.#takeTurn(link, call.order)) {
+        this.#send(call, link);
+      } else {
+        return;
+      }
     }
-    this.writes?.flush(link, Infinity);
+    if (waiting) this.#blocked = held.size > 0;
+    if (this.#refresh?.link !== link) this.writes?.flush(link, Infinity);
+  }
+  /** Reports whether a later call on the same channel is unanswered, which may yet succeed. */
+  #isFollowed({ channel, order }) {
+    return [...this.#calls.values()].some((later) => later.link && later.channel === channel && later.order > order);
   }
   /** Sends what is waiting, if a link is ready for it. */
   resume() {
     if (this.#ready) this.flush();
+  }
+  /** Like `resume`, but after the current code. */
+  resumeSoon() {
+    queueMicrotask(() => this.resume());
   }
   /** `link` is gone: calls without an answer end with `error`, those not sent wait for the next one. */
   detach(error, link) {
@@ -911,22 +967,30 @@ var Calls = class {
     this.#drains.set(link, done);
     this.#drained(link);
   }
-  /** Every call ends with `error`. There is no link by now. */
+  /** Every command ends with `error`, except those that the SDK has sent for itself, which end with their link. */
   end(error) {
-    for (const id of this.#calls.keys()) this.#settle(id, { error });
+    for (const { id, link, urgent } of this.#calls.values()) if (!link || !urgent) this.#settle(id, { error });
     this.writes?.end(error);
   }
   /** Takes a message that may be an answer. Late and unknown ids are ignored. */
   answer(message) {
-    const call = message.rpc?.more && this.#calls.get(message.id);
-    if (call && call.streams) {
+    const call = this.#calls.get(message.id);
+    if (!call?.link) return;
+    const error = message.error && serverError(message.error);
+    if (call.streams && message.rpc?.more) {
       call.begun = true;
       call.done({ answer: message });
-    } else if (message.id) {
-      this.#settle(message.id, message.error ? { error: serverError(message.error) } : { answer: message });
+    } else if (error?.code === 403 && call.mark) {
+      void this.renew(call.channel, call.mark, error, () => this.#settle(call.id, { error }));
+      call.mark = void 0;
+      call.refusal = error;
+      this.repeat(call.id);
+    } else {
+      if (!error && call.refusal) this.tokens.forgetRefusals(call.channel);
+      this.#settle(call.id, error ? { error } : { answer: message });
     }
   }
-  /** The call `id` was refused for the link's sake: it waits for another one. Reports whether it may. */
+  /** Queues the call `id` again, which the server has not executed. Reports whether it may be repeated. */
   repeat(id) {
     const call = this.#calls.get(id);
     const link = call?.link;
@@ -934,6 +998,7 @@ var Calls = class {
     if (call.streams) call.stopTimer = this.#startTimer(id, call.timeoutMs);
     call.link = void 0;
     this.#queued++;
+    this.#blocked = true;
     this.#drained(link);
     return true;
   }
@@ -945,6 +1010,7 @@ var Calls = class {
     call.link = link;
     this.#queued--;
     if (call.streams) call.stopTimer();
+    if (call.command.refresh && !call.command.refresh.channel) this.#refresh = call;
     link.send(call.text);
   }
   #settle(id, outcome) {
@@ -952,9 +1018,22 @@ var Calls = class {
     if (!call) return;
     this.#calls.delete(id);
     if (!call.link) this.#queued--;
+    if (call === this.#refresh) this.#refresh = void 0;
     call.stopTimer();
-    call.done(outcome.error && !call.link ? { error: toNotSent(outcome.error) } : outcome);
+    const { error } = outcome;
+    if (call.link && call.command.publish && !(error?.kind === "server" && error.code < 500)) this.#overtake(call);
+    call.done(error && !call.link && error !== call.refusal ? { error: toNotSent(error) } : outcome);
     if (call.link) this.#drained(call.link);
+    this.resumeSoon();
+  }
+  /** A publication may have taken effect, so the earlier ones of its channel get no second attempt. */
+  #overtake({ channel, order }) {
+    for (const earlier of this.#calls.values()) {
+      if (earlier.order > order) return;
+      if (earlier.command.publish?.channel !== channel) continue;
+      earlier.mark = void 0;
+      if (earlier.refusal && !earlier.link) this.#settle(earlier.id, { error: earlier.refusal });
+    }
   }
   #drained(link) {
     const done = this.#drains.get(link);
@@ -963,10 +1042,10 @@ var Calls = class {
     done();
   }
   #overflow(link) {
-    const full = link ? !link.writable : this.#queued >= this.#maxQueue;
+    const held = this.#ready && this.#blocked;
+    const full = link ? !link.writable : this.#queued >= this.#maxQueue + (held ? MAX_HELD : 0);
     if (!full) return void 0;
-    const most = `${this.#maxQueue} commands are already waiting`;
-    const why = link ? "the socket's send buffer exceeds maxBufferedBytes" : this.#ready ? `${most} because of the server's rate limit (edge.rate_messages)` : `${most} for a connection`;
+    const why = link ? "the socket's send buffer exceeds maxBufferedBytes" : `${this.#queued} commands are already waiting ${held ? "for earlier ones" : this.#ready ? "because of the server's rate limit (edge.rate_messages)" : "for a connection"}`;
     return new HawserError("queue_full", 429, `not sent: ${why}`, true);
   }
   #nextId() {
@@ -1182,7 +1261,7 @@ function retryMs({ attempt, floorMs, kind, spentMs = 0 }, random, firstMs, usual
   const exact = kind === "slot" && floorMs >= ceiling;
   return floorMs + Math.round(random * (kind === "first" ? firstMs : exact ? firstMs || SLOT_JITTER_MS : Math.max(ceiling - spentMs, ceiling / 2)));
 }
-var MAX_HELD = 1024;
+var MAX_HELD2 = 1024;
 var Recovery = class {
   #recover;
   #announcer;
@@ -1199,7 +1278,7 @@ var Recovery = class {
   /** Hands a publication over, now or later. */
   deliver(delivery) {
     if (!this.#held) return delivery.run();
-    if (this.#held.length < MAX_HELD) return void this.#held.push(delivery);
+    if (this.#held.length < MAX_HELD2) return void this.#held.push(delivery);
     const { channel, from: since } = this.#last;
     this.#held = [];
     this.lose({ channel, since, from: delivery.at, live: true });
@@ -1263,7 +1342,7 @@ var CatchUp = class {
   /** Holds a live publication. If too many are held, they are dropped and read from the history instead. */
   hold(publication, at) {
     if (this.#reader.latest && !this.#reader.wants) this.#held = [];
-    if (this.#held.push({ publication, at }) <= MAX_HELD) return;
+    if (this.#held.push({ publication, at }) <= MAX_HELD2) return;
     this.#held = [];
     this.#heldAfter = at;
     this.#lastSeq = publication.seq;
@@ -1908,8 +1987,6 @@ function neededCover({ subscriptions }) {
   return readers.length > 0 ? coverOf(readers) : { ...coverOf(all), latest: false };
 }
 var Channels = class {
-  /** Provides a new token after error 403. */
-  tokens;
   /** Called synchronously after a replica has applied a message. */
   onState;
   #env;
@@ -1934,6 +2011,10 @@ var Channels = class {
     this.#calls = calls;
     this.#announcer = announcer;
     this.#reports = reports;
+    calls.isSubscribing = (name) => {
+      const { asking, prelude } = this.#channels.get(name) ?? {};
+      return !!asking && !asking.accepted && !prelude;
+    };
   }
   /**
    * Adds a reader. An invalid `filter` or `since` ends it, as a rejection by the server would.
@@ -2064,8 +2145,17 @@ var Channels = class {
   /** The client is closed: whoever waits is told. Subscriptions stay wanted. */
   end(error) {
     this.#held = false;
-    for (const { permit } of this.#channels.values()) permit?.replace();
-    for (const { subscriptions } of this.#channels.values()) for (const s of subscriptions) s.giveUp(error);
+    for (const { permit, subscriptions } of this.#channels.values()) {
+      permit?.replace();
+      for (const s of subscriptions) s.giveUp(error);
+    }
+  }
+  /** Forgets what belongs to the previous user. A subscription that has never started may be the new user's. */
+  forgetUser() {
+    for (const channel of this.#channels.values()) {
+      channel.permit?.replace();
+      if (channel.begun) channel.member = "";
+    }
   }
   /** Hands a publication to its handlers, unless it was read before or is not of the link that counts. */
   deliver(from, link) {
@@ -2151,7 +2241,7 @@ var Channels = class {
     if (channel.asking?.link !== link || !channel.asking.accepted) return this.#suspend(channel);
     this.#forgetAsking(channel);
     this.#suspend(channel);
-    channel.dropMark = this.tokens?.mark();
+    channel.dropMark = this.#calls.tokens?.mark();
     this.#refused(channel, serverError(why ?? { code: 500, message: "the server ended the subscription", temporary: true }));
   }
   /** Hands on a join, a change or a leave. */
@@ -2215,7 +2305,7 @@ var Channels = class {
     if (channel.prelude?.reader !== reader) channel.prelude = { reader, backlog: new Backlog(channel.name, reader.wants, reader.filter), link };
     this.#read(channel, asking, channel.prelude, begin);
   }
-  /** Fetches the subscription token and then subscribes. Queued calls do not wait for it. */
+  /** Fetches the subscription token and then subscribes. The calls of other channels do not wait for it. */
   #fetchToken(channel, asking, permit) {
     permit.fetch(channel.name, this.#env, this.#settings.connectTimeoutMs).then(
       (token) => {
@@ -2265,7 +2355,7 @@ var Channels = class {
       const since = channel.position ?? channel.replica?.position;
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
-      const mark = permit ? void 0 : channel.dropMark ?? this.tokens?.mark();
+      const mark = permit ? void 0 : channel.dropMark ?? this.#calls.tokens?.mark();
       channel.dropMark = void 0;
       asking.access = [...channel.subscriptions].some((s) => s.watcher);
       const subscribe = {
@@ -2285,7 +2375,7 @@ var Channels = class {
           if (error) this.#retryOrEnd(channel, asking, permit, mark, error);
           else {
             channel.renewals = 0;
-            this.tokens?.forgetRefusals(`subscribe ${name}`);
+            this.#calls.tokens?.forgetRefusals(`subscribe ${name}`);
             if (permit) this.#keepGrant(channel, asking, permit, answer?.subscribed?.expires_ms);
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
@@ -2340,7 +2430,7 @@ var Channels = class {
   /** Repeats a refused subscribe with a new connection token, which may grant the channel. */
   #renewToken(channel, asking, mark, refusal) {
     const { permit } = channel;
-    void this.tokens.renewAfterRefusal(mark, `subscribe ${channel.name}`, refusal).then((retry) => {
+    void this.#calls.tokens.renewAfterRefusal(mark, `subscribe ${channel.name}`, refusal).then((retry) => {
       if (!this.#wants(channel, asking)) return;
       if (!retry && channel.permit === permit) return this.#refused(channel, refusal);
       channel.renewals++;
@@ -2552,6 +2642,7 @@ var Channels = class {
   #refused(channel, error) {
     const { asking, subscriptions } = channel;
     channel.asking = void 0;
+    this.#calls.resumeSoon();
     if (this.#held && error.kind === "server" && error.code === 409) return;
     const heard = [...subscriptions].some((s) => s.heard);
     const duplicate = error.code === 409 && this.#lingering.has(channel.name);
@@ -2587,6 +2678,7 @@ var Channels = class {
     this.#stopTimers(channel);
     this.#cancelCatchUps(channel);
     this.#channels.delete(channel.name);
+    this.#calls.resumeSoon();
     if (source) this.#drained(source);
   }
   #drained(link) {
@@ -3150,8 +3242,11 @@ function step(machine, event, rules) {
       if (state === "connected") return to(state, { do: "probe" });
       return state === "suspended" ? to(state, { do: "hurry" }) : to(state);
     case "leave":
+    case "restart": {
       if (!live && state !== "suspended") return to(state);
-      return { machine: { ...machine, state: "suspended", moving: void 0 }, effects: [...givingUp(machine), ...closing(state, { do: "park" })] };
+      const last = event.type === "leave" ? { do: "park" } : { do: "wait", wait: { attempt: 0, floorMs: 0, kind: "first" } };
+      return { machine: { ...machine, state: "suspended", moving: void 0 }, effects: [...givingUp(machine), ...closing(state, last)] };
+    }
     case "close":
       return { machine: { ...machine, state: "closed", moving: void 0 }, effects: [...givingUp(machine), ...closing(state, { do: "end" })] };
     case "move":
@@ -3430,10 +3525,10 @@ var Tokens = class {
     if (life === this.#life) this.#token = token;
     return token;
   }
-  /** Never presents the token again; the next one is asked for with `reason`. */
-  discard(reason) {
+  /** Never presents the token again. The next one is `next`, or is asked for with `reason`. */
+  discard(reason, next) {
     this.#life++;
-    this.#token = void 0;
+    this.#token = next;
     this.#wanted = reason;
     this.#expiresAt = Infinity;
   }
@@ -3515,7 +3610,7 @@ var Tokens = class {
     const life = this.#life;
     const token = await this.#ask("refresh");
     if (life !== this.#life) return;
-    if (!token) throw tokenError("returned no token");
+    if (token === void 0 || !(token || this.#accepted)) throw tokenError("returned no token");
     try {
       const lifeMs = await this.#present(token);
       if (life !== this.#life) return;
@@ -3556,6 +3651,8 @@ var MOVED = 4307;
 var REPLACED2 = 4409;
 var RATE_LIMITED = 4429;
 var FAILBACK_WITHIN_MS = 3e4;
+var FINISH_MS = 5e3;
+var FINISH_POLL_MS = 10;
 var Connection = class {
   /** True from the time when the page is left until the next connection has been attached. */
   left = false;
@@ -3608,12 +3705,16 @@ var Connection = class {
   #slower = 0;
   // how often the rate of commands was too high, since the last stable connection
   #session;
+  #user;
+  // of the last session, even after a close
   #error;
   #resumeToken;
   #connecting = new Deferred();
   // what connect() returned
   #closing = Promise.resolve();
   // what close() returned
+  #finish;
+  // set while close() waits for commands; it ends the wait
   // Timers and listeners; each stops when its state is left.
   #stopRetry = () => {
   };
@@ -3637,10 +3738,14 @@ var Connection = class {
     this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
     this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error));
-    channels.tokens = this.#tokens;
+    calls.tokens = this.#tokens;
   }
   get state() {
-    return this.#stall ? "connected" : this.#machine.state;
+    return this.#finish ? "closed" : this.#stall ? "connected" : this.#machine.state;
+  }
+  /** True while a closed client finishes its commands. */
+  get isClosing() {
+    return !!this.#finish;
   }
   /** Whether an attempt has sent connect, which takes the session over. */
   get #asking() {
@@ -3667,32 +3772,83 @@ var Connection = class {
   async refreshToken() {
     if (!this.#tokens.renewable) throw usageError("refreshToken: the option token must be a function");
     if (this.state === "suspended") this.#tokens.discard("refresh");
-    else if (this.state === "connected" || this.state === "connecting") await this.#tokens.renew();
+    if (this.state !== "connected" && this.state !== "connecting") return;
+    await this.#tokens.renew();
+    if (!this.#session) await this.#connecting.promise;
   }
-  async #present(token) {
-    if (this.state === "suspended") throw notConnectedError();
-    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
-    const { refreshed } = await this.#calls.call({ refresh: { token } }, this.#settings.commandTimeoutMs, !this.#held);
-    return refreshed?.expires_ms ?? 0;
+  #present(token) {
+    return new Promise((resolve, reject) => {
+      const { state } = this.#machine;
+      if (state === "closed" || state === "failed") throw toNotSent(closedError());
+      const switchUser = () => {
+        this.#changeUser(token, true);
+        resolve(0);
+      };
+      if (!token) return switchUser();
+      if (state === "suspended" && !this.#stall) throw notConnectedError();
+      const done = ({ answer, error }) => {
+        if (error?.code === 403) switchUser();
+        else if (error) reject(error);
+        else resolve(answer.refreshed?.expires_ms ?? 0);
+      };
+      this.#calls.start({ refresh: { token } }, this.#settings.commandTimeoutMs, done, !this.#held);
+    });
+  }
+  /** Ends the session of the previous user and its commands. With `restart`, the client connects again with `token`. */
+  #changeUser(token, restart) {
+    const error = userChangedError();
+    if (this.#user !== void 0) this.#reports.emit("userchange", { previous: this.#user });
+    this.#user = void 0;
+    this.#channels.forgetUser();
+    this.#tokens.discard("connect", token);
+    if (restart) {
+      if (this.#session) this.#connecting = new Deferred();
+      this.#dispatch({ type: "restart" });
+      this.#route.endRound();
+      this.#resumeToken = void 0;
+    }
+    if (this.#session || restart) this.#calls.end(error);
+    this.#session = void 0;
   }
   connect() {
+    this.#finish?.();
     this.#dispatch({ type: "connect" });
     return this.#connecting.promise;
   }
   close() {
-    this.#dispatch({ type: "close" });
-    return this.#closing;
+    const previous = this.state;
+    if (this.#finish) return this.#closing;
+    if (!this.#stopWake || !this.#calls.isBusy) {
+      this.#dispatch({ type: "close" });
+      return this.#closing = this.#retired.closeAll();
+    }
+    this.#announce(previous, void 0, "closed");
+    return this.#closing = new Promise((resolve) => {
+      const deadline = this.#env.now() + FINISH_MS;
+      const poll = () => this.#env.after(FINISH_POLL_MS, () => this.#calls.isBusy && this.#env.now() < deadline ? stop = poll() : this.#finish());
+      let stop = poll();
+      this.#finish = () => {
+        stop();
+        this.#dispatch({ type: "close" });
+        this.#finish = void 0;
+        resolve(this.#retired.closeAll());
+      };
+    });
   }
   #dispatch(event, previous = this.state) {
-    if (this.#stall && (event.type === "close" || event.type === "leave")) {
+    const leaves = event.type === "close" || event.type === "leave";
+    if (event.type === "restart" && this.#stall) this.#dropStalled();
+    if (leaves && this.#stall) {
       if (this.#stall.ended) this.#dropStalled();
       else this.#resumeStalled();
     }
+    if (leaves) this.#calls.writes?.sendLast();
     const rules = { renewable: this.#tokens.renewable, maxTokenRefusals: this.#settings.maxTokenRefusals };
     const { machine, effects } = step(this.#machine, event, rules);
     this.#machine = machine;
     let error = event.type === "lost" || event.type === "heir_lost" ? event.loss.error : void 0;
     if (event.type === "leave") error = new HawserError("disconnected", PAGE_LEFT, "disconnected: the page was left or frozen", true);
+    if (event.type === "restart") error = userChangedError();
     if (error?.code === REPLACED2 && machine.state === "connected") error = movedError();
     if (error?.code === REPLACED2 && machine.state === "suspended") error = new HawserError(error.kind, error.code, error.message, true);
     if (event.type === "lost" && this.#stall && (this.#stall.ended || event.loss.offline || machine.state === "failed")) this.#dropStalled();
@@ -3820,6 +3976,13 @@ var Connection = class {
       heard: () => link === this.#stall?.link && !this.#asking && this.#resumeStalled(),
       welcomed: (connected) => {
         race.stop();
+        const user = connected.user ||= this.#settings.login && this.#user || "";
+        if (user !== (this.#user ?? user)) {
+          const restart = moving || !!connected.resumed;
+          this.#changeUser(token, restart);
+          if (restart) return;
+        }
+        this.#user = user;
         if (made !== this.#env.Stream && this.#way.doubts) link.probe(1);
         if (moving) return this.#join(race, connected);
         this.#route.recordConnection(race.round, url, connected.node ?? "");
@@ -3992,6 +4155,7 @@ var Connection = class {
   #received(message, link) {
     const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state, access } = message;
     if (message.id) this.#answered(message, link);
+    else if (this.#finish && (publication || direct || subscribed)) return;
     else if (publication) this.#channels.deliver(publication, link);
     else if (state) this.#channels.applyState(state, link);
     else if (access) this.#channels.applyAccess(access, link);
@@ -4105,7 +4269,7 @@ var Connection = class {
     const link = this.#former;
     if (!link) return;
     const idle = (done) => this.#channels.drain(link, () => this.#calls.drain(link, done));
-    this.#retired.add(link, withinMs, idle, () => this.#bury(link, this.state === "closed" ? closedError() : movedError()));
+    this.#retired.add(link, withinMs, idle, () => this.#bury(link, this.#machine.state === "closed" ? closedError() : movedError()));
   }
   /** A link is gone, and what it was to answer or to deliver. */
   #bury(link, error) {
@@ -4159,7 +4323,7 @@ var Connection = class {
       this.#retired.close(this.#link);
       this.#bury(this.#link, closedError());
     }
-    this.#closing = this.#retired.closeAll();
+    void this.#retired.closeAll();
   }
   #wait(wait) {
     const { firstRetryMs, backoffMinMs: minMs, backoffMaxMs: maxMs } = this.#settings;
@@ -4201,7 +4365,9 @@ var Connection = class {
     this.#channels.end(error);
     this.#connecting.reject(error);
   }
-  #announce(previous, error, state = this.state) {
+  #announce(previous, cause, state = this.state) {
+    if (this.#finish) return;
+    const error = state === "suspended" && cause?.kind === "closed" ? void 0 : cause;
     const earlier = previous === "failed" ? void 0 : this.#error;
     this.#error = state === "connected" || state === "closed" ? void 0 : error ?? earlier;
     const retryInMs = state === "suspended" ? { retryInMs: Math.max(0, this.#retryAt - this.#env.now()) } : {};
@@ -4210,7 +4376,7 @@ var Connection = class {
     if (error && !parked) this.#reports.error(error, "", this.#worked && state === "suspended" && error.kind === "disconnected" && !WORTH_KNOWING.includes(error.code));
     if (state === "connected") this.#reports.emit("connect", this.#session);
     if (previous === "connected") {
-      this.#reports.emit("disconnect", { error: error ?? closedError(), willReconnect: state === "suspended" });
+      this.#reports.emit("disconnect", { error: cause ?? closedError(), willReconnect: state === "suspended" });
     }
   }
 };
@@ -4459,7 +4625,7 @@ var CLIENT_OPTIONS = {
   AppState: 1,
   json: 1
 };
-var CLIENT_EVENTS = { state: 1, connect: 1, disconnect: 1, direct: 1, degraded: 1, group: 1, gap: 1, error: 1 };
+var CLIENT_EVENTS = { state: 1, connect: 1, disconnect: 1, userchange: 1, direct: 1, degraded: 1, group: 1, gap: 1, error: 1 };
 var WATCH_OPTIONS = { token: 1, member: 1, join: 1, leave: 1, change: 1, optimistic: 1 };
 var HISTORY_OPTIONS = { since: 1, newest: 1, before: 1, limit: 1, filter: 1 };
 var CALL_OPTIONS = { timeoutMs: 1, traceparent: 1, tracestate: 1 };
@@ -4682,6 +4848,8 @@ function add(a, b) {
 var SharedState = class _SharedState {
   /** @internal Called synchronously when the writes have changed. `inCall` is true during the call that makes a write. */
   onWrites;
+  /** @internal */
+  observer;
   #subscription;
   #replica;
   #overlay;
@@ -4696,7 +4864,7 @@ var SharedState = class _SharedState {
     this.#overlay = optimistic ? new Overlay(replica) : void 0;
     this.#send = send;
     const isEnded = () => subscription.state === "ended";
-    const release = observe({ optimistic, isEnded, changed: (lane, keys, cause) => this.#refresh(lane, keys, cause, session()) });
+    const release = observe(this.observer = { optimistic, isEnded, changed: (lane, keys, cause) => this.#refresh(lane, keys, cause, session()) });
     subscription.on("state", () => isEnded() && release());
   }
   #refresh(lane, keys, cause, session) {
@@ -4783,7 +4951,7 @@ var SharedState = class _SharedState {
   update(ops, options) {
     return this.#send(ops, options);
   }
-  /** @internal Like `update`, but fails with code 412 if the channel may have been purged after the current position. */
+  /** @internal Like `update`, but fails with code 412 if the channel may have been purged after the current position. A client that is closing still accepts it. */
   updateUnlessPurged(ops) {
     return this.#send(ops, void 0, this.position);
   }
@@ -4846,8 +5014,6 @@ var Lane = class {
   failure;
   /** The limit on unanswered writes. It shrinks after a refusal, because the server then returns all later writes too. */
   window = MAX_IN_FLIGHT;
-  /** The number of writes that wait for a new token. Nothing is sent in the meantime. */
-  renewals = 0;
   /** Set during a backoff. */
   stopBackoff;
   /** The current series of temporary failures. */
@@ -4956,8 +5122,7 @@ var Writes = class {
   #sizeInFlight = 0;
   // of the numbered writes
   #writer;
-  #user;
-  // the user of the last connection
+  #maxSizeInFlight = MAX_SIZE_IN_FLIGHT;
   #stopPoll;
   constructor(env, settings, calls, channels, connection, reports) {
     this.#env = env;
@@ -5019,10 +5184,22 @@ var Writes = class {
     observer.changed(lane, [...lane.writes].flatMap((write) => [...write.keys]), "response");
     return () => this.#tidy(lane);
   }
-  /** Discards the writes of a previous user, for example after a change of the login cookie. */
-  attach({ user }) {
-    if (this.#user !== void 0 && this.#user !== user) this.end(new HawserError("closed", 1e3, "the client has reconnected as a different user", false));
-    this.#user = user;
+  get #editors() {
+    return [...this.#lanes.values()].flatMap((lane) => [...lane.observers].flatMap((observer) => !observer.isEnded() && observer.editor || []));
+  }
+  /** True while an edit or a write is not stored. Ephemeral keys do not count, because they end with the session. */
+  get isBusy() {
+    return this.#editors.some((editor) => editor.isBusy()) || [...this.#lanes.values()].some((lane) => lane.unsettled.some((write) => !write.disposable));
+  }
+  /** Sends what it can without waiting for a response, because the connection is about to end. */
+  sendLast() {
+    for (const editor of this.#editors) editor.sendLast();
+    this.#maxSizeInFlight = Infinity;
+    this.#calls.resume();
+    this.#maxSizeInFlight = MAX_SIZE_IN_FLIGHT;
+  }
+  /** Prepares for a new link. */
+  attach() {
     for (const lane of this.#lanes.values()) lane.trouble = void 0;
     if (this.#connection.left) for (const channel of this.#channels.names) this.#restoreKeys(channel);
   }
@@ -5055,8 +5232,9 @@ var Writes = class {
   /** Fails all unsettled writes. */
   end(error) {
     this.#stopPoll?.();
-    this.#stopPoll = this.#user = void 0;
+    this.#stopPoll = void 0;
     this.#ownKeys = /* @__PURE__ */ new WeakMap();
+    for (const editor of this.#editors) editor.end(error);
     for (const lane of this.#lanes.values()) {
       for (const write of lane.writes) {
         if (write.storedAt) this.#remove(lane, write);
@@ -5111,9 +5289,9 @@ var Writes = class {
     let oldest;
     if (this.#numbered.count + this.#disposable.count === 0) return void 0;
     for (const lane of this.#lanes.values()) {
-      if (lane.writes.size === 0 || lane.renewals > 0 || lane.stopBackoff) continue;
+      if (lane.writes.size === 0 || this.#calls.isRenewing(lane.channel) || lane.stopBackoff) continue;
       const disposable = spare && this.#disposable.count > 0 && this.#disposable.inFlight < MAX_DISPOSABLE_IN_FLIGHT && lane.nextDisposable(link);
-      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && this.#sizeInFlight < MAX_SIZE_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
+      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && this.#sizeInFlight < this.#maxSizeInFlight && lane.nextNumbered(link), disposable && { write: disposable }]) {
         if (!next || oldest && oldest.write.number < next.write.number) continue;
         if (next.write.command.update.ops.some((op) => op.ephemeral) && this.#channels.isJoining(lane.channel)) this.#poll();
         else oldest = { lane, ...next };
@@ -5145,7 +5323,6 @@ var Writes = class {
       this.#usageOf(write).inFlight--;
       this.#sizeInFlight -= size;
       if (lane.writes.has(write) && !write.storedAt) this.#handle(lane, write, link, outcome);
-      queueMicrotask(() => this.#calls.resume());
     };
     this.#calls.start({ ...command, update }, this.#settings.commandTimeoutMs, done, link);
   }
@@ -5161,21 +5338,15 @@ var Writes = class {
       write.resolve(successor.result);
       return this.#remove(lane, write);
     }
-    if (responded && code === 403 && write.mark) return this.#renewToken(lane, write, error);
+    const { mark } = write;
+    if (responded && code === 403 && mark) {
+      write.mark = void 0;
+      return void this.#calls.renew(lane.channel, mark, error, () => lane.writes.has(write) && !write.storedAt && this.#fail(lane, write, error));
+    }
     if (!temporary || !link.numbersUpdates && !moved && code !== TOO_EARLY) return this.#fail(lane, write, error);
     if (responded && code === TOO_EARLY) lane.window = 1;
     else if (moved) this.#connection.abandon(link);
     else if (kind !== "disconnected") this.#backOff(lane, write, error);
-  }
-  #renewToken(lane, write, refusal) {
-    const mark = write.mark;
-    write.mark = void 0;
-    lane.renewals++;
-    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`, refusal).then((retry) => {
-      lane.renewals--;
-      if (!retry && lane.writes.has(write) && !write.storedAt) this.#fail(lane, write, refusal);
-      this.#calls.resume();
-    });
   }
   #backOff(lane, write, error) {
     const now = this.#env.now();
@@ -5338,17 +5509,18 @@ var Hawser = class _Hawser {
     return this.#connection.connect();
   }
   /**
-   * Closes for now: calls under way reject, subscriptions wait for another
-   * `connect()`, and session and token are forgotten. Resolves once the socket
-   * has closed, or after 5 s.
+   * Closes for now. Unfinished calls and writes get 5 s to finish, and then reject.
+   * Subscriptions wait for another `connect()`, and session and token are
+   * forgotten. Resolves once the socket has closed, or after another 5 s.
    */
   close() {
     this.#reminder.cancel();
     return this.#connection.close();
   }
   /**
-   * Calls the token function and applies the new token's permissions without reconnecting. If the client
-   * is offline, the call resolves at once, and the next connection fetches a new token.
+   * Calls the token function and applies the new token's permissions without reconnecting. With the token
+   * of another user, it resolves once the client has connected as that user. If the client is offline,
+   * the call resolves at once, and the next connection fetches a new token.
    */
   refreshToken() {
     return this.#connection.refreshToken();
@@ -5407,7 +5579,7 @@ var Hawser = class _Hawser {
   }
   #update(channel, ops, options, since) {
     try {
-      const [command, timeoutMs] = this.#prepare({ update: { ...toUpdate(channel, ops, options), ...since && { retry_since: since } } }, options);
+      const [command, timeoutMs] = this.#prepare({ update: { ...toUpdate(channel, ops, options), ...since && { retry_since: since } } }, options, !!since);
       return this.#writes.add(command, (options?.timeoutMs ?? void 0) === void 0 ? void 0 : timeoutMs);
     } catch (error) {
       return this.#writes.refuse(channel, error);
@@ -5500,29 +5672,12 @@ var Hawser = class _Hawser {
     await this.#calls.call({ ping: {} }, readTimeout(options?.timeoutMs, this.#settings.commandTimeoutMs), true);
     return this.#env.now() - sentAt;
   }
-  async #call(command, options) {
-    const [prepared2, timeoutMs] = this.#prepare(command, options);
-    const { tokens } = this.#connection;
-    const mark = tokens.mark();
-    const deadline = this.#env.now() + timeoutMs;
-    try {
-      return await this.#calls.call(prepared2, timeoutMs);
-    } catch (error) {
-      const channel = (command.publish ?? command.history ?? command.presence)?.channel;
-      if (!mark || !channel || error.code !== 403) throw error;
-      const retry = await new Promise((resolve) => {
-        const stop = this.#env.after(deadline - this.#env.now(), () => resolve(false));
-        void tokens.renewAfterRefusal(mark, `call ${channel}`, error).then(resolve).finally(stop);
-      });
-      if (!retry || !this.session) throw error;
-      const answer = await this.#calls.call(prepared2, Math.max(0, Math.round(deadline - this.#env.now())));
-      tokens.forgetRefusals(`call ${channel}`);
-      return answer;
-    }
+  #call(command, options) {
+    return this.#calls.call(...this.#prepare(command, options));
   }
-  /** Checks the options of a call, and returns its command with the trace context, and its timeout. */
-  #prepare(command, options) {
-    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
+  /** Checks the options of a call, and returns its command with the trace context, and its timeout. `finishes` admits it while the client is closing. */
+  #prepare(command, options, finishes = false) {
+    if (this.state === "failed" || this.state === "closed" && !(finishes && this.#connection.isClosing)) throw toNotSent(closedError());
     const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
     this.#reminder.start();

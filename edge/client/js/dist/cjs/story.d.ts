@@ -43,6 +43,10 @@ export interface HawserEvents {
         readonly error: HawserError;
         readonly willReconnect: boolean;
     };
+    /** The client has left its user for another one, and the commands that were unfinished have failed. */
+    userchange: {
+        readonly previous: string;
+    };
     /** Data sent to this user or this session, outside any channel. */
     direct: unknown;
     /** The node in use cannot deliver, or can again. The end of the connection is the end of that, too. */

@@ -20,10 +20,13 @@ export interface View<T> {
     /** The reason why the subscription ended or is delayed, or why the client cannot connect. */
     readonly error?: HawserError;
 }
+/** Returns a view. The first call copies the keys, so that all changes between two renders share one copy. */
+export type ReadView<T> = () => View<T>;
 /**
  * Watches a state channel and calls `show` after each batch of changes. If `key` is set, the view
  * contains only that key, and changes to other keys are ignored. It returns a function that unsubscribes.
+ * It calls `onEnd` when the subscription ends for any reason.
  *
  * @throws HawserError `usage` for an invalid argument.
  */
-export declare function followState<T>(client: Hawser, channel: string, key: string | undefined, options: WatchOptions, show: (view: View<T>) => void): () => void;
+export declare function followState<T>(client: Hawser, channel: string, key: string | undefined, options: WatchOptions, show: (read: ReadView<T>) => void, onEnd: () => void): () => void;
