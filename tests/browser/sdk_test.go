@@ -79,7 +79,7 @@ func TestSDKState(t *testing.T) {
 	t.Parallel()
 	runSDK := buildSDKTests(t)
 	environ := startStateNode(t, "", statemap.MaxBytes)
-	for _, name := range []string{"state", "app", "yjs", "ycost", "yformat", "mirror"} {
+	for _, name := range []string{"state", "app", "yjs", "yclose", "ycost", "yformat", "mirror"} {
 		runSDK("integration-"+name+".test.js", environ...)
 	}
 	t.Run("documents of earlier releases", func(t *testing.T) {

@@ -315,6 +315,27 @@ test("useSharedState is saved only with a current state, and tells whether the u
   assert.equal(element.textContent, "false true undefined");
 });
 
+test("components share one view of a state channel, which is copied once for the writes of an event", async (t) => {
+  const results: ReturnType<typeof useSharedState<number>>[] = [];
+  const Card = ({ index }: { index: number }) => ((results[index] = useSharedState<number>("c", { token: () => "t" })), null);
+  await render(h(HawserProvider, options(), h(Card, { index: 0 }), h(Card, { index: 1 })));
+  const [socket] = sockets as [Socket];
+  await act(() => socket.welcome());
+  await answer(socket, "subscribe", { subscribed: { channel: "c", state: true } });
+  await say(socket, stateOf(1, [{ op: "set", key: "marker", data: 0 }], true));
+  const { set } = Map.prototype;
+  let copies = 0;
+  const counting = t.mock.method(Map.prototype, "set", function (this: Map<unknown, unknown>, key: unknown, value: unknown) {
+    if (key === "marker") copies++;
+    return set.call(this, key, value);
+  });
+  await act(async () => {
+    for (let i = 0; i < 20; i++) results[0]!.set(`k${i}`, i).catch(() => {});
+  });
+  counting.mock.restore();
+  assert.deepEqual([copies, results[0]!.entries.size, results[0]!.entries === results[1]!.entries], [1, 21, true]);
+});
+
 test("all hooks report a failed connection, also in a component that is mounted later", async () => {
   let mount!: () => void;
   const Errors = () => {
