@@ -234,6 +234,7 @@ export class Channels {
   /** Forgets what belongs to the previous user. A subscription that has never started may be the new user's. */
   forgetUser(): void {
     for (const channel of this.#channels.values()) {
+      if (channel.permit || channel.member) this.#askAnew(channel); // a pipelined subscribe has carried them
       channel.permit?.replace();
       if (channel.begun) channel.member = "";
     }

@@ -206,7 +206,6 @@ export class Connection {
     const error = userChangedError();
     if (this.#user !== undefined) this.#reports.emit("userchange", { previous: this.#user });
     this.#user = undefined;
-    this.#channels.forgetUser();
     this.#tokens.discard("connect", token);
     if (restart) {
       if (this.#session) this.#connecting = new Deferred();
@@ -214,6 +213,7 @@ export class Connection {
       this.#route.endRound();
       this.#resumeToken = undefined;
     }
+    this.#channels.forgetUser();
     if (this.#session || restart) this.#calls.end(error); // after a close, the commands are those of the new user
     this.#session = undefined;
   }

@@ -55,6 +55,24 @@ test("an empty token is a logout, after which the member data is gone", async ()
   assert.deepEqual([socket().last("subscribe").subscribe, world.warnings], [{ channel: "room" }, []]);
 });
 
+test("a subscribe that was pipelined for the previous user is repeated with the new user's token", async () => {
+  let user = "ann";
+  const { client, socket, redial } = bench();
+  const room = client.subscribe("room", null, { token: () => user, member: { name: "Ann" } });
+  void client.connect();
+  await settled();
+  await socket().welcome({ user, limits: {} });
+  await socket().answer("subscribe", { subscribed: { channel: "room" } });
+  user = "bob";
+  await socket().die().then(redial);
+  await socket().open();
+  const pipelined = socket().last("subscribe");
+  await socket().welcome({ user, limits: {} });
+  await socket().say({ id: pipelined.id!, error: { code: 403 } });
+  await socket().answer("subscribe", { subscribed: { channel: "room" } });
+  assert.deepEqual([pipelined.subscribe.token, socket().last("subscribe").subscribe, room.state], ["ann", { channel: "room", token: "bob" }, "active"]);
+});
+
 test("a login by RPC as another user does not continue the session", async () => {
   const { client, socket, redial } = bench({ login: { method: "auth.login" } });
   const logIn = async (user: string | undefined, resumed: boolean) => {
