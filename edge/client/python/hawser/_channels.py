@@ -9,7 +9,8 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Final
 
 from ._backfill import Backfill
-from ._calls import Calls, Done
+from ._call import Done
+from ._calls import Calls
 from ._channel import Asking, Channel, Last
 from ._cover import compute_cover
 from ._errors import HINTS, HawserError
@@ -57,6 +58,7 @@ class Channels:
         self._update = update
         self._settings = settings
         self._calls = calls
+        calls.is_subscribing = self._is_subscribing
         self._history = HistoryReader(calls, settings.command_timeout, lambda feed, error: self.remove(feed, explained(feed.channel, error)))
         self._channels: dict[str, Channel] = {}
         self._left: dict[str, None] = {}  # given up while held
@@ -96,6 +98,12 @@ class Channels:
         """Returns the copy of a state channel, if the channel is watched."""
         channel = self._channels.get(name)
         return channel.replica if channel else None
+
+    def _is_subscribing(self, name: str) -> bool:
+        """A subscription that follows a page of history starts at a position, so it includes what the client publishes meanwhile."""
+        channel = self._channels.get(name)
+        asking = channel.asking if channel else None
+        return asking is not None and not asking.accepted and not (asking.leader and asking.leader.wants)
 
     def _enlist(self, channel: Channel, feed: Feed) -> None:
         channel.feeds[feed] = None
@@ -194,6 +202,17 @@ class Channels:
             channel.stop_timers()
             for feed in channel.feeds:
                 feed.end(error)
+
+    def forget_user(self) -> None:
+        """Forgets what belongs to the previous user. The member data of a subscription that has never started may be the new user's."""
+        for channel in list(self._channels.values()):
+            is_personal = channel.permit or (channel.begun and channel.member)
+            if channel.permit:
+                channel.permit.drop()
+            if channel.begun:
+                channel.member = b""
+            if is_personal and channel.asking:  # it was requested before the new connection named its user
+                self._replace(channel)
 
     # What the server pushes.
 
@@ -338,6 +357,7 @@ class Channels:
     def _ask(self, channel: Channel, begin: Begin = lambda: nothing) -> None:
         """Asks for a channel; where a reader begins with the last publications, for these first."""
         channel.stop_timers()
+        self._calls.resume_soon()
         link = self._link
         if not link or self._held:
             return
@@ -674,6 +694,7 @@ class Channels:
 
     def _refused(self, channel: Channel, error: HawserError) -> None:
         asking, channel.asking = channel.asking, None
+        self._calls.resume_soon()
         # Refused for a newer link's sake, which says nothing of the channel.
         if self._held and error.kind == "server" and error.code == 409:
             return
@@ -709,6 +730,7 @@ class Channels:
     def _forget(self, channel: Channel) -> None:
         channel.stop_timers()
         self._channels.pop(channel.name, None)
+        self._calls.resume_soon()
         if channel.source:
             self._drained(channel.source)
 

@@ -52,11 +52,11 @@ class Client:
 
     @property
     def state(self) -> State:
-        return self._connection.state
+        return "closed" if self._connection.closing else self._connection.state
 
     @property
     def session(self) -> Session | None:
-        """Who this client is to hawser; None before the first connection, and once closed."""
+        """Who this client is to hawser; None before the first connection, during a change of user, and once closed."""
         return self._connection.session
 
     @property
@@ -81,8 +81,12 @@ class Client:
         await asyncio.shield(self._connection.welcome)
 
     async def close(self) -> None:
-        """Ends subscriptions, calls and the connection. ``async with`` calls it. Takes 5 seconds at most."""
-        self._connection.close()
+        """Ends subscriptions, calls and the connection. ``async with`` calls it.
+
+        It refuses new commands, and gives the unfinished ones 5 seconds, except for streams and ephemeral keys. The rest
+        fail, and ``not_sent`` tells which were never sent. Closing the socket takes at most another 5 seconds.
+        """
+        await self._connection.finish()
         await self._connection.wait_closed()
 
     async def __aenter__(self) -> Client:
@@ -247,7 +251,7 @@ class Client:
         its connection ends first, it raises an error that is ``temporary``, and you can start it again.
         """
         if self.state in ("closed", "failed"):
-            raise closed_error()
+            raise mark_not_sent(closed_error())
         rpc = {"method": check_text("stream: method", method), **payload(data)}
         self._connection.expect_start()
         answers = self._calls.stream(rpc, self._timeout(timeout), build_trace(traceparent, tracestate))
@@ -318,40 +322,31 @@ class Client:
     async def refresh_token(self) -> None:
         """Calls the token function, and returns when the permissions of the new token apply. Existing subscriptions continue.
 
+        With the token of another user, or with an empty one, it returns once the client has connected as the new user.
         The client also does this by itself, once, if a command on a channel fails with error 403.
         """
         if not callable(self._settings.token):
             raise usage_error("refresh_token: the token of the client must be a function")
         if self.state != "connected":
-            await self._call({"ping": {}}, None)  # waits for a connection
+            try:
+                await self._call({"ping": {}}, None)  # waits for a connection
+            except HawserError as error:
+                if (error.kind, error.code) != ("closed", 401):  # otherwise the connection belongs to another user already
+                    raise
         await self._connection.refresh_token()
 
     def _timeout(self, given: float | None) -> float:
         return self._settings.command_timeout if given is None else check_seconds("timeout", given)
 
-    async def _call(self, command: Message, timeout: float | None, write: Write | None = None) -> Message:
+    async def _call(self, command: Message, timeout: float | None, channel: str = "", write: Write | None = None) -> Message:
         if self.state in ("closed", "failed"):
             raise mark_not_sent(closed_error())
         self._connection.expect_start()
-        return await self._calls.call(command, self._timeout(timeout), write=write)
-
-    async def _call_with_renewal(self, channel: str, command: Message, timeout: float | None, write: Write | None) -> Message:
-        renewals = self._connection.renewals
-        before = renewals.mark()
-        try:
-            return await self._call(command, timeout, write)
-        except HawserError as error:
-            if not renewals.may_help(error) or not await renewals.renew(channel, before, error):
-                raise
-        if write:
-            write.writer = ""  # another update may be using that writer by now
-        answer = await self._call(command, timeout, write)
-        renewals.forget_denial(channel)
-        return answer
+        return await self._calls.call(command, self._timeout(timeout), channel=channel, write=write)
 
     async def _channel_call(self, channel: str, command: Message, timeout: float | None, write: Write | None = None) -> Message:
         try:
-            return await self._call_with_renewal(channel, command, timeout, write)
+            return await self._call(command, timeout, channel, write)
         except HawserError as error:
             raise (explained(channel, error) if error.kind == "server" else error) from None
 
@@ -394,6 +389,7 @@ def connect(
     failover_urls: Sequence[str | Sequence[str]] = (),
     failback_after: float = 60.0,
     on_group: Callable[[int], object] | None = None,
+    on_user_change: Callable[[str], object] | None = None,
 ) -> Client:
     """A client of hawser, which connects by ``async with``::
 
@@ -428,6 +424,7 @@ def connect(
     :param failback_after: The mean interval between health checks of the preferred groups after a failover, in seconds.
         The client returns after two successful checks in a row.
     :param on_group: Called with ``Client.group`` when the client has connected to another group, with a new session.
+    :param on_user_change: Called with the previous user when the client changes to another one. That user's unfinished commands fail.
     """
     return Client(
         Settings(
@@ -451,5 +448,6 @@ def connect(
             failover_urls=tuple(map(urls_of, cast("list[str | Sequence[str]]", list_values(failover_urls or ())))),
             failback_after=check_seconds("failback_after", failback_after),
             on_group=on_group,
+            on_user_change=on_user_change,
         )
     )

@@ -12,14 +12,14 @@ from typing import Any, Final, NamedTuple
 from ._calls import Calls
 from ._causes import CAUSES
 from ._channels import Channels
-from ._errors import HawserError, closed_error
+from ._errors import HawserError, closed_error, user_changed_error
 from ._groups import Groups
 from ._link import SHUTDOWN, WELL, Link, Loss, loss_of, server_error
 from ._race import Race
 from ._renewals import Renewals
 from ._route import Departure, Round, Route
-from ._settings import BACKOFF_MAX, BACKOFF_MIN, MAX_REFUSALS, SLOT_JITTER, STABLE, Settings, elsewhere
-from ._tokens import Tokens
+from ._settings import BACKOFF_MAX, BACKOFF_MIN, FINISH_TIMEOUT, MAX_REFUSALS, SLOT_JITTER, STABLE, Settings, elsewhere
+from ._tokens import Tokens, no_token_error
 from ._types import Degraded, Limits, Session, State, StateChange
 from ._way import Way
 from ._websocket import explain
@@ -53,6 +53,9 @@ PEER_LOST: Final = 1006
 
 CONNECT_WITHIN: Final = 3.0
 """How long a subscription or a call may wait for ``connect`` without a warning, in seconds."""
+
+START_TURNS: Final = 3
+"""The turns of the loop that closing leaves to tasks that have not started. ``gather`` and ``wait_for`` within a task need one more each."""
 
 
 class Goal(NamedTuple):
@@ -118,6 +121,7 @@ class Connection:
     connecting, connected lost, advice token      suspended; failed after MAX_REFUSALS
     connecting, connected lost, advice stop       failed
     suspended             the wait is over        connecting
+    connecting, connected another user            suspended, unless the session is new
     any but failed        close                   closed
     ===================== ======================= =====================================
     """
@@ -127,16 +131,19 @@ class Connection:
         self.session: Session | None = None
         self.degraded: Degraded = WELL
         self.group = 0
+        self.closing = False
+        """The application has closed the client, which may still be finishing its commands."""
         self._loop = asyncio.get_running_loop()
         self._settings = settings
         self._calls = calls
         self._channels = channels
-        channels.spawn = self._spawn
+        calls.spawn = channels.spawn = self._spawn
         self._tokens = Tokens(settings, self._spawn)
-        self.renewals = channels.renewals = Renewals(self._tokens)
-        self.welcome: asyncio.Future[None] = self._loop.create_future()
-        """Done with the first welcome; with an exception when there will be none."""
-        self.welcome.add_done_callback(lambda welcome: welcome.cancelled() or welcome.exception())
+        calls.renewals = channels.renewals = Renewals(self._tokens)
+        self.welcome = self._expect_welcome()
+        """Done with the first welcome of the current user; with an exception when there will be none."""
+        self._user: str | None = None  # whose commands are waiting; None if the next connection decides that
+        self._has_token = False  # the connection has one
         self._link: Link | None = None
         self._move: Move | None = None
         self._stall: Stall | None = None
@@ -173,6 +180,11 @@ class Connection:
         """The state that the application sees."""
         return "connected" if self._stall else self._state
 
+    def _expect_welcome(self) -> asyncio.Future[None]:
+        welcome: asyncio.Future[None] = self._loop.create_future()
+        welcome.add_done_callback(lambda welcome: welcome.cancelled() or welcome.exception())
+        return welcome
+
     def expect_start(self) -> None:
         """Warns once if a subscription or a call keeps waiting for a client that has not been started."""
         if self.state == "initialized" and not self._reminder:
@@ -182,6 +194,21 @@ class Connection:
     def start(self) -> None:
         if self.state == "initialized":
             self._become("connecting", self._dial)
+
+    async def finish(self) -> None:
+        """Gives the unfinished commands time to finish, and then closes. Cancelled, it ends the sockets without a word."""
+        try:
+            for _ in range(START_TURNS):
+                await asyncio.sleep(0)
+            if self.state not in ("initialized", "closed", "failed") and self._calls.is_busy:
+                self._tell(StateChange("closed", self.state, None, 0.0))
+                self.closing = True
+                await self._calls.finish(FINISH_TIMEOUT)
+        except BaseException:
+            self.close()
+            self._abort()
+            raise
+        self.close()
 
     def close(self) -> None:
         """Ends all of it. What is left of the sockets is gone when wait_closed returns."""
@@ -208,9 +235,12 @@ class Connection:
             while left := [*(self._tasks - {asyncio.current_task()}), *(link.gone for link in self._closing)]:
                 await asyncio.wait(left)
         except asyncio.CancelledError:
-            for link in self._closing:
-                link.abort()
+            self._abort()
             raise
+
+    def _abort(self) -> None:
+        for link in self._closing:
+            link.abort()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Starts a task that wait_closed waits for."""
@@ -229,6 +259,8 @@ class Connection:
             self._tell(StateChange(state, previous, error, retry_in if isinstance(retry_in, float) else 0.0))
 
     def _tell(self, change: StateChange) -> None:
+        if self.closing:
+            return
         state, previous, error, retry_in = change
         if self._settings.on_state:
             self._loop.call_soon(self._settings.on_state, change)
@@ -324,6 +356,8 @@ class Connection:
     def welcomed(self, link: Link, connected: Message) -> None:
         assert self._race
         self._race.stop()
+        if not self._check_user(link, connected):
+            return
         if self._way.doubts and not link.streams:
             link.probe()
         if self._move and link is self._move.heir:
@@ -444,6 +478,74 @@ class Connection:
         # The move has failed here, but not for the server: the link is of no more use.
         link.fail(HawserError("disconnected", 1006, "disconnected: the session has moved", True))
 
+    # Users.
+
+    def _check_user(self, link: Link, connected: Message) -> bool:
+        """Handles a connection of another user, and reports whether the client continues on it."""
+        # After a login by rpc, an older node does not name the user.
+        user = connected["user"] = connected.get("user") or (self._user if self._settings.login else "") or ""
+        continues = True
+        if self._user not in (None, user):
+            continues = not self._move and not connected.get("resumed")  # the new user must not continue the session
+            self._change_user(link.token, restart=not continues)
+        self._user = user
+        return continues
+
+    def _change_user(self, token: str, restart: bool) -> None:
+        """Ends the commands and the session of the previous user. With ``restart``, the client connects again with ``token``."""
+        error = user_changed_error()
+        log.info("%s", error)
+        if self._settings.on_user_change and self._user is not None:
+            self._loop.call_soon(self._settings.on_user_change, self._user)
+        self._user = self.session = None
+        self._resume_token = ""
+        self._tokens.switch_user(token)
+        self._calls.end_user(error)
+        for link in list(self._retired):
+            self._close_link(link)
+            self._bury(link, error)
+        if restart:
+            self._become("suspended", lambda: self._restart(error))
+        self._channels.forget_user()
+
+    def _restart(self, error: HawserError) -> None:
+        """Closes all links, and dials again at once."""
+        if self._stall:
+            self._drop_stalled(self._stall)
+        self._give_up_move()
+        self._detach(error, self._link)
+        self._hang_up()
+        self._link, self._limits, self._url = None, None, ""
+        self._route.end_round()
+        if self.welcome.done():
+            self.welcome = self._expect_welcome()
+        self._retry = self._loop.call_later(0, lambda: self._become("connecting", self._dial))
+
+    async def _present(self, token: str) -> float:
+        """Presents a token, and returns its life in seconds. An empty token is a logout."""
+        if not token:
+            if not self._has_token:
+                raise no_token_error()
+            self._change_user(token, restart=True)
+            return 0.0
+        result: asyncio.Future[Message | HawserError] = self._loop.create_future()
+
+        # This must not wait for the caller, who may be cancelled, and the waiting commands would be sent in the meantime.
+        def done(outcome: Message | HawserError) -> None:
+            if not isinstance(outcome, HawserError):
+                self._has_token = True
+            elif outcome.kind == "server" and outcome.code == 403:
+                self._change_user(token, restart=True)
+                outcome = {}
+            if not result.done():
+                result.set_result(outcome)
+
+        self._calls.refresh(token, self._settings.command_timeout, done, now=not self._held)
+        answer = await result
+        if isinstance(answer, HawserError):
+            raise answer
+        return float(answer.get("refreshed", {}).get("expires_ms", 0)) / 1000
+
     # Stalls.
 
     @property
@@ -518,17 +620,14 @@ class Connection:
             if self._settings.on_group:
                 self._loop.call_soon(self._settings.on_group, self.group)
         self._groups.monitor(bool(self._link and self._link.streams), self._fail_back)
-
-        async def present(token: str) -> float:
-            answer = await self._calls.call({"refresh": {"token": token}}, self._settings.command_timeout, urgent=True)
-            return float(answer.get("refreshed", {}).get("expires_ms", 0)) / 1000
-
-        self._tokens.watch(connected.get("expires_ms", 0) / 1000, present)
+        self._has_token = bool(self._link and self._link.token)
+        self._tokens.watch(connected.get("expires_ms", 0) / 1000, lambda token: self._present(token))  # Tokens tells connections apart by it
 
     async def refresh_token(self) -> None:
         """Implements ``Client.refresh_token``."""
         async with self._tokens.replacing:
             await self._tokens.replace()
+        await asyncio.shield(self.welcome)
 
     def _look_at(self, link: Link | None) -> None:
         """Tells what the node of the link in use says of itself, once for each change."""

@@ -25,7 +25,7 @@ class HawserError(Exception):
     - ``queue_full``: too much waits to be sent already; nothing was sent (429).
     - ``disconnected``: the connection ended; ``code`` is the close code. A command that was
       under way may or may not have been done.
-    - ``closed``: the client or the subscription is closed (1000).
+    - ``closed``: the client or the subscription is closed (1000), or the client's user has changed (401).
     - ``token``: the token function failed or took too long (401).
     - ``usage``: the call cannot work as it is (400; 413 for a message that is too long).
 
@@ -52,6 +52,10 @@ class HawserError(Exception):
 
 def closed_error() -> HawserError:
     return HawserError("closed", 1000, "the client is closed; create a new client")
+
+
+def user_changed_error() -> HawserError:
+    return HawserError("closed", 401, "the client has changed to a different user")
 
 
 def usage_error(message: str, code: int = 400) -> HawserError:

@@ -139,6 +139,8 @@ class Link:
         """Each ``slower`` halves the rate of commands; see Pace. ``streams``: it goes by HTTP."""
         self.url = url
         self.streams = streams
+        self.token: str = hello.get("token", "")
+        """The token with which it connects."""
         self.pace = Pace(None, slower)
         """How fast commands may go out."""
         self.is_open = False
@@ -294,6 +296,8 @@ class Link:
             self._set_timer(REFUSAL_GRACE, lambda: self._drop(Loss(advice, server_error(error))))
         elif self._early and message.get("id") == CONNECT_ID:
             early, self._early = self._early, []
+            if user := message.get("rpc", {}).get("user"):
+                early[0]["connected"]["user"] = user
             self._welcome(early[0]["connected"])
             for held in early[1:]:
                 self._take(held)

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
-from ._calls import Done
+from ._call import Done
 from ._channel import Channel
 from ._encoding import Encoder, decode_json, encode_json
 from ._errors import HawserError, usage_error

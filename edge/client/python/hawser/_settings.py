@@ -34,6 +34,8 @@ STABLE: Final = 60.0
 """How long a connection must last for the backoff to start anew."""
 CLOSE_TIMEOUT: Final = 5.0
 """How long a close may wait for the server's: edge.close_timeout."""
+FINISH_TIMEOUT: Final = 5.0
+"""How long a close waits for unfinished commands."""
 MAX_REFUSALS: Final = 3
 """Tokens refused in a row before the client gives up."""
 MAX_QUEUE: Final = 64
@@ -73,6 +75,7 @@ class Settings:
     failover_urls: tuple[tuple[str, ...], ...] = ()
     failback_after: float = 60.0
     on_group: Callable[[int], object] | None = None
+    on_user_change: Callable[[str], object] | None = None
 
     def check(self) -> None:
         """Raises HawserError for the first option that cannot work."""
@@ -83,7 +86,7 @@ class Settings:
         for group in self.failover_urls:
             if {url.split(":")[0] for url in group} != {self.urls[0].split(":")[0]}:
                 raise usage_error(f"failover_urls {list(group)}: a group needs at least one URL, and all URLs must use the same scheme as url")
-        for name in ("accept", "accept_state", "on_state", "on_group", "on_direct", "on_degraded", "on_resubscribed", "encoder"):
+        for name in ("accept", "accept_state", "on_state", "on_group", "on_user_change", "on_direct", "on_degraded", "on_resubscribed", "encoder"):
             check_callback(name, getattr(self, name) or None)
         check_callback("recover", self.recover or None, may_be_async=True)
         if self.token and not callable(self.token):

@@ -31,12 +31,13 @@ class Tokens:
         self._expires = 0.0  # by the loop's time; 0: never
         self._refreshing: asyncio.Task[None] | None = None
         self._present: Present | None = None  # of the live connection
+        self._switches = 0  # changes of user
         self.replacing = asyncio.Lock()
         """Held while a token is fetched and presented, because the server accepts one refresh at a time."""
         self.fetches = 0
         """The number of calls to ``replace``."""
         self.changes = 0
-        """How many of those calls have changed the token."""
+        """How often a refresh has changed the token, or may have."""
 
     @property
     def renewable(self) -> bool:
@@ -70,6 +71,11 @@ class Tokens:
         """The next connection needs a new token. The current connection may still use this one, so its expiry stands."""
         self._token = ""
 
+    def switch_user(self, token: str) -> None:
+        """Keeps the token of another user for the next connection. A token that is being fetched is ignored."""
+        self._switches += 1
+        self._token, self._expires = token, 0.0
+
     def watch(self, life: float, present: Present) -> None:
         """The token was accepted, and lives for ``life`` seconds (0: for ever): refreshes it in time."""
         self.pause()
@@ -88,13 +94,23 @@ class Tokens:
     async def replace(self) -> None:
         """Fetches a token and presents it. Without a connection, it is kept for the next one. The caller holds ``replacing``."""
         self.fetches += 1
-        token = await self._ask()
+        switches = self._switches
+        try:
+            token = await self._ask(refreshing=True)
+        except asyncio.CancelledError:
+            self.fetches -= 1  # a command that wanted to share this token must fetch its own
+            raise
+        if switches != self._switches:
+            return
         if present := self._present:
             try:
                 life = await present(token)
             except HawserError as error:
-                if error.kind != "server":  # the server may have accepted the token, so the previous one must not return
+                if switches != self._switches:
+                    return
+                if error.kind in ("disconnected", "timeout"):  # the server may have accepted the token, so the previous one must not return
                     self.refuse()
+                    self.changes += 1
                 raise
             if present is self._present:
                 self.watch(life, present)
@@ -106,22 +122,27 @@ class Tokens:
     async def _refresh(self, life: float, present: Present) -> None:
         async def renew() -> tuple[str, float]:
             async with self.replacing:
-                token = await self._ask()
+                token = await self._ask(refreshing=True)
                 life = await present(token)
+            self.changes += token != self._token
             self._token = token
             self._expires = self._loop.time() + life if life else 0.0
             return token, life
 
         await renew_in_time("the token", self._token, life, renew)
 
-    async def _ask(self) -> str:
+    async def _ask(self, refreshing: bool = False) -> str:
         """Raises HawserError."""
         if not callable(self._source):
             return (self._source or "").strip()
-        return await call_token_function(self._source, self._limit)
+        return await call_token_function(self._source, self._limit, refreshing)
 
 
-async def call_token_function(source: Callable[[], str | Awaitable[str]], limit: float) -> str:
+def no_token_error() -> HawserError:
+    return HawserError("token", 401, "the token function returned no token", True)
+
+
+async def call_token_function(source: Callable[[], str | Awaitable[str]], limit: float, refreshing: bool = False) -> str:
     """Waits at most ``limit`` seconds for the application's token. Raises HawserError."""
     try:
         token = source()
@@ -133,6 +154,8 @@ async def call_token_function(source: Callable[[], str | Awaitable[str]], limit:
         raise HawserError("token", 401, f"the token function did not return within {limit:g} s", True) from why
     except Exception as why:
         raise HawserError("token", 401, f"the token function failed: {why!r}", True) from why
+    if token is None and refreshing:  # pyright: ignore[reportUnnecessaryComparison]
+        raise no_token_error()
     if not isinstance(token, str):
         raise usage_error(f"token: got {type(token).__name__} instead of a JWT string; pass the token itself, not the whole JSON response")
     return check_text("token", token).strip()  # endpoints and files end with a line break

@@ -63,6 +63,7 @@ class Stage:
             recover=self.missed,
             accept=self.follow,
             on_state=lambda change: self.events.append({"event": change.state}) if change.state != "connecting" else None,
+            on_user_change=lambda previous: self.events.append({"event": "userchange", "previous": previous}),
             on_direct=lambda data: self.events.append({"event": "direct", "data": data}),
             on_degraded=lambda now: self.events.append({"event": "degraded", "on": now.on, "reason": now.reason}),
             on_resubscribed=lambda channel, recovered: self.events.append({"event": "resubscribed", "channel": channel, "recovered": recovered}),
@@ -124,6 +125,10 @@ class Stage:
             self.subs[channel].unsubscribe()
         elif step["app"] == "publish":
             self.spawn(self.call(step["as"], client.publish(channel, step["data"], tags=step.get("tags"))))
+        elif step["app"] == "refresh":
+            self.spawn(self.call(step["as"], client.refresh_token()))
+        elif step["app"] == "update":
+            self.spawn(self.call(step["as"], self.update(channel, step["ops"])))
         elif step["app"] == "rpc":
             self.spawn(self.call(step["as"], client.rpc(step["method"])))
         elif step["app"] == "stream":
@@ -148,6 +153,10 @@ class Stage:
         except hawser.HawserError:
             pass  # also an event
 
+    async def update(self, channel: str, operations: list[Step]) -> None:
+        assert all(one["op"] == "set" for one in operations), "unknown operation"
+        await self.client.update(channel, [hawser.ops.Set(one["key"], one["data"]) for one in operations])
+
     async def stream(self, method: str, most: int | None) -> list[Any]:
         """The answers of a stream, up to so many."""
         answers: list[Any] = []
@@ -162,7 +171,7 @@ class Stage:
         try:
             data = told(await work)
         except hawser.HawserError as error:
-            return self.calls.append({"event": "error", "as": name, "code": error.code})
+            return self.calls.append({"event": "error", "as": name, "code": error.code, "not_sent": error.not_sent})
         if name in self.pages:
             for publication in data["publications"]:
                 del publication["channel"]
@@ -234,12 +243,16 @@ class Stage:
         for command in conn.untaken[: len(wanted)]:
             call_id = command.pop("id", 0)
             if "connect" in command:
-                command = {"connect": {name: value for name, value in command["connect"].items() if name == "resume_token"}}
+                compared = {"resume_token", *wanted[0].get("connect", ())}
+                command = {"connect": {name: value for name, value in command["connect"].items() if name in compared}}
+            if "update" in command:
+                command = {"update": {name: command["update"][name] for name in ("channel", "ops")}}
             assert command in wanted, received()
             wanted = [one for one in wanted if one != command]
             conn.taken[0] += 1
             ((kind, body),) = command.items()
-            conn.ids[" ".join(filter(None, (kind, body.get("channel") or body.get("method"))))] = call_id
+            name = " ".join(filter(None, (kind, body.get("channel") or body.get("method"))))
+            conn.ids[name] = conn.ids[f"{name} {body['ops'][0]['key'] if kind == 'update' else body.get('data')}"] = call_id
 
     async def send(self, conn: Conn, step: Step) -> None:
         if "cut" in step:
@@ -258,7 +271,7 @@ class Stage:
             self.events.pop(0)
             return
         for i, call in enumerate(self.calls):
-            if step == (call if "code" in step else {name: value for name, value in call.items() if name != "code"}):
+            if step == {name: value for name, value in call.items() if name in step or name not in ("code", "not_sent")}:
                 del self.calls[i]
                 return
         raise AssertionError(f"not among {self.calls}")
