@@ -36,6 +36,7 @@ channels:
   - {pattern: "closed.>", subscribe: refuse, publish: refuse}
   - {pattern: "private:*", subscribe: token}
   - {pattern: "doc.*", subscribe: token, class: history}
+  - {pattern: "order.*", subscribe: allow, publish: token, publish_to: channel, class: history, sender: true}
   - {pattern: "member.*", subscribe: token, presence: true}
   - {pattern: "state:*", class: state, subscribe: allow, publish: allow, presence: true, state_lease: 2m}
   - {pattern: "team.*", class: state, subscribe: token, publish: token}
@@ -82,8 +83,8 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 func TestSDK(t *testing.T) {
 	t.Parallel()
 	modules := []string{
-		"answer", "client", "grants", "groups", "imports", "lifetime", "login", "moves", "readers",
-		"regions", "route", "state", "values", "vectors", "way", "websocket", "writes",
+		"answer", "client", "grants", "groups", "imports", "lifetime", "login", "moves", "order", "readers",
+		"regions", "route", "state", "values", "vectors", "waiting", "way", "websocket", "writes",
 	}
 	for _, module := range modules {
 		t.Run(module, func(t *testing.T) {
@@ -110,6 +111,7 @@ func TestNode(t *testing.T) {
 	t.Run("asyncio", func(t *testing.T) { unittest(t, []string{"tests.test_node", "tests.test_tutorial"}, environ...) })
 	t.Run("channels", func(t *testing.T) { unittest(t, []string{"tests.test_node_channels"}, environ...) })
 	t.Run("grants", func(t *testing.T) { unittest(t, []string{"tests.test_node_grants"}, environ...) })
+	t.Run("waiting", func(t *testing.T) { unittest(t, []string{"tests.test_node_waiting"}, environ...) })
 	t.Run("uvloop", func(t *testing.T) {
 		err := exec.CommandContext(t.Context(), find(t), "-c", "import uvloop").Run()
 		if err != nil && os.Getenv("HAWSER_REQUIRE_UVLOOP") == "" {
