@@ -35,7 +35,9 @@ type Config struct {
 	// Tenant is used for requests that do not name a tenant. It may be empty if the key is limited
 	// to one tenant.
 	Tenant string
-	// Transport sends the requests. The default is http.DefaultTransport. Redirects are never
+	// Transport sends the requests. By default, all clients share a copy of http.DefaultTransport
+	// that keeps up to 256 idle connections to each node. The first call makes that copy. If the
+	// program replaces http.DefaultTransport, the replacement is used as it is. Redirects are never
 	// followed, because they could reveal the key.
 	Transport http.RoundTripper
 }
@@ -73,6 +75,9 @@ func (e *Error) Temporary() bool {
 func New(cfg Config) (*Client, error) {
 	c := &Client{key: strings.TrimSpace(cfg.Key), tenant: cfg.Tenant, http: http.Client{Transport: cfg.Transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
+	if cfg.Transport == nil {
+		c.http.Transport = defaultTransport{}
+	}
 	if len(cfg.URLs) == 0 || c.key == "" {
 		return nil, errors.New("app: Config.URLs and Config.Key are required")
 	}
