@@ -82,8 +82,8 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 func TestSDK(t *testing.T) {
 	t.Parallel()
 	modules := []string{
-		"answer", "client", "grants", "groups", "imports", "lifetime", "login", "moves", "readers",
-		"regions", "route", "state", "values", "vectors", "way", "websocket", "writes",
+		"answer", "client", "grants", "groups", "imports", "lifetime", "login", "moves", "pool",
+		"readers", "regions", "route", "state", "values", "vectors", "way", "websocket", "writes",
 	}
 	for _, module := range modules {
 		t.Run(module, func(t *testing.T) {

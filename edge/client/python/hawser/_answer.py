@@ -52,15 +52,15 @@ class Answer:
 class Writer:
     """Owns the thread that sends one answer."""
 
-    def __init__(self, first: ops.Append, send: Callable[[list[ops.Operation]], Position], close: Callable[[], None]) -> None:
-        """``first`` is the empty append that creates the key. The thread calls ``close`` when it has finished."""
+    def __init__(self, first: ops.Append, send: Callable[[list[ops.Operation]], Position]) -> None:
+        """``first`` is the empty append that creates the key."""
         self.stopped = False
         """The thread has sent its last request."""
         self.on_progress: Callable[[], None] = lambda: None
         """Called by the thread when it has taken text, and when it has stopped."""
         self.failed = False
         """The source has raised an exception. It must be set before ``finish`` is called."""
-        self._first, self._send, self._close = first, send, close
+        self._first, self._send = first, send
         self._changed = threading.Condition()
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
         self._pending = ""
@@ -117,7 +117,6 @@ class Writer:
         except Exception as error:
             self._error = error
         finally:
-            self._close()
             with self._changed:
                 self.stopped = True
                 self._changed.notify_all()
