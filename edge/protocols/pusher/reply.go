@@ -64,6 +64,7 @@ func (t *translator) advance(r *request, reply ports.Reply, out *ports.Translati
 		t.handleSubscribed(r, body.Subscribed, reply.Replayed, out)
 	case *clientv1.ServerMessage_Presence:
 		t.confirm(r, presenceData(body.Presence), out)
+		reportPartialList(r.Channel, body.Presence, out)
 	case *clientv1.ServerMessage_Refreshed:
 		t.close(r)
 		user, _ := decodeMember(r.Signed, "id") // Verify has accepted the data
@@ -115,6 +116,15 @@ func (t *translator) confirm(r *request, data string, out *ports.Translation) {
 	out.Send(newEvent(eventCacheMiss, r.Channel, emptyData))
 	if app := t.app(); app != nil && t.dialect.observer != nil {
 		t.dialect.observer.CacheMiss(app, r.Channel)
+	}
+}
+
+// reportPartialList tells the client and the operator if a member list lacks some users. The
+// subscription continues, because its count and its events cover all users.
+func reportPartialList(channel string, p *clientv1.Presence, out *ports.Translation) {
+	if listed := len(p.GetMembers()); listed < int(p.GetUsers()) {
+		out.Refuse("presence", channel, "the channel has too many users to list, so the subscriber has received a partial member list")
+		out.Send(newError(0, fmt.Sprintf("the member list of %q is incomplete: it has %d of %d users", channel, listed, p.GetUsers())))
 	}
 }
 

@@ -92,6 +92,22 @@ func TestServerEndsSubscription(t *testing.T) {
 	}
 }
 
+func TestPartialMemberListIsReported(t *testing.T) {
+	const report = `{"event":"pusher:error","data":{"code":null,"message":"the member list of \"presence-a\" is incomplete: it has 1 of 2 users"}}`
+	for users, want := range map[uint32]string{1: "", 2: report} {
+		tr := newTestTranslator()
+		command := respond(tr, subscribed(subscribeTo(tr, "presence-a"))).Commands[0]
+		list := &clientv1.Presence{Members: []*clientv1.Member{{User: "ann"}}, Total: users, Users: users}
+		out := respond(tr, &clientv1.ServerMessage{Id: command.Id, Body: &clientv1.ServerMessage_Presence{Presence: list}})
+		if !bytes.Contains(out.Messages[0], fmt.Appendf(nil, `\"count\":%d`, users)) {
+			t.Errorf("got %s, want a confirmation with the count %d", out.Messages[0], users)
+		}
+		if got := string(bytes.Join(out.Messages[1:], nil)); got != want || len(out.Refusals) != len(out.Messages)-1 {
+			t.Errorf("%d users: got %q and the log %v, want %q", users, got, out.Refusals, want)
+		}
+	}
+}
+
 func TestUnsubscribeCancelsRequest(t *testing.T) {
 	tr := newTestTranslator()
 	command := subscribeTo(tr, "private-a")
