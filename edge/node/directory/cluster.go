@@ -128,8 +128,11 @@ func (c Cluster) Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (
 }
 
 // Nodes implements module.Sessions.
-func (c Cluster) Nodes(ctx context.Context) (all []module.Node) {
-	counts := c.owner.registry.CountConnections(ctx)
+func (c Cluster) Nodes(ctx context.Context) (all []module.Node, err error) {
+	counts, err := c.owner.registry.CountConnections(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, n := range c.owner.registry.View().State.GetNodes() {
 		if count, responded := counts[n.GetId()]; responded {
 			all = append(all, module.Node{
@@ -140,7 +143,7 @@ func (c Cluster) Nodes(ctx context.Context) (all []module.Node) {
 			})
 		}
 	}
-	return all
+	return all, nil
 }
 
 // UserOf implements module.Sessions.

@@ -62,8 +62,8 @@ type Host struct {
 
 // Sessions finds the sessions of all nodes.
 type Sessions interface {
-	// Nodes describes the running nodes that respond.
-	Nodes(ctx context.Context) []Node
+	// Nodes describes the running nodes. It returns an error if one of them does not respond.
+	Nodes(ctx context.Context) ([]Node, error)
 	// UserOf returns the user of a connected session. The user is "" for an anonymous session.
 	UserOf(ctx context.Context, tenant, session string) (user string, connected bool, err error)
 	// Change applies a request to the sessions that it selects.

@@ -6,12 +6,13 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// CountConnections returns the number of client connections on each node that responds, by node ID.
-func (r *Registry) CountConnections(ctx context.Context) map[string]uint64 {
-	answers, _ := requestAll(ctx, r, r.sessionNodeIDs(), linksCall, new(clusterv1.LinksAsk))
+// CountConnections returns the number of client connections on each node, by node ID. It returns an
+// error if a node does not respond.
+func (r *Registry) CountConnections(ctx context.Context) (map[string]uint64, error) {
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksCall, new(clusterv1.LinksAsk))
 	counts := make(map[string]uint64, len(answers))
 	for node, a := range answers {
 		counts[node] = a.GetConnections()
 	}
-	return counts
+	return counts, r.CheckResponses(unanswered)
 }

@@ -13,9 +13,6 @@ import (
 	"hawser/proto/support/channelrule"
 )
 
-// pageSize is the largest page of publications or channels that package api returns.
-const pageSize = 1000
-
 type historyCommand struct {
 	Channel string    `json:"channel"`
 	Limit   int32     `json:"limit"` // negative for all publications

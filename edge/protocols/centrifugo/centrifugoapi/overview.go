@@ -8,8 +8,12 @@ import (
 	appv1 "hawser/proto/app/v1"
 )
 
-// maxScannedChannels limits the channels that one command compares with its pattern.
-const maxScannedChannels = 100_000
+const (
+	// pageSize is the largest page of channels that package api returns.
+	pageSize = 1000
+	// maxScannedChannels limits the channels that one command compares with its pattern.
+	maxScannedChannels = 100_000
+)
 
 type channelsCommand struct {
 	Pattern string `json:"pattern"`
@@ -80,8 +84,12 @@ func (*infoCommand) start(x *execution) outcome {
 	if err := x.checkScope(api.ScopeRead); err != nil {
 		return completed(nil, err)
 	}
+	running, err := x.cluster.Nodes(x.call.Context())
+	if err != nil {
+		return completed(nil, err)
+	}
 	nodes := []nodeInfo{}
-	for _, n := range x.cluster.Nodes(x.call.Context()) {
+	for _, n := range running {
 		if err := x.countRead(2*len(n.ID) + len(n.Version)); err != nil {
 			return completed(nil, err)
 		}
