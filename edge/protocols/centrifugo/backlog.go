@@ -25,10 +25,14 @@ const (
 	commandOverheadBytes = 512
 )
 
-// backlogMemory accounts for the backlogs of all connections.
+// backlogMemory accounts for the backlogs of all connections, and for their history calls that wait for another page.
 type backlogMemory struct {
 	bytes     atomic.Int64
 	overflows atomic.Uint64
+}
+
+func (m *backlogMemory) isFull() bool {
+	return m.bytes.Load() >= int64(memlimit.CentrifugoBacklogs.Bytes())
 }
 
 // Stats holds the metrics of an Endpoint.
@@ -70,13 +74,13 @@ func (t *translator) admit(c *protocol.Command, out *ports.Translation) {
 	w, isRefresh := t.work, c.Refresh != nil || c.SubRefresh != nil
 	switch {
 	case w != nil && len(w.calls)+len(w.waiting)+len(w.backlog) >= maxCalls:
-		t.overflow(c, "too many commands are in flight", out)
+		t.overflow(c.Id, "too many commands are in flight", out)
 	case w == nil || isRefresh || t.canSkipBacklog(c, out):
 		t.translateRequest(c, out)
 	case w.backlogBytes+c.SizeCF() > maxBacklogBytes:
-		t.overflow(c, "too much data is waiting for earlier commands", out)
-	case t.dialect.backlogs.bytes.Load() >= int64(memlimit.CentrifugoBacklogs.Bytes()) && !w.fitsReserve(c):
-		t.overflow(c, "too many commands are waiting on this node", out)
+		t.overflow(c.Id, "too much data is waiting for earlier commands", out)
+	case t.dialect.backlogs.isFull() && !w.fitsReserve(c):
+		t.overflow(c.Id, "too many commands are waiting on this node", out)
 	default:
 		t.enqueue(c)
 	}
@@ -87,9 +91,9 @@ func (w *work) fitsReserve(c *protocol.Command) bool {
 	return w.backlogBytes+c.SizeCF()+(len(w.backlog)+1)*commandOverheadBytes <= reservedBacklogBytes
 }
 
-func (t *translator) overflow(c *protocol.Command, message string, out *ports.Translation) {
+func (t *translator) overflow(clientID uint32, message string, out *ports.Translation) {
 	t.dialect.backlogs.overflows.Add(1)
-	t.fail(c.Id, errorTooManyRequests, message, out)
+	t.fail(clientID, errorTooManyRequests, message, out)
 }
 
 // canSkipBacklog reports whether no command is ahead of c and the session has room for it. t.work must not be nil.
@@ -105,16 +109,24 @@ func (t *translator) enqueue(c *protocol.Command) {
 
 // account records that c has entered the backlog if sign is 1, and that it has left if sign is -1.
 func (t *translator) account(c *protocol.Command, sign int) {
-	w, node, size := t.work, &t.dialect.backlogs.bytes, c.SizeCF()
+	size := c.SizeCF()
+	t.work.backlogBytes += sign * size
+	t.charge(sign * (size + commandOverheadBytes))
+}
+
+// charge adds to the memory that the connection holds in backlogMemory. t.work must not be nil.
+func (t *translator) charge(bytes int) {
+	if bytes == 0 {
+		return
+	}
+	w, node := t.work, &t.dialect.backlogs.bytes
 	if w.charged == nil {
 		// A translator is not told that its connection has closed, so the rest returns when the memory is freed.
 		w.charged = new(atomic.Int64)
 		runtime.AddCleanup(w, func(rest *atomic.Int64) { node.Add(-rest.Load()) }, w.charged)
 	}
-	w.backlogBytes += sign * size
-	memory := int64(sign * (size + commandOverheadBytes))
-	w.charged.Add(memory)
-	node.Add(memory)
+	w.charged.Add(int64(bytes))
+	node.Add(int64(bytes))
 }
 
 // runBacklog translates the oldest commands of the backlog for which the session has room.

@@ -141,9 +141,6 @@ func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Transl
 		t.forgetSubscription(c.channel)
 	case e != nil:
 		reply.Error = c.errorFor(e)
-	case c.kind == kindNewest || c.kind == kindPage:
-		t.handleHistory(c, m.GetHistory(), r.Binary, out)
-		return
 	case c.kind == kindPublish:
 		reply.Publish = &protocol.PublishResult{}
 	case c.kind == kindRPC:
@@ -165,6 +162,10 @@ func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Transl
 			NumClients: m.GetPresence().GetTotal(),
 			NumUsers:   m.GetPresence().GetUsers(),
 		}
+	case c.kind == kindPresence && len(m.GetPresence().GetMembers()) < int(m.GetPresence().GetTotal()):
+		// The result has no way to mark a partial list.
+		t.fail(c.clientID, errorLimitExceeded, "the channel has too many members to list; use presence_stats", out)
+		return
 	case c.kind == kindPresence:
 		members := make(map[string]*protocol.ClientInfo, len(m.GetPresence().GetMembers()))
 		for _, member := range m.GetPresence().GetMembers() {

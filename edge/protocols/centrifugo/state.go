@@ -48,7 +48,8 @@ type savedCall struct {
 	Kind     kind   `json:"kind"`
 	Channel  string `json:"channel,omitempty"`
 	Request  []byte `json:"request,omitempty"` // a clientv1.Subscribe or a protocol.HistoryRequest, in protobuf
-	Newest   uint64 `json:"newest,omitempty"`
+	Newest   uint64 `json:"newest,omitempty"`  // for kindPage, the offset of the channel's end
+	Epoch    string `json:"epoch,omitempty"`   // the epoch of that offset; release 0.7.0 omits it
 
 	Method  *string         `json:"method,omitempty"`
 	Data    []byte          `json:"data,omitempty"`
@@ -62,7 +63,8 @@ type savedCall struct {
 }
 
 // AppendState implements ports.Translator. It fails while the connection is opening or closing,
-// and while a subscription is being refreshed, which release 0.7.0 could not continue.
+// while a subscription is being refreshed, and while a history call holds a part of its result.
+// Release 0.7.0 could not continue these calls.
 func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 	if t.phase != phaseNew && t.phase != phaseOpen {
 		return dst, false
@@ -77,7 +79,8 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 	if t.work != nil {
 		for _, c := range slices.Concat(t.work.calls, t.work.waiting) {
 			one, err := c.save()
-			if err != nil || c.kind == kindSubRefresh {
+			hasPartialResult := c.history != nil && len(c.history.publications) > 0
+			if err != nil || c.kind == kindSubRefresh || hasPartialResult {
 				return dst, false
 			}
 			saved.Calls = append(saved.Calls, one)
@@ -98,7 +101,7 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 }
 
 func (c *call) save() (saved savedCall, err error) {
-	saved = savedCall{ID: c.id, ClientID: c.clientID, Kind: c.kind, Channel: c.channel, Newest: c.newest,
+	saved = savedCall{ID: c.id, ClientID: c.clientID, Kind: c.kind, Channel: c.channel,
 		Method: c.method, Data: c.data, Answer: c.answer, Refusal: c.refusal}
 	if s := c.subscribe; s != nil {
 		saved.RejectUnrecovered = s.rejectUnrecovered
@@ -107,7 +110,9 @@ func (c *call) save() (saved savedCall, err error) {
 		saved.Expires = s.terms.expires
 		saved.Request, err = proto.Marshal(s.command)
 	} else if c.history != nil {
-		saved.Request, err = c.history.MarshalCF()
+		end := c.history.reader.End
+		saved.Newest, saved.Epoch = end.GetSeq(), end.GetIncarnation()
+		saved.Request, err = c.history.request.MarshalCF()
 	}
 	return saved, err
 }
@@ -162,7 +167,7 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 }
 
 func (s savedCall) restore() (*call, error) {
-	c := &call{id: s.ID, clientID: s.ClientID, kind: s.Kind, channel: s.Channel, newest: s.Newest,
+	c := &call{id: s.ID, clientID: s.ClientID, kind: s.Kind, channel: s.Channel,
 		method: s.Method, data: s.Data, answer: s.Answer, refusal: s.Refusal}
 	switch s.Kind {
 	case kindSubscribe:
@@ -174,8 +179,13 @@ func (s savedCall) restore() (*call, error) {
 		}
 		return c, proto.Unmarshal(s.Request, c.subscribe.command)
 	case kindNewest, kindPage:
-		c.history = new(protocol.HistoryRequest)
-		return c, c.history.UnmarshalCF(s.Request)
+		request := new(protocol.HistoryRequest)
+		err := request.UnmarshalCF(s.Request)
+		c.history = newHistoryCall(request)
+		if s.Kind == kindPage {
+			c.history.reader.End = &clientv1.Position{Incarnation: s.Epoch, Seq: s.Newest}
+		}
+		return c, err
 	case kindUnsubscribe, kindExpire, kindLost, kindRefresh, kindRelist, kindPublish, kindRPC,
 		kindPresence, kindPresenceStats:
 		return c, nil

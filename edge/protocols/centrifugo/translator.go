@@ -50,7 +50,7 @@ type work struct {
 
 	backlog      []*protocol.Command // see admit
 	backlogBytes int
-	charged      *atomic.Int64 // the backlog's part of backlogMemory.bytes; nil until a command waits
+	charged      *atomic.Int64 // the connection's part of backlogMemory.bytes; nil until a command waits
 
 	explanation *explanation // see Dialect.ExplainClose
 }
@@ -65,9 +65,8 @@ type call struct {
 	kind     kind
 	channel  string
 
-	subscribe *subscribeCall           // set for kindSubscribe and kindRestore
-	history   *protocol.HistoryRequest // set for kindNewest and kindPage
-	newest    uint64                   // for kindPage, the channel's newest offset
+	subscribe *subscribeCall // set for kindSubscribe and kindRestore
+	history   *historyCall   // set for kindNewest and kindPage
 
 	// These fields are used with proxies.
 	method  *string         // the client's name for an RPC that a proxy serves
@@ -142,6 +141,8 @@ func (t *translator) ToClient(r ports.Reply, out *ports.Translation) {
 		t.handleSubscribed(c, r.Message, out)
 	case c.kind == kindSubRefresh:
 		t.handleSubRefreshed(c, r.Message, out)
+	case c.history != nil:
+		t.handleHistory(c, r, out)
 	case c.kind == kindExpire:
 		t.pushUnsubscribe(c.channel, unsubscribeExpired, "subscription expired", out)
 	default:

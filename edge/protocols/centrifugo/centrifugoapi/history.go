@@ -2,11 +2,10 @@ package centrifugoapi
 
 import (
 	"encoding/json"
-	"math"
-	"slices"
 	"unicode/utf8"
 
 	"hawser/edge/backend/api"
+	"hawser/edge/protocols/centrifugo/centrifugohistory"
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -43,110 +42,64 @@ func (x *execution) findHistoryRule(scope api.Scope, channel string) (*channelru
 	return rule, err
 }
 
-func (x *execution) readPage(q *appv1.HistoryRequest) (*appv1.HistoryResponse, error) {
-	response, err := x.call.Do(q)
+func (x *execution) readPage(q *clientv1.GetHistory) (*clientv1.History, error) {
+	response, err := x.call.Do(&appv1.HistoryRequest{
+		Channel: q.GetChannel(),
+		Since:   q.GetSince(),
+		Before:  q.GetBefore(),
+		Newest:  q.GetNewest(),
+		Limit:   q.GetLimit(),
+	})
 	page, _ := response.(*appv1.HistoryResponse)
-	return page, err
+	return &clientv1.History{
+		Publications: page.GetPublications(),
+		Position:     page.GetPosition(),
+		Earlier:      page.GetEarlier(),
+		More:         page.GetMore(),
+		Gap:          page.GetGap(),
+	}, err
 }
 
 func (c *historyCommand) start(x *execution) outcome { return completed(c.read(x)) }
 
-// read looks up the end of the channel first and returns no later publications, so that a caller
-// can continue from the result's offset without missing or repeating a publication.
 func (c *historyCommand) read(x *execution) (any, error) {
 	rule, err := x.findHistoryRule(api.ScopeRead, c.Channel)
 	if err != nil {
 		return nil, err
 	}
-	if c.Reverse && c.Since != nil && c.Since.Offset == 0 {
-		return nil, badRequest.errorf("no publication precedes offset 0")
+	r := centrifugohistory.Reader{Request: centrifugohistory.Request{Channel: c.Channel, Limit: c.Limit, Reverse: c.Reverse}}
+	if c.Since != nil {
+		r.Request.Since = &clientv1.Position{Incarnation: c.Since.Epoch, Seq: c.Since.Offset}
 	}
-	last, err := x.readPage(&appv1.HistoryRequest{Channel: c.Channel, Newest: true, Limit: 1})
+	q, err := r.Start()
 	if err != nil {
-		return nil, err
+		return nil, badRequest.errorf("%v", err)
 	}
-	result := &historyResult{
-		Publications: []publication{},
-		Epoch:        last.GetPosition().GetIncarnation(),
-		Offset:       last.GetPosition().GetSeq(),
-	}
-	if c.Since != nil && c.Since.Epoch != "" && c.Since.Epoch != result.Epoch {
-		return nil, unrecoverablePosition.plain()
-	}
-	wanted := int(c.Limit)
-	if wanted < 0 {
-		wanted = math.MaxInt32
-	}
-	for q := c.firstPage(result); q != nil && len(result.Publications) < wanted; {
-		q.Limit = uint32(min(wanted-len(result.Publications), pageSize))
+	publications := []publication{}
+	for q != nil {
 		page, err := x.readPage(q)
 		if err != nil {
 			return nil, err
 		}
-		if page.GetGap() || page.GetPosition().GetIncarnation() != result.Epoch {
+		var selected []*clientv1.Publication
+		if selected, q, err = r.Add(page); err != nil {
 			return nil, unrecoverablePosition.plain()
 		}
-		if err := c.appendPage(x, result, page, rule); err != nil {
-			return nil, err
+		for _, p := range selected {
+			if err := x.countRead(measurePublication(p)); err != nil {
+				return nil, err
+			}
+			publications = append(publications, newPublication(p, rule))
 		}
-		q = c.nextPage(page, result.Offset)
 	}
-	return result, nil
+	return &historyResult{Publications: publications, Epoch: r.End.GetIncarnation(), Offset: r.End.GetSeq()}, nil
 }
 
-// firstPage returns the request for the first page, or nil if the result has no publications.
-func (c *historyCommand) firstPage(end *historyResult) *appv1.HistoryRequest {
-	q := &appv1.HistoryRequest{Channel: c.Channel}
-	switch {
-	case c.Reverse:
-		q.Before = &clientv1.Position{Incarnation: end.Epoch, Seq: end.Offset + 1}
-		if c.Since != nil {
-			q.Before.Seq = min(q.Before.Seq, c.Since.Offset)
-		}
-	case c.Since == nil || c.Since.Offset == 0:
-	case c.Since.Offset >= end.Offset:
-		return nil
-	default:
-		q.Since = &clientv1.Position{Incarnation: end.Epoch, Seq: c.Since.Offset}
+func measurePublication(p *clientv1.Publication) (bytes int) {
+	for name, value := range p.GetTags() {
+		bytes += len(name) + len(value)
 	}
-	return q
-}
-
-// nextPage returns the request for the page that follows, or nil if there is none.
-func (c *historyCommand) nextPage(page *appv1.HistoryResponse, end uint64) *appv1.HistoryRequest {
-	switch {
-	case c.Reverse && page.GetEarlier() != nil:
-		return &appv1.HistoryRequest{Channel: c.Channel, Before: page.GetEarlier()}
-	case !c.Reverse && page.GetMore() && page.GetPosition().GetSeq() < end:
-		return &appv1.HistoryRequest{Channel: c.Channel, Since: page.GetPosition()}
-	}
-	return nil
-}
-
-func (c *historyCommand) appendPage(
-	x *execution,
-	result *historyResult,
-	page *appv1.HistoryResponse,
-	rule *channelrule.Rule,
-) error {
-	inOrder := slices.All(page.GetPublications())
-	if c.Reverse {
-		inOrder = slices.Backward(page.GetPublications())
-	}
-	for _, p := range inOrder {
-		if p.GetSeq() > result.Offset {
-			continue
-		}
-		size := len(p.GetData()) + len(p.GetSender().GetClaims()) + len(p.GetSender().GetData())
-		for name, value := range p.GetTags() {
-			size += len(name) + len(value)
-		}
-		if err := x.countRead(size); err != nil {
-			return err
-		}
-		result.Publications = append(result.Publications, newPublication(p, rule))
-	}
-	return nil
+	return bytes + len(p.GetData()) + len(p.GetSender().GetClaims()) + len(p.GetSender().GetData())
 }
 
 func newPublication(p *clientv1.Publication, rule *channelrule.Rule) publication {
