@@ -48,6 +48,7 @@ const (
 	closeBadRequest        = 3501
 	closeForced            = 3503
 	closeConnectionLimit   = 3504
+	closeChannelLimit      = 3505
 	closePermissionDenied  = 3507
 )
 

@@ -149,7 +149,8 @@ func (t *translator) refuseConnect(clientID uint32, e *clientv1.Error, out *port
 }
 
 // handleRestored adds a server-side subscription to the connect reply. A subscription that can
-// never succeed is left out, which the client reports as the end of that subscription.
+// never succeed is left out, which the client reports as the end of that subscription. As in
+// Centrifugo, a login with too many channels is refused, because an arbitrary part of them would be missing.
 func (t *translator) handleRestored(c *call, m *clientv1.ServerMessage, out *ports.Translation) {
 	if t.phase != phaseConnecting {
 		return
@@ -158,6 +159,10 @@ func (t *translator) handleRestored(c *call, m *clientv1.ServerMessage, out *por
 	switch s := m.GetSubscribed(); {
 	case m.GetError().GetTemporary() || m.GetError().GetCode() >= 500: // the client keeps its positions and tries again
 		t.phase, out.Close = phaseClosing, cause.Overload
+		return
+	case m.GetError().GetCode() == status.TooManyRequests:
+		t.phase, out.Close = phaseClosing, cause.Forbidden
+		t.work.farewell = withDetail(ports.Farewell{Code: closeChannelLimit, Reason: "channel limit"}, m.GetError().GetMessage())
 		return
 	case s.GetState():
 		out.Run(unsubscribeCommand(c.channel))

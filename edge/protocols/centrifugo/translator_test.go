@@ -240,6 +240,27 @@ func TestServerSideSubscriptionFailsTemporarily(t *testing.T) {
 	s.server(`{"id":3,"subscribed":{"channel":"b"}}`)
 }
 
+func TestTooManyServerSideSubscriptions(t *testing.T) {
+	s := newStory(t)
+	s.client(`{"id":1,"connect":{}}`, `> {"id":1,"connect":{}}`)
+	s.translator.Opening([]string{"a"})
+	s.server(`{"id":1,"connected":{"session":"s"}}`, "hold", `> {"id":2,"subscribe":{"channel":"a","presence":true}}`)
+	s.server(`{"id":2,"error":{"code":429,"message":"too many"}}`, "close forbidden")
+	if got := s.translator.work.farewell; got.Code != closeChannelLimit {
+		t.Errorf("got %+v, want code %d", got, closeChannelLimit)
+	}
+}
+
+func TestPartialPresenceIsAnError(t *testing.T) {
+	s := openStory(t)
+	s.client(`{"id":7,"presence":{"channel":"a"}}`, `> {"id":2,"presence":{"channel":"a"}}`)
+	s.server(`{"id":2,"presence":{"members":[{"session":"s"}],"total":2,"users":2}}`,
+		`< {"id":7,"error":{"code":106,"message":"the channel has too many members to list; use presence_stats"}}`)
+	s.client(`{"id":8,"presence_stats":{"channel":"a"}}`, `> {"id":3,"presence":{"channel":"a"}}`)
+	s.server(`{"id":3,"presence":{"members":[{"session":"s"}],"total":2,"users":2}}`,
+		`< {"id":8,"presence_stats":{"num_clients":2,"num_users":2}}`)
+}
+
 func TestServerEndsSubscription(t *testing.T) {
 	const temporary = `{"unsubscribed":{"channel":"a","error":{"code":409,"message":"again","temporary":true}}}`
 	s := openStory(t)
