@@ -106,6 +106,9 @@ func testCentrifugoWire(t *testing.T, n *cfNode) {
 		"protobuf by URL":     testCFProtobufByURL,
 		"chat":                testCFChat,
 		"last message":        testCFLastMessage,
+		"long history":        testCFLongHistory,
+		"long presence":       testCFLongPresence,
+		"too many channels":   testCFTooManyChannels,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
