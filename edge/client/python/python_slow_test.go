@@ -83,8 +83,8 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 func TestSDK(t *testing.T) {
 	t.Parallel()
 	modules := []string{
-		"answer", "client", "grants", "groups", "imports", "lifetime", "login", "moves", "order", "readers",
-		"regions", "route", "state", "values", "vectors", "waiting", "way", "websocket", "writes",
+		"answer", "client", "grants", "groups", "imports", "lifetime", "login", "moves", "order", "pool", "readers",
+		"regions", "route", "slow", "stall", "state", "values", "vectors", "waiting", "way", "websocket", "writes",
 	}
 	for _, module := range modules {
 		t.Run(module, func(t *testing.T) {
