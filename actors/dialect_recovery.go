@@ -1,6 +1,8 @@
 package actors
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
 	"hawser/actors/session"
@@ -62,6 +64,36 @@ func (c *Conn) encodeGap(d *delivery) (f *outbox.Frame) {
 	f = c.outputOf(out)
 	c.followUp(out)
 	return f
+}
+
+// recoveryHeadBytes limits a recoveryHead, which is encoded for each client. The later publications use shared frames.
+const recoveryHeadBytes = 16 << 10
+
+// recoveryHead collects the first publications of a recovery for ports.Reply.Recovered. The zero value takes none.
+type recoveryHead struct {
+	publications []*clientv1.Publication
+	roomBytes    int
+}
+
+// newHead returns a head that takes at least one publication, if the client expects them in its reply.
+func (m *join) newHead() recoveryHead {
+	t := m.conn.translated()
+	if t == nil || m.id == 0 || m.isSilent() {
+		return recoveryHead{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, ok := t.translator.(ports.Recoverer); !ok {
+		return recoveryHead{}
+	}
+	return recoveryHead{roomBytes: recoveryHeadBytes}
+}
+
+func (h *recoveryHead) hasRoom() bool { return h.roomBytes > 0 }
+
+func (h *recoveryHead) add(t *topic, p *clientv1.Publication) {
+	h.publications = append(h.publications, t.mainTopic().publicationMessage(p).GetPublication())
+	h.roomBytes -= proto.Size(p)
 }
 
 // completePosition returns the position from which a joining client recovers. A dialect's client

@@ -7,6 +7,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 )
 
 // translated is the transport of a connection that speaks a dialect. It wraps the socket's
@@ -16,6 +17,8 @@ type translated struct {
 	mu         sync.Mutex
 	translator ports.Translator // guarded by mu
 	lastBeat   uint32           // value of System.millis at the last heartbeat; owned by the shard actor
+	// heldBytes is the size of the recovered publications that the translator keeps during a hold. The shard actor owns it.
+	heldBytes int32
 	// The client has missed publications with history and cannot be told; owned by the shard actor.
 	hasGap bool
 	// isLoginChecked is set when the login deadline of a raw path has passed. The shard actor owns it.
@@ -136,6 +139,10 @@ func (c *Conn) encodeReply(r ports.Reply) (f *outbox.Frame) {
 	f = outbox.NewFrame(nil) // the result if the translator panics
 	defer c.closeOnPanic()
 	r.Message, r.Binary = c.system.config.forDelivery(r.Message)
+	if len(r.Recovered) > 0 {
+		binary, text := c.system.config.dataForm(r.Message.GetSubscribed().GetChannel())
+		r.Recovered, r.Binary = codec.AllForDelivery(r.Recovered, text), binary
+	}
 	out := c.translate(func(t ports.Translator, out *ports.Translation) { t.ToClient(r, out) })
 	f = c.outputOf(out)
 	c.followUp(out)

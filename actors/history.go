@@ -62,7 +62,8 @@ func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
 
 // putExtra queues either a reply and all frames that follow it, or nothing. They may exceed the
 // outbox limit by up to Config.RecoveryBytes. If anySize is true, an empty outbox accepts them
-// regardless of their size. A sealed outbox discards them, which counts as fitting.
+// regardless of their size. A sealed outbox discards them, which counts as fitting. The frames of
+// r.Recovered are counted but not queued, because the reply takes their place.
 func (c *Conn) putExtra(r ports.Reply, following []*outbox.Frame, anySize bool) (first, fits bool) {
 	var reply *outbox.Frame
 	bytes := outbox.TotalLen(following)
@@ -72,6 +73,10 @@ func (c *Conn) putExtra(r ports.Reply, following []*outbox.Frame, anySize bool) 
 		reply = c.encodeReply(r)
 		bytes += reply.Len()
 	}
+	isHeld := len(r.Recovered) > 0 && c.out.Held() // the reply reaches the outbox only when the hold ends
+	if isHeld {
+		bytes += int(c.translated().heldBytes)
+	}
 	bounds, extra := c.system.outboxBounds(), c.system.config.limits().RecoveryBytes
 	if !c.out.FitsExtra(bytes, bounds, extra) {
 		c.flush() // flushing may free enough space in the outbox
@@ -79,11 +84,14 @@ func (c *Conn) putExtra(r ports.Reply, following []*outbox.Frame, anySize bool) 
 			return false, false
 		}
 	}
+	if isHeld {
+		c.translated().heldBytes += int32(outbox.TotalLen(following[:len(r.Recovered)]))
+	}
 	if reply == nil {
 		reply = c.encodeReply(r)
 	}
 	bounds.Bytes = math.MaxInt // the limit has been checked
-	first, _ = c.out.PutExtra(append([]*outbox.Frame{reply}, following...), bounds, extra)
+	first, _ = c.out.PutExtra(append([]*outbox.Frame{reply}, following[len(r.Recovered):]...), bounds, extra)
 	return first, true
 }
 

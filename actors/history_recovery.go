@@ -30,6 +30,7 @@ type recovery struct {
 	// Owned by the shard actor.
 	at            *clientv1.Position // the channel position after the last publication in r.frames
 	frames        []*outbox.Frame
+	head          recoveryHead
 	bytes         int
 	charge        *replyCharge // covers r.frames; nil if they are few or shared
 	fetches       int
@@ -56,7 +57,7 @@ type fetchResult struct {
 func (s *shard) startRecovery(m join, t *recent.Tail) {
 	r := &recovery{join: m, tail: t}
 	r.since = r.completePosition()
-	r.at = r.since
+	r.at, r.head = r.since, m.newHead()
 	if m.topic.isLatest() {
 		s.joinAtLatest(r)
 		return
@@ -119,7 +120,7 @@ func (s *shard) handleFetchResult(m fetchResult) {
 	}
 	s.removeRecovery(r)
 	if m.err == nil {
-		r.at, r.frames, r.unrecoverable = r.since, nil, !m.recovered
+		r.at, r.frames, r.head, r.unrecoverable = r.since, nil, r.newHead(), !m.recovered
 		if now := r.tail.SnapshotSince(r.since); now.Coverage == recent.Buffered { // the hot buffer now reaches back to the client's position
 			s.completeRecovery(r, now)
 		} else {
@@ -202,6 +203,9 @@ func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 		if !r.topic.filter().Fits(p.Tags) || r.isExcluded(p.ExcludeSession) {
 			continue
 		}
+		if r.head.hasRoom() {
+			r.head.add(r.topic, p)
+		}
 		f := s.fetchedFrame(r, p)
 		r.frames, r.bytes = append(r.frames, f), r.bytes+f.Len()
 		if r.bytes > s.maxRecoveryBytes() {
@@ -223,9 +227,13 @@ func (s *shard) completeRecovery(r *recovery, now recent.Snapshot) {
 	for _, it := range now.Missed {
 		if r.topic.filter().Fits(it.Tags) && !r.isExcluded(it.ExcludeSession()) {
 			frames = append(frames, s.system.frameOf(r.topic, it, r.conn.wire))
+			if r.head.hasRoom() {
+				r.head.add(r.topic, it.Publication())
+			}
 		}
 	}
 	reply := r.subscribed(r.since, requested, len(frames))
+	reply.Recovered = r.head.publications
 	if (r.topic.filter() != nil || r.skipped) && now.Coverage == recent.Buffered && now.Position.GetSeq() > r.since.GetSeq() {
 		frames = append(frames, s.system.positionFrame(r.topic, r.conn.wire, now.Position, true)) // advance the client past the publications that it did not receive, so that they are not read again
 	}

@@ -11,7 +11,7 @@ func (o *Outbox) Hold() {
 }
 
 // Release ends a hold and queues f ahead of all frames that have not started to be written,
-// regardless of the size limit. The caller must then flush the socket.
+// regardless of the size limit, against which it does not count. The caller must then flush the socket.
 func (o *Outbox) Release(f *Frame) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -21,6 +21,7 @@ func (o *Outbox) Release(f *Frame) {
 	}
 	o.put(f, nil)
 	q := o.queue
+	q.extraBytes += int32(f.Len())
 	q.frames = slices.Insert(q.frames[:len(q.frames)-1], q.firstUnstarted(), f)
 }
 

@@ -40,3 +40,12 @@ func TestHold(t *testing.T) {
 		})
 	}
 }
+
+func TestReleasedFrameLeavesRoom(t *testing.T) {
+	var o Outbox
+	o.Hold()
+	o.Release(NewFrame(make([]byte, 200)))
+	if _, err := o.Put(NewFrame(make([]byte, 50)), 100); err != nil {
+		t.Errorf("got %v for a small frame behind a large reply", err)
+	}
+}

@@ -110,7 +110,10 @@ type Reply struct {
 	Message *clientv1.ServerMessage
 	// Replayed is the number of stored publications that directly follow a "subscribed" message.
 	Replayed int
-	// Binary is true if the rule of a history page's channel declares binary data.
+	// Recovered holds the first of these publications if the message answers a Recoverer's subscribe
+	// command. They are not sent separately, so the translator must include them in its response.
+	Recovered []*clientv1.Publication
+	// Binary is true if the channel of a history page or of Recovered has a rule that declares binary data.
 	Binary bool
 }
 

@@ -41,7 +41,7 @@ func (a *audit) handleCentrifugoSubscribed(p *peer, id uint32, result *protocol.
 		s.Position = &clientv1.Position{Incarnation: result.Epoch, Seq: result.Offset}
 	}
 	a.handleSubscribed(p, s, true)
-	// Centrifugo includes the recovered publications in the result, whereas hawser sends them as pushes.
+	// Centrifugo includes the recovered publications in the result, and hawser the first of them.
 	for _, m := range result.Publications {
 		a.handlePublication(p, &clientv1.Publication{Channel: s.Channel, Seq: m.Offset, Data: m.Data})
 	}

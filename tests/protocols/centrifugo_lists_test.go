@@ -67,6 +67,34 @@ func testCFLongHistory(t *testing.T, n *cfNode) {
 	s.want(`{"id":3,"error":{"code":106,…}}`)
 }
 
+// testCFLongRecovery recovers more than a reply holds, as the client's own subscription and as a server-side one.
+func testCFLongRecovery(t *testing.T, n *cfNode) {
+	const count = 20
+	n.fillChannel(t, "room:missed", count, 2<<10)
+	own, byServer := n.open(t, ""), n.dial(t)
+	own.send(`{"id":2,"subscribe":{"channel":"room:missed","recover":true}}`)
+	byServer.send(`{"id":1,"connect":{"token":%q,"subs":{"room:missed":{"recover":true}}}}`,
+		cfToken(jwt.MapClaims{"channels": []string{"room:missed"}}))
+	own.skipsPresence, byServer.skipsPresence = true, true
+	for s, result := range map[*cfSocket]*protocol.SubscribeResult{
+		&own:      own.readReply().Subscribe,
+		&byServer: byServer.readReply().Connect.GetSubs()["room:missed"],
+	} {
+		all := result.GetPublications()
+		if len(all) == 0 || len(all) == count {
+			t.Fatalf("got %d of %d publications in the reply, want a part of them", len(all), count)
+		}
+		for len(all) < count {
+			all = append(all, s.readReply().Push.GetPub())
+		}
+		for i, p := range all {
+			if want := fmt.Sprintf(`"%d `, i); !strings.HasPrefix(string(p.GetData()), want) {
+				t.Fatalf("got %.10s, want %s", p.GetData(), want)
+			}
+		}
+	}
+}
+
 // testCFLongPresence has members whose data exceeds the 256 KiB of a list.
 func testCFLongPresence(t *testing.T, n *cfNode) {
 	const members = 140

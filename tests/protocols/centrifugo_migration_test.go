@@ -3,7 +3,6 @@
 package protocols
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -62,11 +61,9 @@ func testCFOffsetZero(t *testing.T, n *cfNode) {
 	s.send(subscribe, "short:new")
 	s.want(`{"id":2,"subscribe":{…"recovered":true…}}`)
 	s.send(subscribe, "short:quiet")
-	s.want(`{"id":2,"subscribe":{…"recovered":true…}}`)
+	s.want(`{"id":2,"subscribe":{…"publications":[{"data":1,…{"data":2,…{"data":3,…"recovered":true…}}`)
 	n.publish(t, "short:quiet", 4)
-	for i := 1; i <= 4; i++ {
-		s.want(fmt.Sprintf(`{"push":{"channel":"short:quiet","pub":{"data":%d,…`, i))
-	}
+	s.want(`{"push":{"channel":"short:quiet","pub":{"data":4,…`)
 }
 
 func testCFProtobufByURL(t *testing.T, n *cfNode) {

@@ -107,6 +107,7 @@ func testCentrifugoWire(t *testing.T, n *cfNode) {
 		"chat":                testCFChat,
 		"last message":        testCFLastMessage,
 		"long history":        testCFLongHistory,
+		"long recovery":       testCFLongRecovery,
 		"long presence":       testCFLongPresence,
 		"too many channels":   testCFTooManyChannels,
 	} {

@@ -88,7 +88,7 @@ func TestQuietChannels(t *testing.T) {
 		}
 		s := openCentrifugo(t, c.Nodes[1]) // offset 0 without an epoch requests the whole channel
 		s.send(`{"id":2,"subscribe":{"channel":"inbox.%s-new","recover":true}}`, limit)
-		s.want(`{"id":2,"subscribe":{…"recovered":true…}}`, `{"push":{…"data":"first"…}}`)
+		s.want(`{"id":2,"subscribe":{…"publications":[{"data":"first"…"recovered":true…}}`)
 	}
 	leader := c.Leader()
 	if leader.Metric("hawser_fabric_history_index_updates_total") == 0 ||
@@ -129,6 +129,8 @@ func subscribeCentrifugo(t *testing.T, n *harness.Node, channel string) func(*ha
 		Epoch     string
 		Offset    uint64
 		Recovered bool
+
+		Publications []struct{ Data string }
 	}
 	subscribe := func(s cfSocket, from result) result {
 		s.send(`{"id":2,"subscribe":{"channel":%q,"recover":%t,"epoch":%q,"offset":%d}}`,
@@ -149,11 +151,14 @@ func subscribeCentrifugo(t *testing.T, n *harness.Node, channel string) func(*ha
 	return func(n *harness.Node, want ...string) {
 		s := openCentrifugo(t, n)
 		defer s.Close()
-		if got := subscribe(s, start); got.Recovered != (len(want) > 0) {
+		got := subscribe(s, start)
+		if got.Recovered != (len(want) > 0) || len(got.Publications) != len(want) {
 			t.Fatalf("%s: got %+v, want to recover %q", channel, got, want)
 		}
-		for _, text := range want {
-			s.want(`{"push":{…"data":"` + text + `"…}}`)
+		for i, p := range got.Publications {
+			if p.Data != want[i] {
+				t.Fatalf("%s: got %+v, want to recover %q", channel, got, want)
+			}
 		}
 	}
 }

@@ -162,7 +162,7 @@ func testPublicationOrigins(t *testing.T, near, far trustNode) {
 			wantParts(t, "history of "+channel, centrifugo.want(`{"id":2,…"data":17…`), sender.info)
 			centrifugo.send(`{"id":3,"subscribe":{"channel":%q,"recover":true}}`, channel)
 			wantParts(t, "recovery of "+channel,
-				centrifugo.want(`{"id":3,"subscribe":…`, `{"push":…"data":17…`), sender.info)
+				centrifugo.want(`{"id":3,"subscribe":…"data":17…`), sender.info)
 			wantParts(t, "API history of "+channel,
 				far.callCentrifugoAPI("history", fmt.Sprintf(`{"channel":%q,"limit":10}`, channel)),
 				`"data":17`, sender.info)

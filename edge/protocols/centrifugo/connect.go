@@ -151,11 +151,11 @@ func (t *translator) refuseConnect(clientID uint32, e *clientv1.Error, out *port
 // handleRestored adds a server-side subscription to the connect reply. A subscription that can
 // never succeed is left out, which the client reports as the end of that subscription. As in
 // Centrifugo, a login with too many channels is refused, because an arbitrary part of them would be missing.
-func (t *translator) handleRestored(c *call, m *clientv1.ServerMessage, out *ports.Translation) {
+func (t *translator) handleRestored(c *call, r ports.Reply, out *ports.Translation) {
 	if t.phase != phaseConnecting {
 		return
 	}
-	o := t.work.opening
+	o, m := t.work.opening, r.Message
 	switch s := m.GetSubscribed(); {
 	case m.GetError().GetTemporary() || m.GetError().GetCode() >= 500: // the client keeps its positions and tries again
 		t.phase, out.Close = phaseClosing, cause.Overload
@@ -167,7 +167,7 @@ func (t *translator) handleRestored(c *call, m *clientv1.ServerMessage, out *por
 	case s.GetState():
 		out.Run(unsubscribeCommand(c.channel))
 	case s != nil:
-		o.result.Subs[c.channel] = t.resultOf(c.channel, s, c.subscribe.command.Since != nil || c.subscribe.lost)
+		o.result.Subs[c.channel] = t.resultOf(c.channel, r, c.subscribe.command.Since != nil || c.subscribe.lost)
 		o.result.Subs[c.channel].Data = t.dialect.payloadOf(o.options[c.channel].Data(), false)
 		t.setSubscription(subscription{channel: c.channel, byServer: true})
 	}

@@ -136,7 +136,8 @@ func unsubscribeCommand(channel string) *clientv1.ClientMessage {
 	}
 }
 
-func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *ports.Translation) {
+func (t *translator) handleSubscribed(c *call, r ports.Reply, out *ports.Translation) {
+	m := r.Message
 	switch s, asked := m.GetSubscribed(), c.subscribe; {
 	case t.isEndingAfterGap(c.channel):
 		// The client has subscribed again before it saw the gap, so the unsubscribe command
@@ -160,7 +161,7 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 		t.forgetSubscription(c.channel)
 		t.fail(c.clientID, errorUnrecoverablePosition, "unrecoverable position", out)
 	default:
-		result := t.resultOf(c.channel, s, asked.command.Since != nil || asked.lost)
+		result := t.resultOf(c.channel, r, asked.command.Since != nil || asked.lost)
 		result.Expires, result.Ttl = t.dialect.subscriptionTTL(asked.terms.expires, out.Now)
 		result.Data = t.dialect.payloadOf(c.answer, false)
 		t.setSubscription(asked.terms)
@@ -169,9 +170,14 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 	t.runWaiting(c.channel, out)
 }
 
-// resultOf translates the start of a subscription. Recovered publications follow as pushes, so the
-// offset is the one from which the client advances.
-func (t *translator) resultOf(channel string, s *clientv1.Subscribed, wasRecovering bool) *protocol.SubscribeResult {
+// resultOf translates the start of a subscription. As in Centrifugo, the offset precedes the
+// recovered publications. The result has the first of them, and any others follow as pushes.
+func (t *translator) resultOf(channel string, r ports.Reply, wasRecovering bool) *protocol.SubscribeResult {
+	var publications []*protocol.Publication
+	for _, p := range r.Recovered {
+		publications = append(publications, t.dialect.publicationOf(p, r.Binary))
+	}
+	s := r.Message.GetSubscribed()
 	recoverable := s.Recoverable && t.dialect.policy().MayRecover(channel, t.hasUser)
 	return &protocol.SubscribeResult{
 		Recoverable:   recoverable,
@@ -180,6 +186,7 @@ func (t *translator) resultOf(channel string, s *clientv1.Subscribed, wasRecover
 		Offset:        s.Position.GetSeq(),
 		WasRecovering: wasRecovering,
 		Recovered:     wasRecovering && s.Recovered,
+		Publications:  publications,
 	}
 }
 

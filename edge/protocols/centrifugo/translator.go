@@ -136,9 +136,9 @@ func (t *translator) ToClient(r ports.Reply, out *ports.Translation) {
 	case c.kind == kindConnect:
 		t.handleConnected(c, r.Message, out)
 	case c.kind == kindRestore:
-		t.handleRestored(c, r.Message, out)
+		t.handleRestored(c, r, out)
 	case c.kind == kindSubscribe:
-		t.handleSubscribed(c, r.Message, out)
+		t.handleSubscribed(c, r, out)
 	case c.kind == kindSubRefresh:
 		t.handleSubRefreshed(c, r.Message, out)
 	case c.history != nil:

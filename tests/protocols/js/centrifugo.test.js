@@ -75,8 +75,8 @@ describe("centrifuge-js", { concurrency: true, timeout: 60_000 }, () => {
       client.disconnect();
       for (const n of [2, 3]) await call("publish", { channel, data: n });
       client.connect();
-      const { wasRecovering, recovered } = await subscribed();
-      assert.deepEqual([wasRecovering, recovered], [true, true]);
+      const { wasRecovering, recovered, hasRecoveredPublications } = await subscribed();
+      assert.deepEqual([wasRecovering, recovered, hasRecoveredPublications], [true, true, true]);
       assert.deepEqual([decode((await publication()).data), decode((await publication()).data)], [2, 3]);
       const page = await sub.history({ limit: 2, reverse: true });
       assert.deepEqual(page.publications.map((p) => decode(p.data)), [3, 2]);
@@ -91,7 +91,8 @@ describe("centrifuge-js", { concurrency: true, timeout: 60_000 }, () => {
       const subscribed = record(sub, "subscribed");
       client.connect();
       sub.subscribe();
-      assert.deepEqual([(await subscribed()).recovered, loads], [true, 2]);
+      const { recovered, hasRecoveredPublications } = await subscribed();
+      assert.deepEqual([recovered, hasRecoveredPublications, loads], [true, false, 2]);
     });
 
     run("server-side subscriptions", async (create, name) => {
@@ -103,7 +104,8 @@ describe("centrifuge-js", { concurrency: true, timeout: 60_000 }, () => {
       client.disconnect();
       await call("publish", { channel, data: "missed" });
       client.connect();
-      assert.equal((await subscribed()).recovered, true);
+      const { recovered, hasRecoveredPublications } = await subscribed();
+      assert.deepEqual([recovered, hasRecoveredPublications], [true, true]);
       assert.equal(decode((await publication()).data), "missed");
     });
 
