@@ -49,7 +49,7 @@ func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
 	if !hasRoom {
 		return c.reply(session.ErrorMessageFor(m.Id, errNoReplyMemory))
 	}
-	first, fits := c.putExtra(ports.Reply{Message: m}, nil, true)
+	first, fits := c.putExtra(ports.Reply{Message: m, Fits: c.fitsLarge}, nil, true)
 	if !fits {
 		replies.release(charge)
 		return c.reply(session.ErrorMessage(m.Id, 503, "the response is too large for the connection's send buffer; try again later or request less data", true))
@@ -58,6 +58,12 @@ func (c *Conn) replyLarge(m *clientv1.ServerMessage) (flush bool) {
 		replies.holdUntilWritten(charge, max(charge.bytes, c.out.Queued()-before)) // JSON is larger than the estimate
 	}
 	return first
+}
+
+// fitsLarge implements ports.Reply.Fits.
+func (c *Conn) fitsLarge(bytes int) bool {
+	isEmpty := c.out.Queued() <= c.out.Paced()
+	return isEmpty || c.out.FitsExtra(bytes, c.system.outboxBounds(), c.system.config.limits().RecoveryBytes)
 }
 
 // putExtra queues either a reply and all frames that follow it, or nothing. They may exceed the

@@ -115,6 +115,9 @@ type Reply struct {
 	Recovered []*clientv1.Publication
 	// Binary is true if the channel of a history page or of Recovered has a rule that declares binary data.
 	Binary bool
+	// Fits, if not nil, reports whether the connection can queue a response of the given size now. A
+	// translator that joins several history pages must ask, because only the last page has been checked.
+	Fits func(bytes int) bool
 }
 
 // Translation collects the results of one call to a Translator. The results are applied after

@@ -21,6 +21,12 @@ const (
 var historyTooLarge = fmt.Sprintf(
 	"the history is larger than %d MiB; request a lower limit, and continue with since", maxHistoryBytes>>20)
 
+var errHistoryDoesNotFit = &protocol.Error{
+	Code:      errorInternal,
+	Message:   "the history is too large for the connection's send buffer; try again later or request a lower limit",
+	Temporary: true,
+}
+
 // historyCall is the part of a call that only history commands have.
 type historyCall struct {
 	request      *protocol.HistoryRequest
@@ -75,6 +81,8 @@ func (t *translator) handleHistory(c *call, r ports.Reply, out *ports.Translatio
 	switch {
 	case h.bytes > maxHistoryBytes && len(h.publications) > 1:
 		t.fail(c.clientID, errorLimitExceeded, historyTooLarge, out)
+	case next == nil && r.Fits != nil && !r.Fits(h.bytes):
+		t.send(&protocol.Reply{Id: c.clientID, Error: errHistoryDoesNotFit}, out)
 	case next == nil:
 		end := h.reader.End
 		result := &protocol.HistoryResult{Publications: h.publications, Epoch: end.Incarnation, Offset: end.Seq}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/actors/ports"
+	"hawser/proto/codec"
 	"hawser/proto/support/memlimit"
 )
 
@@ -50,6 +52,18 @@ func TestHistoryFailsIfAPageFails(t *testing.T) {
 func TestHistoryIsLimitedInBytes(t *testing.T) {
 	s := startPaging(t, strings.Repeat("x", maxHistoryBytes)) // one publication may have any size
 	s.server(formatPage(4, 5, "y"), `< {"id":7,"error":{"code":106,"message":"`+historyTooLarge+`"}}`)
+	s.wantReleased()
+}
+
+func TestHistoryMustFitTheOutbox(t *testing.T) {
+	s := startPaging(t, strings.Repeat("x", 1000))
+	page, err := codec.DecodeServer(codec.JSON, []byte(formatPage(4, 9, "y")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	reply := ports.Reply{Message: page[0], Fits: func(bytes int) bool { return bytes <= 1000 }}
+	s.step(func(out *ports.Translation) { s.translator.ToClient(reply, out) },
+		`< {"id":7,"error":{"code":100,"message":"`+errHistoryDoesNotFit.Message+`","temporary":true}}`)
 	s.wantReleased()
 }
 
