@@ -12,10 +12,10 @@ import (
 func (c *Conn) requestDecision(e session.RequestDecision) {
 	q := ports.DecisionRequest{ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Event: e.Event, Ops: e.Ops, Required: e.Required}
 	if !e.Subscribe {
-		q.IsSubscriber = c.findHeld(e.Channel) >= 0
+		q.IsSubscriber = e.IsSubscriber
 		c.decidePublish(q, !e.Permitted, func(d session.Decided) {
 			d.Ticket = e.Ticket
-			c.send(d)
+			c.post(d)
 		})
 		return
 	}

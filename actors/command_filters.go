@@ -103,20 +103,21 @@ func (c *Conn) filterRPC(e session.Request) {
 		ports.Call{Tenant: c.tenant, Session: c.sessionID, User: c.user, Method: e.Method, Path: e.Path, Data: e.Data},
 		func(data []byte, err error) {
 			if err != nil {
-				c.send(session.Responded{ID: e.ID, Err: err})
+				c.post(session.Responded{ID: e.ID, Err: err})
 				return
 			}
 			if data != nil {
 				e.Data = data
 			}
-			c.send(filteredRPC{request: e})
+			c.post(filteredRPC{request: e})
 		},
 	)
 }
 
-// startFilteredRPC does not start an RPC on a closing connection, whose streams have been ended.
+// startFilteredRPC starts only a unary RPC on a closing connection, whose streams have been ended.
 func (c *Conn) startFilteredRPC(e session.Request) {
-	if c.session.State() < session.Disconnecting {
+	isWrite := e.Stream == 0 && c.established.Load() && !c.session.HasCanceledWrites()
+	if isWrite || !c.isClosing() {
 		c.startRPC(e)
 	}
 }

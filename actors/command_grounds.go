@@ -58,7 +58,7 @@ func (c *Conn) checkSignature(scope ports.GrantScope, p *session.Permit) error {
 		err = errTokenRevoked
 	}
 	if err != nil {
-		c.shard.send(closeRequest{c, cause.TokenExpired})
+		c.shard.send(closeRequest{conn: c, code: cause.TokenExpired})
 	}
 	return err
 }

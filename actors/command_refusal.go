@@ -71,9 +71,6 @@ func (c *Conn) handleWhileHolding(e session.Event) {
 		return
 	}
 	c.handle(e)
-	if t := c.translated(); t != nil && c.isClosing() {
-		t.hasClosedInHold = true
-	}
 }
 
 // postponesRenewal reports whether an expiry would call the backend to renew the login, and must be ignored. The

@@ -20,7 +20,7 @@ func (c *Conn) startRPC(e session.Request) {
 		return
 	}
 	s.broker.Request(c.tenant, e.Method, c.user, c.sessionID, e.Path, e.Trace, e.Data, func(data []byte, err error) {
-		c.send(session.Responded{ID: e.ID, Data: data, Err: err})
+		c.post(session.Responded{ID: e.ID, Data: data, Err: err})
 	})
 }
 
@@ -29,10 +29,10 @@ func (c *Conn) startRPC(e session.Request) {
 func (c *Conn) forwardResponse(id uint32, a ports.Response) {
 	response := session.Responded{ID: id, Data: a.Data, More: a.More, Err: a.Err}
 	if a.Authenticated {
-		c.send(session.Accepted{Response: response, User: a.User})
+		c.post(session.Accepted{Response: response, User: a.User})
 		return
 	}
-	c.send(response)
+	c.post(response)
 	if a.Close != 0 {
 		c.Kick(a.Close, 0)
 	}

@@ -51,7 +51,7 @@ type Conn struct {
 	expires     atomic.Uint32 // token expiry in seconds since System.start; 0 if it never expires
 	frames      atomic.Int32  // number of client frames waiting in the mailbox
 	established atomic.Bool   // the session is open and the "connected" message is queued
-	stopped     atomic.Bool   // the actor has stopped, so further events are discarded
+	stopped     atomic.Bool   // the actor has stopped, and handles only the events of unfinished writes
 	failed      atomic.Bool   // the actor has panicked, and discards events until the shard stops it
 	dropped     atomic.Uint32 // number of publications dropped; see ConnState
 	reviewAt    atomic.Uint32 // like expires, for the first subscription that expires; see scheduleReview
@@ -180,9 +180,9 @@ func (c *Conn) Fail(code cause.Code) { c.send(session.Disconnect{Code: code}) }
 
 // Kick closes the connection with the given cause. The client is advised to wait for
 // retryAfter, with random jitter, before reconnecting. If retryAfter is 0, the client uses
-// its own backoff.
+// its own backoff. A removal also cancels the connection's unfinished writes; see session.Disconnect.IsRemoval.
 func (c *Conn) Kick(code cause.Code, retryAfter time.Duration) {
-	c.send(session.Disconnect{Code: code, RetryAfter: retryAfter})
+	c.post(session.Disconnect{Code: code, RetryAfter: retryAfter})
 }
 
 // SocketClosed records that the socket has closed and discards the contents of the outbox.
@@ -220,11 +220,13 @@ func (c *Conn) isDown() bool { return c.stopped.Load() || c.failed.Load() }
 // Conn, and passes all other events to the session.
 func (c *Conn) handle(e session.Event) {
 	if task, ok := e.(rawTask); ok {
-		task.run()
+		if task.run(); c.stopped.Load() { // the task may have handled the last raw message
+			c.reviewWrites()
+		}
 		return
 	}
 	if c.isDown() {
-		c.system.changes.failIfChange(e)
+		c.handleAfterEnd(e)
 		return
 	}
 	switch e := e.(type) {
@@ -252,6 +254,9 @@ func (c *Conn) handle(e session.Event) {
 		return
 	case session.SocketClosed:
 		c.endRaw()
+		e.Writes = c.lastWrites()
+		c.step(e)
+		return
 	case session.Fenced:
 		c.endStreams(errStreamMoved)
 	case session.Acquired:
@@ -322,6 +327,7 @@ func (c *Conn) step(e session.Event) {
 	before := c.session.State()
 	c.useSettings()
 	c.session.SetRestricted(c.isRestricted())
+	c.session.SetPaused(c.system.writes.isPaused.Load())
 	scratch.list = c.session.Step(e, scratch.list[:0])
 	c.recordStateChange(before)
 	flush := false
@@ -339,6 +345,7 @@ func (c *Conn) step(e session.Event) {
 	if flush {
 		c.transport.Flush()
 	}
+	c.reviewWrites()
 }
 
 // recordStateChange updates the metrics if the session's state differs from the given
@@ -373,6 +380,8 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 		c.setExpiry(e.Expires)
 	case session.RequestDecision:
 		c.requestDecision(e)
+	case session.AwaitPredecessors:
+		c.awaitPredecessors()
 	case session.VerifyGrounds:
 		c.verifyGrounds(e)
 	case session.AskHookAgain:
@@ -577,7 +586,7 @@ func (c *Conn) publish(e session.Publish) {
 		if event != nil && err == nil {
 			c.system.emitTrace(*event)
 		}
-		c.send(session.Published{ID: id, Channel: channel, Position: at, Err: err})
+		c.post(session.Published{ID: id, Channel: channel, Position: at, Err: err})
 	}
 	switch e.Destination {
 	case channelrule.ToChannel:
@@ -611,21 +620,21 @@ func (c *Conn) close(e session.Close) {
 	}
 }
 
-// end releases all resources of the connection and stops the actor.
+// end releases the resources of the connection and stops the actor, which then only finishes its writes.
 func (c *Conn) end(e session.Ended) {
 	if !c.stopped.CompareAndSwap(false, true) {
 		return
 	}
 	s := c.system
 	defer s.alive.Add(-1)
+	claims, isFinishing := s.private.claims(c), c.beginFinishing()
 	c.shard.send(detach{c})
-	if s.router != nil {
+	if !isFinishing {
+		c.releaseWriteState()
+	} else if s.router != nil && c.session.HasCanceledWrites() {
 		s.router.Leave(c)
 	}
-	claims := s.private.claims(c)
-	s.private.remove(c)
 	s.logins.remove(c)
-	c.shard.outstanding.forget(c)
 	for _, channel := range e.Channels {
 		c.releaseTopic(channel, c.endsForGood(e.Code))
 	}
@@ -636,6 +645,9 @@ func (c *Conn) end(e session.Ended) {
 	if c.sessionID != "" {
 		c.leavePresence("", isFinal)
 		s.directory.removeConn(c, s.clock.Now())
+		if !isFinishing {
+			s.directory.forgetSuperseded(c)
+		}
 	}
 	lived := time.Duration(s.clockMillis()-c.opened) * time.Millisecond
 	trace := ""

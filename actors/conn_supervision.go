@@ -117,6 +117,9 @@ func (a *connActor) Handle(m any) {
 func (a *connActor) Fail(reason, m any) {
 	a.system.logPanic(reason, m)
 	if a.stopped.Load() {
+		c := (*Conn)(a)
+		defer c.recoverPanic()
+		c.stopFinishing()
 		return
 	}
 	if !a.failed.Swap(true) {

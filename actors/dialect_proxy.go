@@ -34,6 +34,20 @@ func (c *Conn) peer(call func(ports.Translator, *ports.Translation)) {
 	}
 }
 
+// writePeer is the ports.Peer for a write. The proxy needs the translator's details of the client even if the
+// connection has ended meanwhile.
+func (c *Conn) writePeer(call func(ports.Translator, *ports.Translation)) {
+	if !c.wire.Protocol.IsDialect() {
+		return
+	}
+	defer c.closeOnPanic()
+	out := c.translate(call)
+	if !c.stopped.Load() {
+		c.sendOutput(out)
+	}
+	c.followUp(out)
+}
+
 func (c *Conn) introduce(e session.Authenticate) ports.Introduction {
 	if p := c.proxy(); p != nil && !e.Refresh {
 		return p.Introduce(c.peer, c.session.Handshake())
@@ -90,8 +104,12 @@ func (c *Conn) renewByProxy(request ports.LoginRequest, before ports.Identity) {
 
 // askBackend passes a command to the proxy that guards its channel, or else to the hooks.
 func (c *Conn) askBackend(q ports.DecisionRequest, done func(session.Decided)) {
+	peer := c.writePeer
+	if q.Subscribe {
+		peer = c.peer
+	}
 	for _, d := range c.system.dialects {
-		if p, ok := d.(ports.Proxy); ok && p.Decide(c.peer, q, done) {
+		if p, ok := d.(ports.Proxy); ok && p.Decide(peer, q, done) {
 			return
 		}
 	}
@@ -101,7 +119,7 @@ func (c *Conn) askBackend(q ports.DecisionRequest, done func(session.Decided)) {
 // callProxy reports whether the connection's proxy has taken an RPC.
 func (c *Conn) callProxy(e session.Request) bool {
 	p := c.proxy()
-	return p != nil && !e.Unauthenticated && p.Call(c.peer, ports.Call{
+	return p != nil && !e.Unauthenticated && p.Call(c.writePeer, ports.Call{
 		ID:      e.ID,
 		Tenant:  c.tenant,
 		Session: c.sessionID,

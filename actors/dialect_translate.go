@@ -20,9 +20,6 @@ type translated struct {
 	hasGap bool
 	// isLoginChecked is set when the login deadline of a raw path has passed. The shard actor owns it.
 	isLoginChecked bool
-	// hasClosedInHold is set if the connection was closing while the node held commands, so that a removal may not
-	// have found it. The connection's actor owns it.
-	hasClosedInHold bool
 }
 
 // dialect returns the connection's dialect, or nil if it speaks one of hawser's own protocols.
@@ -80,7 +77,7 @@ func (c *Conn) followUp(out *ports.Translation) {
 		c.send(session.Issued{Messages: out.Commands})
 	}
 	if out.Close != 0 {
-		c.shard.send(closeRequest{c, out.Close}) // the shard queues its current message for the client first
+		c.shard.send(closeRequest{c, out.Close, out.KeepsWrites}) // the shard queues its current message for the client first
 	}
 }
 

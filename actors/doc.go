@@ -29,6 +29,7 @@
 //   - view: subscriptions that use a filter or start at the newest publication
 //   - presence, state: presence events and state channels
 //   - sessions: the session directory, and the backend's queries and changes
+//   - writes: the writes that outlive their connection, and their order across a session's connections
 //   - takeover, move: a session's change to another connection or another node
 //   - tenants: the limits and the suspension of tenants
 //   - degraded: the notices that clients receive when publications may not reach them
@@ -48,6 +49,7 @@
 //     connections are then fenced: they can no longer act for the session.
 //   - A connection is superseded if it was asked to move and was then fenced. It keeps
 //     delivering publications until it closes.
+//   - A connection is finishing if it has ended, but some of its writes have not.
 //   - A handover passes the connections to a new process, in which a rejoin restores each
 //     subscription.
 //
@@ -132,6 +134,8 @@
 //   - Only errors and pongs may precede the "connected" message.
 //   - Each successful Broker.Subscribe is matched by one Broker.Unsubscribe after the last
 //     subscriber has left.
+//   - An accepted write is finished unless its user is removed. Publications and updates follow those
+//     of the session's earlier connections.
 //   - At most one connection on this node owns a session. If two nodes learn of each
 //     other's connections for a session, the older connection is fenced.
 //   - No state remains after all connections have closed and System.Close has returned.

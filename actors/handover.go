@@ -108,7 +108,7 @@ func (s *System) quiesce(ctx context.Context, maxWait, maxWriteWait time.Duratio
 
 // settle waits until no command is in flight, or for maxWait. It waits up to maxWriteWait for writes.
 func (h *Handover) settle(ctx context.Context, maxWait, maxWriteWait time.Duration) error {
-	conns := h.system.Snapshot()
+	conns := append(h.system.Snapshot(), h.system.writes.conns()...)
 	if err := visitConns(ctx, len(conns), func(i int) *Conn { return conns[i] }, func(i int) { h.updateBusy(conns[i]) }); err != nil {
 		return err
 	}
@@ -118,6 +118,13 @@ func (h *Handover) settle(ctx context.Context, maxWait, maxWriteWait time.Durati
 	h.awaitSettled(ctx, maxWriteWait-maxWait, func() bool { return h.writers == 0 })
 	h.busy = nil
 	return context.Cause(ctx)
+}
+
+// HasWriters reports whether Quiesce has stopped waiting for a publication or an update.
+func (h *Handover) HasWriters() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.writers > 0
 }
 
 // awaitSettled waits for a condition on the busy connections. The caller must hold mu, which is released meanwhile.
@@ -136,8 +143,8 @@ func (h *Handover) awaitSettled(ctx context.Context, limit time.Duration, isSett
 
 // updateBusy records whether c has commands in flight. Only c's actor calls it.
 func (h *Handover) updateBusy(c *Conn) {
-	busy := c.isBusy()
-	isWriting := busy && slices.ContainsFunc(c.shard.outstanding.list(c), isWrite)
+	isWriting := c.isDeciding() || c.shard.outstanding.contains(c, isWrite)
+	busy := isWriting || c.isBusy()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.busy == nil {

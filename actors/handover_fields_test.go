@@ -46,7 +46,7 @@ func TestHandoverFields(t *testing.T) {
 		reflect.TypeFor[ports.Wire]():        {carried: "Protocol Deflate", rebuilt: "Bytes"},
 		reflect.TypeFor[translated](): {
 			carried: "translator lastBeat hasGap",
-			rebuilt: "Transport mu isLoginChecked hasClosedInHold",
+			rebuilt: "Transport mu isLoginChecked",
 		},
 		reflect.TypeFor[topicSlot]():   {carried: "topic", rebuilt: "index watching"},
 		reflect.TypeFor[login]():       {carried: "request identity", rebuilt: "renewing epoch attempts"},

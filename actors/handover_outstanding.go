@@ -101,6 +101,14 @@ func (o *outstanding) removeConn(c *Conn) {
 	}
 }
 
+// contains reports whether one of c's effects matches.
+func (o *outstanding) contains(c *Conn, isMatch func(session.Effect) bool) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	list := o.byConn[c]
+	return isMatch(list.first) || slices.ContainsFunc(list.rest, isMatch)
+}
+
 // list returns c's effects, oldest first.
 func (o *outstanding) list(c *Conn) []session.Effect {
 	o.mu.Lock()

@@ -322,6 +322,7 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 		ResumeToken: c.issueResumeToken(),
 		Resumed:     e.resumed,
 		ExpiresIn:   c.expiresIn(e.expires),
+		Follows:     e.resumed && c.notePredecessors(e.from, holder),
 	})
 }
 

@@ -99,6 +99,9 @@ func (s *System) PrivateClaims(session string) []byte {
 	}
 	s.directory.mu.Lock()
 	c := s.directory.sessions[session]
+	if former := s.directory.superseded[session]; c == nil && len(former) > 0 { // it may be finishing a write
+		c = former[len(former)-1]
+	}
 	s.directory.mu.Unlock()
 	return s.private.claims(c)
 }

@@ -142,7 +142,7 @@ func (c *Conn) handleExpiry() {
 	}
 	l := s.logins.find(c)
 	if l == nil || l.renewing {
-		c.step(session.Disconnect{Code: cause.TokenExpired, RetryAfter: s.config.RetryAfter})
+		c.step(session.Disconnect{Code: cause.TokenExpired, RetryAfter: s.config.RetryAfter, KeepsWrites: true})
 		return
 	}
 	l.renewing = true

@@ -136,7 +136,7 @@ func (c *Conn) Cause() (code cause.Code, ended bool) {
 	if !c.stopped.Load() {
 		return 0, false
 	}
-	return c.session.Cause(), true // the session is immutable once the actor has stopped
+	return c.session.Cause(), true // the cause is immutable once the actor has stopped
 }
 
 // rejectResume checks whether Deps.RejectsResume forbids resuming the given session. If so,

@@ -111,6 +111,15 @@ func (s *System) kickMembers(m kickMember) {
 			sh.send(m)
 		}
 	}
+	s.kickFinishingMembers(m)
+}
+
+func (s *System) kickFinishingMembers(m kickMember) {
+	for _, c := range s.writes.members(m.userKey) {
+		if c.opened <= m.openedBefore {
+			c.Kick(m.code, 0)
+		}
+	}
 }
 
 // listsUsers reports whether the shard has a connection whose dialect lists users. It may be called from any goroutine.
@@ -172,6 +181,7 @@ func (s *shard) kickMember(m kickMember) {
 			c.Kick(m.code, 0)
 		}
 	}
+	s.system.kickFinishingMembers(m) // a member may have ended while m was in the mailbox
 }
 
 // stopUserEvents undoes startUserEvents.

@@ -104,6 +104,14 @@ func (c *Conn) useSettings() {
 	}
 }
 
+// rawBacklog returns the results of RawDialect.Waiting, which are false if the connection is not raw.
+func (c *Conn) rawBacklog() (hasMessages, isFailing bool) {
+	if d := c.raw(); d != nil {
+		return d.Waiting(rawConn{c})
+	}
+	return false, false
+}
+
 func (c *Conn) endRaw() {
 	if d := c.raw(); d != nil {
 		d.Ending(rawConn{c})
@@ -128,7 +136,7 @@ func (c rawConn) ResumeReading() {
 }
 
 // Post implements ports.RawConn.
-func (c rawConn) Post(f func()) { c.mailbox.Post(rawTask{run: f}, (*connActor)(c.Conn)) }
+func (c rawConn) Post(f func()) { c.post(rawTask{run: f}) }
 
 // Close implements ports.RawConn.
 func (c rawConn) Close(code cause.Code) { c.handle(session.Disconnect{Code: code}) }
@@ -173,16 +181,14 @@ func (c rawConn) Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool) {
 }
 
 func (c rawConn) isReadyForMessages() bool {
-	return c.established.Load() && !c.session.IsSubscribing() && c.system.handover.Load() == nil
+	return c.established.Load() && !c.session.IsSubscribing() && !c.system.writes.isPaused.Load() &&
+		c.system.handover.Load() == nil
 }
 
 // mayOutliveSocket reports whether the backend still receives the messages of a closing connection.
 func (c rawConn) mayOutliveSocket() bool {
-	switch c.session.Cause() {
-	case cause.Kicked, cause.Forbidden, cause.TokenExpired, cause.ConnectTimeout, cause.RateLimited, cause.Internal:
-		return false
-	}
-	return c.established.Load() && !c.translated().hasClosedInHold && c.system.checkAccess(c.tenant, c.user) == nil
+	hasLoggedIn := c.established.Load() && c.session.Cause() != cause.ConnectTimeout
+	return hasLoggedIn && !c.session.HasCanceledWrites() && c.system.checkAccess(c.tenant, c.user) == nil
 }
 
 // Backlog implements ports.RawConn.

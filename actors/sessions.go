@@ -16,6 +16,9 @@ type SessionQuery struct {
 	Tenant, User, Session string
 	After                 string // return only sessions whose Key sorts after this value
 	Limit                 int    // maximum number of results; at least 1
+	// ForRemoval adds the sessions of the Tenant and the User or Session that are no longer connected to this
+	// node, but may have unfinished writes here.
+	ForRemoval bool
 }
 
 // SessionInfo describes a session that is connected to this node.
@@ -65,7 +68,11 @@ func (s *System) candidateConns(q SessionQuery) []*Conn {
 	if q.Tenant == "" || q.User+q.Session == "" {
 		return s.Snapshot()
 	}
-	return s.directory.connsOf(ports.TraceTarget{Tenant: q.Tenant, User: q.User, Session: q.Session})
+	conns := s.directory.connsOf(ports.TraceTarget{Tenant: q.Tenant, User: q.User, Session: q.Session})
+	if q.ForRemoval {
+		conns = append(conns, s.directory.supersededConns(q.Tenant, q.User, q.Session)...)
+	}
+	return conns
 }
 
 // firstSessions sorts the given sessions by key and returns the first n of them.
@@ -82,7 +89,7 @@ func (s *System) describeSession(c *Conn, q SessionQuery) (info SessionInfo, ok 
 	if q.Tenant != "" && c.tenant != q.Tenant || !c.established.Load() {
 		return info, false
 	}
-	if info.SessionRef, ok = s.directory.sessionRef(c); !ok {
+	if info.SessionRef, ok = s.directory.sessionRef(c); !ok && !q.ForRemoval {
 		return info, false
 	}
 	if q.User != "" && info.User != q.User || q.Session != "" && info.Session != q.Session || info.Key() <= q.After {

@@ -8,6 +8,7 @@ import (
 
 	"hawser/actors/ports"
 	"hawser/actors/session"
+	"hawser/proto/cause"
 )
 
 // Change is a backend request to modify one session or all sessions of a user.
@@ -58,6 +59,10 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 	}
 	if c.Unsubscribe != nil && c.Session == "" && c.User != "" {
 		conns = s.addMembers(ctx, conns, userKey{c.Tenant, c.User})
+		superseded = append(superseded, s.writes.members(userKey{c.Tenant, c.User})...)
+	}
+	if c.Renew != nil && c.Renew.Expires == time.Millisecond { // a backend disconnects clients in this way
+		s.closeSuperseded(c.Tenant, c.User, c.Session, cause.TokenExpired)
 	}
 	if !c.OpenedBefore.IsZero() {
 		conns = slices.DeleteFunc(conns, func(conn *Conn) bool { return conn.since >= c.OpenedBefore.UnixMilli() })
@@ -98,7 +103,7 @@ func (s *System) changeAll(ctx context.Context, conns []*Conn, c Change, channel
 	for _, conn := range conns {
 		ticket := s.changes.begin(results)
 		tickets[ticket] = conn
-		conn.send(c.event(ticket, channel, s.clock.Now()))
+		conn.post(c.event(ticket, channel, s.clock.Now()))
 		if conn.stopped.Load() {
 			s.changes.complete(session.ChangeDone{Ticket: ticket, Err: session.ErrSessionGone})
 		}

@@ -28,8 +28,9 @@ type directory struct {
 	// session. A connection claims its session once the journal has accepted the
 	// connection. The map is guarded by mu.
 	reserved map[string][]*Conn
-	// superseded holds the open connections whose session a newer connection has taken. It is guarded by mu.
-	superseded map[*Conn]struct{}
+	// superseded holds, by session id, the open connections whose session a newer connection has taken, and the
+	// finishing connections. It is guarded by mu.
+	superseded map[string][]*Conn
 
 	perTenant map[string]int // guarded by mu; number of connections that count toward each tenant's limit
 
@@ -69,7 +70,7 @@ func newDirectory() *directory {
 		users:      make(map[userKey]*Conn),
 		perTenant:  make(map[string]int),
 		reserved:   make(map[string][]*Conn),
-		superseded: make(map[*Conn]struct{}),
+		superseded: make(map[string][]*Conn),
 		blocked:    make(map[userKey]int64),
 		absent:     make(map[sessionKey]absence),
 	}
@@ -193,7 +194,6 @@ func (d *directory) removeConn(c *Conn, now time.Time) {
 	defer d.mu.Unlock()
 	d.cancelReservation(c)
 	d.setCounted(c, false)
-	delete(d.superseded, c)
 	if d.sessions[c.sessionID] == c {
 		d.markAbsent(c.key(), d.absent[c.key()].holder, now)
 		d.unlink(c)

@@ -43,8 +43,9 @@ type (
 		quiet   bool            // do not notify the client that the subscription has ended
 	}
 	closeRequest struct {
-		conn *Conn
-		code cause.Code
+		conn        *Conn
+		code        cause.Code
+		keepsWrites bool // see session.Disconnect
 	}
 	detach       struct{ conn *Conn }
 	flushRequest struct{ conn *Conn } // sent when the connection's outbox becomes non-empty
@@ -227,7 +228,7 @@ func (s *shard) handle(message any) {
 	case detach:
 		s.detach(m.conn)
 	case closeRequest:
-		m.conn.Kick(m.code, s.system.config.RetryAfter)
+		m.conn.post(session.Disconnect{Code: m.code, RetryAfter: s.system.config.RetryAfter, KeepsWrites: m.keepsWrites})
 	case milestone:
 		close(m)
 	case flushRequest:

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"fmt"
+	"slices"
 
 	"hawser/actors/ports"
 	"hawser/actors/session"
@@ -164,7 +165,7 @@ func (c *Conn) endsForGood(code cause.Code) bool {
 func (c *Conn) updateState(e session.Update) {
 	s, id, channel, numbered := c.system, e.ID, e.Update.Channel, e.Update.Writer != ""
 	if s.topics.states == nil {
-		c.send(session.Updated{ID: id, Channel: channel, Err: errNoStates})
+		c.post(session.Updated{ID: id, Channel: channel, Err: errNoStates})
 		return
 	}
 	s.noteIfUnheard(c.tenant, channel)
@@ -177,6 +178,12 @@ func (c *Conn) updateState(e session.Update) {
 			event.Seq = p.GetSeq()
 			s.emitTrace(*event)
 		}
-		c.send(session.Updated{ID: id, Channel: channel, Position: p, Numbered: numbered, Err: err})
+		c.post(session.Updated{ID: id, Channel: channel, Position: p, Numbered: numbered, Err: err})
 	})
+	hasLeft := e.HasLeft || c.session.State() == session.Disconnected && c.endsForGood(c.session.Cause())
+	if hasLeft && slices.ContainsFunc(e.Update.Ops, (*clientv1.Operation).GetEphemeral) {
+		// The session's keys may already have been deleted, so the new ones need another Leave.
+		s.topics.states.Enter(c.tenant, channel, c.sessionID)
+		s.topics.states.Leave(c.tenant, channel, c.sessionID, true)
+	}
 }

@@ -157,6 +157,8 @@ type System struct {
 	rtt            ports.RTTMeter // may be nil
 	lateness       ports.Lateness // may be nil
 	changes        pendingChanges
+	writes         writeTable
+	predecessors   predecessors
 	private        privateClaims
 	logins         logins
 	ping           *outbox.Frame // ping frame shared by all connections
@@ -440,6 +442,7 @@ func (s *System) Tick() {
 	s.backlogLimiter.backoff.Store(false)
 	s.directory.expire(t.Add(-s.config.limits().ResumeWindow))
 	s.resendTakeovers(t)
+	s.predecessors.expire(t)
 	s.hot.Expire(now - uint32(s.config.HotAge.Milliseconds()))
 	s.topics.expire(now)
 	s.stateCaches.expire(now)
@@ -689,6 +692,8 @@ type Stats struct {
 	Channels int `metric:"hawser_actors_channels"`
 	// Number of connection handlers (actors) that are running or shutting down.
 	Actors int `metric:"hawser_actors_alive"`
+	// Number of closed connections whose last publications, updates, RPCs or raw messages are still in progress.
+	Finishing int `metric:"hawser_actors_finishing_connections"`
 	// Number of publications waiting to be delivered to this node's subscribers, summed over all shards (groups of
 	// connections).
 	Backlog int `metric:"hawser_actors_backlog_messages"`
@@ -711,6 +716,7 @@ func (s *System) Stats() Stats {
 	st := Stats{
 		Conns:      s.Conns(),
 		Actors:     int(s.alive.Load()),
+		Finishing:  s.writes.count(),
 		Channels:   s.topics.count(),
 		StuckBytes: int(s.stuck.Load()),
 		ReplyBytes: s.replies.used(),
@@ -741,9 +747,12 @@ func (s *System) Snapshot() []*Conn {
 
 // Close stops the shards after they have processed their queued messages and waits for them
 // to exit. Any subsequent call also waits. Before calling Close, close all sockets and stop
-// the broker's deliveries. Messages that arrive after Close are dropped.
+// the broker's deliveries. Messages that arrive after Close are dropped, and so are unfinished writes.
 func (s *System) Close(ctx context.Context) error {
 	s.closing.Do(func() {
+		for _, c := range s.writes.conns() {
+			c.post(visit{run: c.stopFinishing})
+		}
 		for _, sh := range s.shards {
 			s.root.Poison(sh.pid)
 		}

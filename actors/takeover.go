@@ -40,7 +40,7 @@ func (s *System) sendTakeover(to string, key sessionKey, owner takeoverRank) {
 	if to == "" || to == s.config.Node || s.fence == nil {
 		return
 	}
-	t := ports.Takeover{Tenant: key.tenant, Session: key.session, Generation: owner.Generation, Since: owner.Since, Node: owner.Node}
+	t := owner.takeoverOf(key)
 	s.unconfirmed.add(to, t, s.clock.Now())
 	s.fence.Takeover(to, t)
 }
@@ -165,6 +165,11 @@ func takeoverRankOf(t ports.Takeover) takeoverRank {
 	return takeoverRank{t.Generation, t.Since, t.Node}
 }
 
+// takeoverOf returns the notification that the connection with rank r owns a session.
+func (r takeoverRank) takeoverOf(key sessionKey) ports.Takeover {
+	return ports.Takeover{Tenant: key.tenant, Session: key.session, Generation: r.Generation, Since: r.Since, Node: r.Node}
+}
+
 // isBelow reports whether r has a lower rank than the argument.
 func (r takeoverRank) isBelow(other takeoverRank) bool {
 	return r.Since < other.Since || r.Since == other.Since && r.Node < other.Node
@@ -193,7 +198,7 @@ func (s *System) CloseSuperseded(token ports.ResumeState) bool {
 	}
 	d.mu.Unlock()
 	if found {
-		c.Kick(cause.Kicked, 0)
+		c.send(session.Disconnect{Code: cause.Kicked, KeepsWrites: true})
 	}
 	return found
 }

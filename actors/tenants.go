@@ -21,9 +21,9 @@ func (s *System) CloseTenants(causes map[string]cause.Code) {
 	if len(causes) == 0 {
 		return
 	}
-	for _, c := range s.Snapshot() {
+	for _, c := range append(s.Snapshot(), s.writes.conns()...) {
 		if code := causes[c.tenant]; code != 0 {
-			c.send(s.newTenantDisconnect(code))
+			c.post(s.newTenantDisconnect(code))
 		}
 	}
 }
@@ -35,8 +35,13 @@ func (s *System) CloseSelected(
 ) (closed int) {
 	for _, c := range s.Snapshot() {
 		if selects(c.tenant, c.wire.Protocol) {
-			c.send(s.newTenantDisconnect(code))
+			c.post(s.newTenantDisconnect(code))
 			closed++
+		}
+	}
+	for _, c := range s.writes.conns() {
+		if selects(c.tenant, c.wire.Protocol) {
+			c.post(s.newTenantDisconnect(code))
 		}
 	}
 	return closed
@@ -149,25 +154,25 @@ func (c *Conn) rejectOverLimit(effect session.Effect) bool {
 	case session.RequestDecision:
 		if !e.Subscribe {
 			if err = limiter.AdmitMessage(c.tenant); err != nil {
-				c.send(session.Decided{Ticket: e.Ticket, Err: err})
+				c.post(session.Decided{Ticket: e.Ticket, Err: err})
 			}
 		}
 	case session.Publish:
 		if !e.Approved {
 			if err = limiter.AdmitMessage(c.tenant); err != nil {
-				c.send(session.Published{ID: e.ID, Channel: e.Channel, Err: err})
+				c.post(session.Published{ID: e.ID, Channel: e.Channel, Err: err})
 			}
 		}
 	case session.Update:
 		if !e.Approved {
 			if err = limiter.AdmitMessage(c.tenant); err != nil {
-				c.send(session.Updated{ID: e.ID, Channel: e.Update.Channel, Err: err})
+				c.post(session.Updated{ID: e.ID, Channel: e.Update.Channel, Err: err})
 			}
 		}
 	case session.Request:
 		if !e.Unauthenticated {
 			if err = limiter.AdmitMessage(c.tenant); err != nil {
-				c.send(session.Responded{ID: e.ID, Err: err})
+				c.post(session.Responded{ID: e.ID, Err: err})
 			}
 		}
 	}

@@ -105,6 +105,13 @@ type Recoverer interface {
 	Lost(channel string, p *clientv1.Position, out *Translation) (ends bool)
 }
 
+// Backlogger is implemented by a Translator that delays commands. The rules for the methods of Translator apply.
+type Backlogger interface {
+	// TakeWrites is called when the socket has closed. It translates the delayed publish commands and RPCs, and
+	// discards the other delayed commands.
+	TakeWrites(out *Translation)
+}
+
 // Reply is a message for Translator.ToClient.
 type Reply struct {
 	Message *clientv1.ServerMessage
@@ -133,6 +140,8 @@ type Translation struct {
 	Hold, Release bool
 	// Close, if not zero, closes the connection with this cause.
 	Close cause.Code
+	// KeepsWrites is true if Close is not a removal; see session.Disconnect.
+	KeepsWrites bool
 	// Farewell, if not nil, replaces the dialect's Farewell. It applies if the message passed to
 	// ToClient is "disconnect".
 	Farewell *Farewell

@@ -78,6 +78,13 @@ type Fence interface {
 	CheckSession(node, tenant, session string, ifSilent bool, done func(known bool))
 }
 
+// WriteFence is a Fence that also keeps a session's writes in order across nodes.
+type WriteFence interface {
+	// AwaitWrites calls System.AwaitWrites on the given node. The done callback is called exactly once, on any
+	// goroutine, possibly before AwaitWrites returns. It is also called if the node does not respond.
+	AwaitWrites(node string, t Takeover, done func())
+}
+
 // Takeover announces that a connection now owns a session.
 type Takeover struct {
 	Tenant, Session string
@@ -425,9 +432,12 @@ const (
 	DropRestoring DropReason = "restoring"
 	// The client's frame could not wait for the removals that the node has missed, and the connection was closed.
 	DropHeld DropReason = "held"
+	// The write of a closed connection could not be stored, or was given up because too many were waiting or the
+	// node had to stop.
+	DropUnfinished DropReason = "unfinished"
 )
 
 // DropReasons lists every DropReason value.
 var DropReasons = [...]DropReason{
-	DropSlow, DropClosed, DropPanic, DropOldest, DropConflated, DropMerged, DropRestoring, DropHeld,
+	DropSlow, DropClosed, DropPanic, DropOldest, DropConflated, DropMerged, DropRestoring, DropHeld, DropUnfinished,
 }

@@ -29,7 +29,7 @@ type Proxy interface {
 }
 
 // Peer runs a function like a method of a connection's Translator, and returns afterward. It does
-// nothing if the connection has ended or has no Translator.
+// nothing if the connection has no Translator, or if it has ended and the request is not for a write.
 type Peer func(func(Translator, *Translation))
 
 // Introduction describes how a client logs in.

@@ -23,6 +23,10 @@ type RawDialect interface {
 	IsFull(c RawConn) bool
 	// IsCalling reports whether the backend is handling one of the client's messages.
 	IsCalling(c RawConn) bool
+	// Waiting reports whether the backend has yet to handle some of the client's messages, and whether the
+	// last call for the first of them has failed. After the socket has closed, the connection's actor
+	// checks this after each function from RawConn.Post.
+	Waiting(c RawConn) (hasMessages, isFailing bool)
 	// Review is called in the connection's actor after the login, after an import, and by System.ReviewRaw.
 	Review(c RawConn)
 	// Ending is called in the connection's actor before the session ends.

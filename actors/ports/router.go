@@ -18,7 +18,8 @@ type Router interface {
 	// Authenticates reports whether a gRPC service must authenticate an anonymous
 	// connection before the connection's session opens.
 	Authenticates() bool
-	// Leave cancels all RPCs of a connection that has closed.
+	// Leave cancels all RPCs of a connection that has closed. It is called when the unary calls have
+	// finished, or when the user is removed, and may be called more than once.
 	Leave(conn any)
 }
 

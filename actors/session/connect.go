@@ -39,7 +39,7 @@ type transient struct {
 	channels  []string // channels to subscribe to when the session opens, regardless of channel rules
 
 	// These fields are used while the session is open.
-	decisions  []pendingDecision // commands that are waiting for the backend's authorization, in order of arrival
+	decisions  []pendingDecision // commands that wait for the backend's authorization or for their turn, oldest first
 	updates    int               // number of updates that are waiting to be stored
 	memberData map[string][]byte // member data of the subscriptions that have not started yet, keyed by channel
 }
@@ -132,6 +132,7 @@ func (s *Session) handleOpened(e Opened, out []Effect) []Effect {
 		return s.rejectConnect(cause.Overload, e.ID, e.Err, out)
 	}
 	s.phase = phaseOpen
+	s.flags.set(flagFollows, e.Follows)
 	out = s.announceOpen(e, out)
 	waiting, channels := s.transient.queued, s.transient.channels
 	*s.transient = transient{channels: channels}

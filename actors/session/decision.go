@@ -8,12 +8,12 @@ import (
 	"hawser/proto/trace"
 )
 
-// pendingDecision is a command that is waiting for the backend's authorization.
+// pendingDecision is a command that is waiting for the backend's authorization, or a write that is waiting to start.
 type pendingDecision struct {
 	ticket    uint32
 	id        uint32 // id of the client's command
 	channel   string
-	subscribe *clientv1.Subscribe // nil for a publish or update command
+	subscribe *clientv1.Subscribe // nil for a write
 	selection Selection           // set for a subscribe command
 	byApp     bool                // true if the backend may authorize the command; false if only a grant can
 	permitted bool                // see RequestDecision.Permitted
@@ -24,24 +24,58 @@ type pendingDecision struct {
 	// arrived. The backend is still processing the request, so the request counts toward
 	// the limit on pending decisions until the backend responds.
 	withdrawn bool
+
+	// These fields are set only for a write.
+	command *clientv1.ClientMessage
+	// start is the effect that starts the write, or nil once it has been emitted. It is a RequestDecision, unless
+	// isDirect is true.
+	start         Effect
+	isDirect      bool   // the write needs no decision
+	wasSubscribed bool   // the client was subscribed to the channel when its connection was closed
+	permitUser    string // see Permit.User
 }
 
 // requestDecision asks the backend to authorize a command. A client's commands are
 // authorized concurrently but executed in their original order, so its publications are
 // never reordered.
 func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
-	if s.transient == nil {
-		s.transient = new(transient)
-	}
-	if len(s.transient.decisions) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels) { // a reconnecting client subscribes to all its channels in one burst
+	if s.phase == phaseOpen && s.hasMaxDecisions() {
 		return append(out, errorReply(q.id, 429, "too many commands are waiting for authorization", true))
 	}
 	s.attempts++
 	q.ticket = s.attempts
-	s.transient.decisions = append(s.transient.decisions, q)
-	return append(out, RequestDecision{ID: q.id, Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
+	request := RequestDecision{ID: q.id, Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
 		Ops: q.update.GetOps(), Grant: q.subscribe.GetGrant(), Token: q.subscribe.GetToken(), GrantOnly: !q.byApp, Permitted: q.permitted,
-		ByLogin: s.isByLogin(), Required: q.publish.Destination == channelrule.ToHook})
+		ByLogin: s.isByLogin(), Required: q.publish.Destination == channelrule.ToHook, IsSubscriber: q.isWrite() && s.findSubscription(q.channel) >= 0}
+	if q.isWrite() {
+		q.start = request
+		return s.delayWrite(q, out)
+	}
+	s.enqueue(q)
+	return append(out, request)
+}
+
+// maxDecisions allows for a reconnecting client, which subscribes to all its channels in one burst.
+func (s *Session) maxDecisions() int { return max(s.config.MaxRPCInFlight, s.config.MaxChannels) }
+
+func (s *Session) hasMaxDecisions() bool {
+	n := 0
+	for i := range s.pending() {
+		if !s.transient.decisions[i].isDirect {
+			n++
+		}
+	}
+	return n >= s.maxDecisions()
+}
+
+func (s *Session) enqueue(q pendingDecision) {
+	if s.transient == nil {
+		s.transient = new(transient)
+	}
+	if q.isWrite() {
+		q.permitUser = s.PermitOf(q.channel).User
+	}
+	s.transient.decisions = append(s.transient.decisions, q)
 }
 
 func (s *Session) isFiltered(subscribe bool, channel string) bool {
@@ -64,20 +98,48 @@ func (s *Session) handleDecided(e Decided, out []Effect) []Effect {
 	return s.runDecided(out)
 }
 
-// runDecided executes, in order, the pending commands that the backend has decided on. It
-// stops at the first command that is still waiting for a decision.
+// runDecided requests the decisions of the writes that may start, and executes the commands whose turn has come.
 func (s *Session) runDecided(out []Effect) []Effect {
-	for {
-		i := slices.IndexFunc(s.transient.decisions, func(q pendingDecision) bool { return !q.withdrawn })
-		if i < 0 || s.transient.decisions[i].decision == nil {
-			break
+	if s.transient == nil || s.phase < phaseOpen {
+		return out
+	}
+	for i := range s.transient.decisions {
+		if q := &s.transient.decisions[i]; q.start != nil && !q.isDirect && s.mayStart(q) {
+			out, q.start = append(out, q.start), nil
 		}
+	}
+	for i := s.findRunnable(); i >= 0; i = s.findRunnable() {
 		q := s.transient.decisions[i]
 		s.transient.decisions = slices.Delete(s.transient.decisions, i, i+1)
-		out = s.applyDecision(q, out)
+		if q.isDirect {
+			out = s.startWrite(q.start, out)
+		} else {
+			out = s.applyDecision(q, out)
+		}
 	}
 	s.releaseTransient()
 	return out
+}
+
+// findRunnable returns the index of the first pending command that can be executed, or -1. A command with a decision
+// waits for all earlier decisions that have been requested. A direct write waits only for those of its channel, and
+// a subscribe command does not wait for writes that have not started.
+func (s *Session) findRunnable() int {
+	queue, isBlocked := s.transient.decisions, false
+	for i := range queue {
+		switch q := &queue[i]; {
+		case q.isDirect:
+			if s.mayStart(q) && (q.command.GetRpc() != nil || !hasWriteTo(q.channel, queue[:i])) {
+				return i
+			}
+		case q.withdrawn, q.start != nil:
+		case q.decision == nil:
+			isBlocked = true
+		case !isBlocked:
+			return i
+		}
+	}
+	return -1
 }
 
 // releaseTransient frees s.transient if it no longer holds any state.
@@ -91,7 +153,7 @@ func (s *Session) releaseTransient() {
 // repeats the checks whose results may have changed in the meantime, such as the limit on
 // subscriptions per connection.
 func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
-	if s.superseded {
+	if s.superseded && !q.isWrite() { // the backend may have stored a write, so the client must not send it again
 		return append(out, rejectSuperseded(q.id))
 	}
 	if q.update != nil {
@@ -152,10 +214,16 @@ func (s *Session) withdrawSubscribe(id uint32, channel string, out []Effect) []E
 	}
 	out = append(out, errorReply(s.transient.decisions[i].id, 409, UnsubscribedEarly, false),
 		Reply{&clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: &clientv1.Unsubscribed{Channel: channel}}}})
-	if s.transient.decisions[i].withdrawn = true; s.transient.decisions[i].decision != nil {
+	s.withdraw(i)
+	return s.runDecided(out)
+}
+
+// withdraw removes a pending command that has been answered. See pendingDecision.withdrawn.
+func (s *Session) withdraw(i int) {
+	q := &s.transient.decisions[i]
+	if q.withdrawn = true; q.decision != nil || q.start != nil {
 		s.transient.decisions = slices.Delete(s.transient.decisions, i, i+1)
 	}
-	return s.runDecided(out)
 }
 
 // HasDenial reports whether a command that the backend has denied is waiting for an earlier decision.

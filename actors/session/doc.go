@@ -11,6 +11,8 @@
 //     result for an old subscription is not applied to a new one.
 //   - A session is superseded when its client has moved and a newer connection has taken
 //     over. It still delivers publications but rejects commands.
+//   - A write is a publish command, an update or a unary RPC. A session finishes the writes that it
+//     has accepted even after it has ended, unless its user is removed.
 //   - Strikes are penalty points for commands that exceed the rate limit. Too many strikes
 //     close the connection.
 //   - The setup allowance is a separate rate limit for subscription-related commands.

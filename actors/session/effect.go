@@ -61,23 +61,24 @@ type (
 	// RequestDecision asks the backend to authorize a command. The result is a Decided
 	// event.
 	RequestDecision struct {
-		ID        uint32 // id of the client's command
-		Ticket    uint32
-		Subscribe bool // true for subscribe, false for publish
-		Channel   string
-		User      string
-		Claims    []byte                // the user's public claims
-		Path      string                // copied from Handshake.Path
-		Trace     string                // the publication's traceparent, if any
-		Data      []byte                // the publication's data
-		Event     string                // the publication's event name, if any
-		Ops       []*clientv1.Operation // the operations of an update
-		Grant     string                // grant from an earlier server-side subscription, if any
-		Token     string                // subscription token, if any; it replaces the call to the backend
-		GrantOnly bool                  // if true, an invalid grant is rejected without calling the backend
-		Permitted bool                  // the rule or the token allows the command, so only the filters decide
-		Required  bool                  // true if the publication is sent only to the hook, so the hook must respond
-		ByLogin   bool                  // the connect hook approved this connection; see ports.GrantScope
+		ID           uint32 // id of the client's command
+		Ticket       uint32
+		Subscribe    bool // true for subscribe, false for publish
+		Channel      string
+		User         string
+		Claims       []byte                // the user's public claims
+		Path         string                // copied from Handshake.Path
+		Trace        string                // the publication's traceparent, if any
+		Data         []byte                // the publication's data
+		Event        string                // the publication's event name, if any
+		Ops          []*clientv1.Operation // the operations of an update
+		Grant        string                // grant from an earlier server-side subscription, if any
+		Token        string                // subscription token, if any; it replaces the call to the backend
+		GrantOnly    bool                  // if true, an invalid grant is rejected without calling the backend
+		Permitted    bool                  // the rule or the token allows the command, so only the filters decide
+		Required     bool                  // true if the publication is sent only to the hook, so the hook must respond
+		ByLogin      bool                  // the connect hook approved this connection; see ports.GrantScope
+		IsSubscriber bool                  // the client was subscribed to the channel when it sent the write
 	}
 	// Acquire takes a reference to the node's broker subscription for a channel. The result
 	// is an Acquired event.
@@ -186,8 +187,8 @@ type (
 		RetryAfter time.Duration
 		URL        string
 	}
-	// Ended is the last effect that a session emits. The caller must leave all channels,
-	// release all broker subscriptions and record the close cause.
+	// Ended tells the caller to leave all channels, release all broker subscriptions and record
+	// the close cause. Only the effects of unfinished writes follow it.
 	Ended struct {
 		Code       cause.Code
 		ClientCode uint16 // the code of the client's close frame, or 0 if Code says as much

@@ -59,6 +59,8 @@ type (
 		Resumed     bool
 		ExpiresIn   time.Duration // time until the token expires; 0 if it never expires
 		Err         error         // set if the connection was rejected and has no session
+		// Follows is true if an earlier connection of the session may have unfinished writes.
+		Follows bool
 	}
 	// Decided is the result of RequestDecision.
 	Decided struct {
@@ -125,6 +127,8 @@ type (
 		Code       cause.Code
 		RetryAfter time.Duration // recommended reconnect delay; 0 lets the client choose
 		URL        string        // URL to reconnect to; empty for the client's usual URL
+		// KeepsWrites is true if this is not a removal, although Code usually means one.
+		KeepsWrites bool
 	}
 	// Move asks the client to reconnect to another node. If Stay is true, the client may
 	// decline.
@@ -135,7 +139,7 @@ type (
 	// Fenced reports that a newer connection, on this node or another, has taken over the
 	// session.
 	Fenced struct{}
-	// SocketClosed is the final event, sent when the I/O engine has finished with the
+	// SocketClosed ends the session. It is sent when the I/O engine has finished with the
 	// socket. Code is the client's close code. If the client did not send a close frame,
 	// Code is cause.PeerLost and End describes how the socket was closed. Socket is the
 	// kernel's id for the socket, or 0.
@@ -143,6 +147,8 @@ type (
 		Code   cause.Code
 		End    cause.End
 		Socket uint64
+		// Writes holds the client's publish commands and RPCs that were still waiting in a translator.
+		Writes []*clientv1.ClientMessage
 	}
 )
 

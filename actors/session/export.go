@@ -20,7 +20,7 @@ var ErrInterrupted = status.Temporary(status.Unavailable,
 // to authorize a command.
 func (s *Session) IsWaiting() bool {
 	awaitsOpen := s.phase == phaseVerifying && !s.awaitsLogin()
-	awaitsDecision := s.transient != nil && len(s.transient.decisions) > 0
+	awaitsDecision := slices.ContainsFunc(s.pending(), func(q pendingDecision) bool { return q.start == nil })
 	return awaitsOpen || awaitsDecision
 }
 
@@ -149,7 +149,7 @@ func (s *Session) exportSubscription(sub *subscription, outstanding []Effect) *c
 }
 
 // exportDecisions adds the commands that are waiting for authorization. A subscribe command is
-// authorized again. A publication is not, because the hook may already have acted on it.
+// authorized again. A write is passed on only if it has not started, because the hook may already have acted on it.
 func (s *Session) exportDecisions(state *carriedv1.Session) {
 	if s.transient == nil {
 		return
@@ -157,6 +157,8 @@ func (s *Session) exportDecisions(state *carriedv1.Session) {
 	for _, q := range s.transient.decisions {
 		switch {
 		case q.withdrawn:
+		case q.start != nil:
+			state.Commands = append(state.Commands, q.command)
 		case q.decision != nil && q.decision.Err != nil && q.update == nil:
 			addFailure(state, q.id, q.decision.Err)
 		case q.subscribe != nil:

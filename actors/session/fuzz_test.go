@@ -13,8 +13,9 @@ import (
 
 // FuzzSession sends a session an arbitrary sequence of events. These include commands,
 // results in any order, unsolicited results, disconnects and a socket close at any time.
-// The session must not panic. It must emit Ended exactly once as its final effect, emit
-// Close at most once, and release exactly the channels that it acquired. A client without
+// The session must not panic. It must emit Ended exactly once, followed only by writes, emit
+// Close at most once, and release exactly the channels that it acquired. It must execute every
+// approved publication, unless the backend has removed the client. A client without
 // permission to publish must only be able to cancel keys.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{0, 20, 21, 2, 22, 10, 6, 22, 30})
@@ -37,6 +38,9 @@ type sessionFuzz struct {
 	asked   map[uint32]*clientv1.Operation // the operation that the publish hook has received, by ticket
 	denied  map[*clientv1.Operation]bool   // the operations that the publish hook has denied
 	decided map[*clientv1.Operation]bool   // the operations whose decision the session has received
+	waiting map[uint32]bool                // the tickets of the publications that have no decision
+	owes    int                            // number of approved publications that have not been executed
+	removed bool
 	opened  int
 	ended   int
 	closed  int
@@ -48,6 +52,7 @@ func newSessionFuzz(t *testing.T) *sessionFuzz {
 		story:   story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0)},
 		holding: make(map[string]int),
 		joined:  make(map[string]bool),
+		waiting: make(map[uint32]bool),
 		asked:   make(map[uint32]*clientv1.Operation),
 		denied:  make(map[*clientv1.Operation]bool),
 		decided: make(map[*clientv1.Operation]bool),
@@ -82,6 +87,9 @@ func (s *sessionFuzz) run(script []byte) {
 	}
 	if s.wanted != 0 {
 		s.t.Errorf("%d wishes of the application are not settled, want none", s.wanted)
+	}
+	if s.owes < 0 || s.owes > 0 && !s.removed {
+		s.t.Errorf("%d approved publications were not executed", s.owes)
 	}
 	if s.ended != 1 {
 		s.t.Errorf("ended %d times, want 1", s.ended)
@@ -248,25 +256,37 @@ func (s *sessionFuzz) owed(i int, fail bool) Event {
 
 func (s *sessionFuzz) step(e Event) {
 	before, superseded := s.session.phase, s.session.superseded
-	if decision, ok := e.(Decided); ok {
-		s.decided[s.asked[decision.Ticket]] = true
+	switch e := e.(type) {
+	case Decided:
+		s.decided[s.asked[e.Ticket]] = true
+		if s.waiting[e.Ticket] && e.Err == nil {
+			s.owes++
+		}
+	case Disconnect, ServerUnsubscribe:
+		s.removed = true
 	}
 	for _, effect := range s.session.Step(e, nil) {
 		if _, ok := effect.(ChangeDone); ok {
 			s.wanted--
 			continue
 		}
-		if s.ended > 0 {
-			s.t.Errorf("%T after the end", effect)
-		}
-		if publish, ok := effect.(Publish); ok && superseded {
-			s.t.Errorf("%v by a session that has moved", publish)
-		}
-		if update, ok := effect.(Update); ok {
-			s.checkUpdate(update, superseded)
-		}
-		if _, over := effect.(Ended); before == phaseClosing && !over {
-			s.t.Errorf("%T after the close frame", effect)
+		_, isCommand := e.(Received)
+		isLate := isCommand && (superseded || before >= phaseClosing)
+		switch effect := effect.(type) {
+		case Publish:
+			if isLate {
+				s.t.Errorf("%v by a session that has moved or closed", effect)
+			}
+			if effect.Approved {
+				s.owes--
+			}
+		case Update:
+			s.checkUpdate(effect, isLate)
+		case Ended:
+		default:
+			if before >= phaseClosing {
+				s.t.Errorf("%T after the close frame or the end", effect)
+			}
 		}
 		s.note(effect)
 	}
@@ -283,11 +303,11 @@ func (s *sessionFuzz) step(e Event) {
 }
 
 // checkUpdate checks the authorization of an update.
-func (s *sessionFuzz) checkUpdate(e Update, superseded bool) {
+func (s *sessionFuzz) checkUpdate(e Update, isLate bool) {
 	rule, _ := s.session.config.rule(e.Update.Channel)
 	isRefused := func() bool { return rule.Publish == Refuse || s.denied[e.Update.Ops[0]] }
 	switch {
-	case superseded || !rule.IsState():
+	case isLate || !rule.IsState():
 		s.t.Errorf("%v by a session that has moved, or on a channel without state", e)
 	case rule.Publish == ByApp && !s.decided[e.Update.Ops[0]]:
 		s.t.Errorf("%v without a decision of the backend", e)
@@ -325,6 +345,7 @@ func (s *sessionFuzz) note(effect Effect) {
 		if len(e.Ops) > 0 {
 			s.asked[e.Ticket] = e.Ops[0]
 		}
+		s.waiting[e.Ticket] = !e.Subscribe && len(e.Ops) == 0
 		s.answers = append(s.answers, Decided{Ticket: e.Ticket})
 	case Update:
 		s.answers = append(s.answers, Updated{ID: e.ID})

@@ -48,9 +48,9 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 		publish.From = s.senderIn(channel)
 	}
 	if byApp := rule.Publish == channelrule.ByApp; byApp || s.isFiltered(false, channel) {
-		return s.requestDecision(pendingDecision{id: id, channel: channel, publish: publish, byApp: byApp, permitted: !byApp}, out)
+		return s.requestDecision(pendingDecision{id: id, channel: channel, command: m, publish: publish, byApp: byApp, permitted: !byApp}, out)
 	}
-	return append(out, publish)
+	return s.writeDirectly(pendingDecision{id: id, channel: channel, command: m, publish: publish}, publish, out)
 }
 
 // setData sets the payload that a client or the publish hook has sent.
@@ -88,15 +88,18 @@ func (s *Session) handleRPC(m *clientv1.ClientMessage, out []Effect) []Effect {
 	if err := names.CheckMethod(r.GetMethod()); err != nil {
 		return append(out, errorReply(id, 400, err.Error(), false))
 	}
-	if s.isBusy() {
+	if s.isBusy() && s.phase != phaseEnded { // see runLastWrites
 		return append(out, s.rejectBusy(id))
 	}
 	if codec.IsTooDeep(r.GetData()) {
 		return append(out, tooDeep(id))
 	}
-	s.inFlight++
-	return append(out, Request{ID: id, Method: r.GetMethod(), Path: s.path(), Trace: trace.Join(m.Traceparent, m.Tracestate), Data: r.GetData(), Stream: r.GetStream(),
-		Unauthenticated: s.awaitsLogin()})
+	request := Request{ID: id, Method: r.GetMethod(), Path: s.path(), Trace: trace.Join(m.Traceparent, m.Tracestate), Data: r.GetData(), Stream: r.GetStream(),
+		Unauthenticated: s.awaitsLogin()}
+	if request.Stream == 0 && s.isPaused() {
+		return s.delayWrite(pendingDecision{id: id, command: m, start: request, isDirect: true}, out)
+	}
+	return s.startWrite(request, out)
 }
 
 func (s *Session) handleResponded(e Responded, out []Effect) []Effect {
@@ -116,7 +119,15 @@ func (s *Session) handleResponded(e Responded, out []Effect) []Effect {
 
 // isBusy reports whether the connection has reached MaxRPCInFlight. RPCs and history
 // requests both count toward MaxRPCInFlight, because both wait for another process.
-func (s *Session) isBusy() bool { return int(s.inFlight) >= s.config.MaxRPCInFlight }
+func (s *Session) isBusy() bool {
+	n := int(s.inFlight)
+	for i := range s.pending() {
+		if s.transient.decisions[i].command.GetRpc() != nil {
+			n++
+		}
+	}
+	return n >= s.config.MaxRPCInFlight
+}
 
 func (s *Session) rejectBusy(id uint32) Reply {
 	return errorReply(id, 429, fmt.Sprintf("too many RPC and history requests in flight (limit %d)", s.config.MaxRPCInFlight), true)

@@ -29,7 +29,8 @@ var rewrite = flag.Bool("rewrite", false, "write what happens into testdata inst
 //	                            verified opened decided acquired join-failed published
 //	                            answered disconnect move fenced history-read degraded
 //	                            ping-frame pong-frame socket-closed admit dismiss renew
-//	                            grounds-verified hook-answered review-due wait
+//	                            grounds-verified hook-answered review-due wait expired
+//	                            predecessors-done pause unpause set-publish
 //	< authenticate#1 token=t    an expected effect of the preceding event
 //
 // To update the expected effects, run:
@@ -171,6 +172,14 @@ func (s *story) step(line string) []Effect {
 	w := s.words(line)
 	if w.verb == "wait" {
 		s.now = s.now.Add(s.duration(w.bare))
+		return nil
+	}
+	if w.verb == "pause" {
+		s.session.SetPaused(true)
+		return nil
+	}
+	if w.verb == "set-publish" { // changes the first rule
+		s.rules[0].Publish = s.access(w.bare)
 		return nil
 	}
 	if w.verb == "degraded" {
@@ -343,6 +352,7 @@ func (s *story) event(w words) Event {
 			Session:     w.bare,
 			ResumeToken: w.or("resume_token", "rt"),
 			Resumed:     w.values["resumed"] != "",
+			Follows:     w.values["follows"] != "",
 			ExpiresIn:   s.duration(w.or("expires", "0s")),
 			Err:         w.err(),
 		}
@@ -367,6 +377,13 @@ func (s *story) event(w words) Event {
 		return Move{
 			Move: &clientv1.Move{Url: w.bare, WithinMs: uint32(s.number(w.or("within_ms", "1000"))), Reason: "drain"},
 		}
+	case "predecessors-done":
+		return PredecessorsDone{}
+	case "expired":
+		return Disconnect{Code: cause.TokenExpired, KeepsWrites: true}
+	case "unpause":
+		s.session.SetPaused(false)
+		return Unpaused{}
 	case "fenced":
 		return Fenced{}
 	case "published":
@@ -591,6 +608,8 @@ func describe(effect Effect, now time.Time) string {
 		return fmt.Sprintf("steer#%d messages=%d end=%v", e.ID, e.Messages, e.End)
 	case Close:
 		return strings.TrimRight(fmt.Sprintf("close %s retry=%v %s", e.Code, e.RetryAfter, e.URL), " ")
+	case AwaitPredecessors:
+		return "await-predecessors"
 	case AwaitMove:
 		return fmt.Sprintf("await-move within=%v %s", e.Within, e.URL)
 	case Ended:

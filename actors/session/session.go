@@ -24,10 +24,14 @@ const (
 type flags uint8
 
 const (
-	flagInvited     flags = 1 << iota // the client was invited to move to another node but may stay
-	flagRestricted                    // see SetRestricted
-	flagByLogin                       // the connect hook approved this connection
-	flagAccessEnded                   // a permission may have ended while a request was in flight
+	flagInvited            flags = 1 << iota // the client was invited to move to another node but may stay
+	flagRestricted                           // see SetRestricted
+	flagByLogin                              // the connect hook approved this connection
+	flagAccessEnded                          // a permission may have ended while a request was in flight
+	flagFollows                              // an earlier connection of the session may have unfinished writes
+	flagAwaitsPredecessors                   // an AwaitPredecessors effect is outstanding
+	flagPaused                               // see SetPaused
+	flagCanceled                             // see HasCanceledWrites
 )
 
 func (f *flags) set(flag flags, on bool) {
@@ -95,21 +99,17 @@ func New(config *Settings, h Handshake) Session {
 // Step processes one event, appends the resulting effects to out, and returns the extended
 // slice.
 func (s *Session) Step(e Event, out []Effect) []Effect {
-	if s.phase >= phaseClosing {
-		if ticket, ok := TicketOf(e); ok {
-			return append(out, ChangeDone{ticket, ErrSessionGone})
-		}
-	}
-	if s.phase == phaseEnded {
-		return out
-	}
-	if e, ok := e.(SocketClosed); ok {
+	if e, ok := e.(SocketClosed); ok && s.phase != phaseEnded {
 		return s.end(e, out)
 	}
-	if e, ok := e.(Imported); ok {
+	if e, ok := e.(Imported); ok && s.phase != phaseEnded {
 		return s.continueImported(e, out)
 	}
-	if s.phase == phaseClosing {
+	if s.phase >= phaseClosing {
+		out = append(out, withoutReplies(s.continueWrites(e, nil))...)
+		if ticket, ok := TicketOf(e); ok {
+			out = append(out, ChangeDone{ticket, ErrSessionGone})
+		}
 		return out
 	}
 	switch e := e.(type) {
@@ -145,8 +145,8 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 		return s.handleJoinFailed(e, out)
 	case HistoryRead:
 		return s.handleHistoryRead(e, out)
-	case Decided:
-		return s.handleDecided(e, out)
+	case Decided, Updated, PredecessorsDone, Unpaused:
+		return s.continueWrites(e, out)
 	case GroundsVerified:
 		return s.handleGroundsVerified(e, out)
 	case HookAnswered:
@@ -155,8 +155,6 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 		return s.handleReviewDue(e, out)
 	case Published:
 		return s.handlePublished(e, out)
-	case Updated:
-		return s.handleUpdated(e, out)
 	case Responded:
 		return s.handleResponded(e, out)
 	case PresenceRead:
@@ -165,7 +163,7 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 	case ServerSubscribe:
 		return s.serverSubscribe(e, out)
 	case ServerUnsubscribe:
-		return s.serverUnsubscribe(e, out)
+		return s.serverUnsubscribe(e, s.cancelWritesTo(e.Channel, out))
 	case ServerRefresh:
 		return s.serverRefresh(e, out)
 	case Move:
@@ -249,7 +247,7 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 	case *clientv1.ClientMessage_Publish:
 		return s.publish(m, out)
 	case *clientv1.ClientMessage_Update:
-		return s.update(m.Id, body.Update, out)
+		return s.update(m, out)
 	case *clientv1.ClientMessage_Rpc:
 		return s.handleRPC(m, out)
 	case *clientv1.ClientMessage_Stream:
@@ -308,7 +306,7 @@ func (s *Session) handleFenced(out []Effect) []Effect {
 	}
 	if s.moving {
 		s.superseded = true
-		return out
+		return s.runDecided(out) // see isPaused
 	}
 	return s.close(cause.Replaced, 0, out)
 }
@@ -319,8 +317,10 @@ func (s *Session) close(code cause.Code, retryAfter time.Duration, out []Effect)
 
 func (s *Session) disconnect(e Disconnect, out []Effect) []Effect {
 	s.phase, s.closeCause = phaseClosing, e.Code
-	s.transient = nil
-	return append(out, Close(e))
+	if e.IsRemoval() {
+		s.CancelWrites()
+	}
+	return append(s.keepOnlyWrites(out), Close{Code: e.Code, RetryAfter: e.RetryAfter, URL: e.URL})
 }
 
 func (s *Session) end(e SocketClosed, out []Effect) []Effect {
@@ -339,6 +339,7 @@ func (s *Session) end(e SocketClosed, out []Effect) []Effect {
 		code = cause.Moved
 	}
 	s.phase, s.closeCause = phaseEnded, code
+	out = s.runLastWrites(e.Writes, s.keepOnlyWrites(out))
 	channels := make([]string, len(s.subs))
 	var present []string
 	for i, sub := range s.subs {
@@ -350,7 +351,7 @@ func (s *Session) end(e SocketClosed, out []Effect) []Effect {
 			present = append(present, sub.channel)
 		}
 	}
-	s.subs, s.transient, s.claims = nil, nil, nil
+	s.subs, s.claims = nil, nil
 	return append(out, Ended{
 		Code:       code,
 		ClientCode: clientCode,
@@ -375,6 +376,7 @@ func (s *Session) Abort() cause.Code {
 		s.closeCause = cause.Internal
 	}
 	s.phase = phaseEnded
+	s.CancelWrites()
 	return s.closeCause
 }
 

@@ -24,6 +24,7 @@ type (
 		// keys that were created as cancellable.
 		CancelOnly bool
 		Approved   bool // the publish hook has approved the command
+		HasLeft    bool // the connection is open, but is not subscribed to the channel
 	}
 	// Updated is the result of Update.
 	Updated struct {
@@ -36,7 +37,8 @@ type (
 )
 
 // update handles an update command.
-func (s *Session) update(id uint32, u *clientv1.Update, out []Effect) []Effect {
+func (s *Session) update(m *clientv1.ClientMessage, out []Effect) []Effect {
+	id, u := m.Id, m.GetUpdate()
 	channel := u.GetChannel()
 	if err := names.CheckChannel(channel); err != nil {
 		return append(out, errorReply(id, 400, err.Error(), false))
@@ -63,9 +65,9 @@ func (s *Session) update(id uint32, u *clientv1.Update, out []Effect) []Effect {
 		return append(out, reply)
 	}
 	if byApp := rule.Publish == channelrule.ByApp; byApp || !e.CancelOnly && s.isFiltered(false, channel) {
-		return s.requestDecision(pendingDecision{id: id, channel: channel, update: u, byApp: byApp, permitted: !byApp}, out)
+		return s.requestDecision(pendingDecision{id: id, channel: channel, command: m, update: u, byApp: byApp, permitted: !byApp}, out)
 	}
-	return s.startUpdate(e, out)
+	return s.writeDirectly(pendingDecision{id: id, channel: channel, command: m, update: u}, e, out)
 }
 
 // isCancellation reports whether u only cancels keys of a channel to which the client is
@@ -79,7 +81,8 @@ func (s *Session) isCancellation(u *clientv1.Update) bool {
 // subscriber.
 func (s *Session) applyUpdateDecision(q pendingDecision, out []Effect) []Effect {
 	denied := q.decision.Err != nil
-	if denied && !s.isCancellation(q.update) {
+	mayCancel := s.isCancellation(q.update) || q.wasSubscribed && statemap.IsCancellation(q.update)
+	if denied && !mayCancel {
 		return append(out, errorReplyFor(q.id, q.decision.Err))
 	}
 	return s.startUpdate(Update{ID: q.id, Update: q.update, User: s.user, CancelOnly: denied, Approved: !denied}, out)
@@ -89,10 +92,12 @@ func (s *Session) startUpdate(e Update, out []Effect) []Effect {
 	if s.transient == nil {
 		s.transient = new(transient)
 	}
-	if s.transient.updates == maxUpdates {
+	if s.transient.updates >= maxUpdates && s.phase == phaseOpen {
 		return append(out, errorReply(e.ID, 429, fmt.Sprintf("too many updates are waiting to be stored (limit %d)", maxUpdates), true))
 	}
 	s.transient.updates++
+	channel := e.Update.Channel
+	e.HasLeft = s.phase == phaseOpen && s.findSubscription(channel) < 0 && s.findPendingSubscribe(channel) < 0
 	return append(out, e)
 }
 

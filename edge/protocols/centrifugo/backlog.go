@@ -107,7 +107,7 @@ func (t *translator) enqueue(c *protocol.Command) {
 func (t *translator) account(c *protocol.Command, sign int) {
 	w, node, size := t.work, &t.dialect.backlogs.bytes, c.SizeCF()
 	if w.charged == nil {
-		// A translator is not told that its connection has closed, so the rest returns when the memory is freed.
+		// A translator is not always told that its connection has closed, so the rest returns when the memory is freed.
 		w.charged = new(atomic.Int64)
 		runtime.AddCleanup(w, func(rest *atomic.Int64) { node.Add(-rest.Load()) }, w.charged)
 	}
@@ -124,5 +124,22 @@ func (t *translator) runBacklog(out *ports.Translation) {
 		w.backlog[0], w.backlog = nil, w.backlog[1:]
 		t.account(c, -1)
 		t.translateRequest(c, out)
+	}
+}
+
+var _ ports.Backlogger = (*translator)(nil)
+
+// TakeWrites implements ports.Backlogger.
+func (t *translator) TakeWrites(out *ports.Translation) {
+	if t.work == nil {
+		return
+	}
+	backlog := t.work.backlog
+	t.work.backlog = nil
+	for _, c := range backlog {
+		t.account(c, -1)
+		if c.Publish != nil || c.Rpc != nil || c.Send != nil {
+			t.translateRequest(c, out)
+		}
 	}
 }

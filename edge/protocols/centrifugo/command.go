@@ -149,7 +149,7 @@ func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Transl
 	case c.kind == kindRPC:
 		reply.Rpc = &protocol.RPCResult{Data: t.dialect.payloadOf(m.GetRpc().GetData(), false)}
 	case c.kind == kindRelist: // the client reconnects with the new token and recovers the channels that remain
-		t.phase, out.Close = phaseClosing, cause.TokenExpired
+		t.phase, out.Close, out.KeepsWrites = phaseClosing, cause.TokenExpired, true
 		t.ensureWork().farewell = &ports.Farewell{
 			Code:   closeInsufficientState,
 			Reason: "the new token lists other channels",

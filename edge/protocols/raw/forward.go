@@ -48,6 +48,7 @@ func (q *queue) run() {
 
 func (q *queue) finish() {
 	q.cancel()
+	defer q.conn.Post(func() {}) // makes the actor notice that the messages have been discarded
 	q.link.mu.Lock()
 	defer q.link.mu.Unlock()
 	if q.linger != nil {
@@ -270,7 +271,7 @@ func (q *queue) handleFailure(err error, invalid int, elapsed time.Duration) (re
 	}
 	q.link.mu.Lock()
 	defer q.link.mu.Unlock()
-	q.isCalling = false
+	q.isCalling, q.isFailing = false, true
 	return repeat
 }
 

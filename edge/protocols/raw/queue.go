@@ -43,6 +43,7 @@ type queue struct {
 	excessBytes int // added since the queue became full
 	isFull      bool
 	isCalling   bool
+	isFailing   bool            // a call for the first message has failed
 	isStopped   bool            // messages have been discarded, so no later one may be sent
 	sender      ports.RawSender // kept for the time after the session has ended
 	user        string          // named by the backend; sender lacks it if the session had already ended
@@ -84,6 +85,16 @@ func (*dialect) IsCalling(c ports.RawConn) bool {
 	l := lock(c)
 	defer l.mu.Unlock()
 	return l.queue != nil && l.queue.isCalling
+}
+
+// Waiting implements ports.RawDialect.
+func (*dialect) Waiting(c ports.RawConn) (hasMessages, isFailing bool) {
+	l := lock(c)
+	defer l.mu.Unlock()
+	if l.queue == nil {
+		return false, false
+	}
+	return len(l.queue.messages) > 0, l.queue.isFailing
 }
 
 // Review implements ports.RawDialect. It closes the connection if its path is no longer of the same kind.
@@ -147,7 +158,7 @@ func (q *queue) push(m message) bool {
 func (q *queue) pop() {
 	cost := q.messages[0].cost()
 	q.messages[0] = message{}
-	q.messages, q.isCalling, q.isSigningIn = q.messages[1:], false, false
+	q.messages, q.isCalling, q.isFailing, q.isSigningIn = q.messages[1:], false, false, false
 	q.account(-1, -cost)
 	if len(q.messages) == 0 && q.farewell == nil && q.excessBytes <= maxExcessBytes {
 		q.link.queue = nil

@@ -905,7 +905,8 @@ type SessionsAsk struct {
 	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// If this field and the session field are set, the session is returned even if it has
 	// disconnected, provided that the node still has a record of its user. Only tenant, session
-	// and user are set in that result.
+	// and user are set in that result. With the user field, the result includes the user's
+	// disconnected sessions that have unfinished writes.
 	Absent        bool `protobuf:"varint,6,opt,name=absent,proto3" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
