@@ -59,6 +59,7 @@ func (f *Fence) Listen(s *actors.System) (stop func(), err error) {
 	return membership.ListenAll(
 		func() (func(), error) { return f.receiveTakeovers(s) },
 		func() (func(), error) { return f.serveKnown(s) },
+		func() (func(), error) { return f.serveWrites(s) },
 	)
 }
 
@@ -71,8 +72,16 @@ func (f *Fence) serveKnown(s *actors.System) (stop func(), err error) {
 
 // Takeover implements ports.Fence.
 func (f *Fence) Takeover(to string, t ports.Takeover) {
-	f.sendTakeover(to, &clusterv1.Takeover{Tenant: t.Tenant, Session: t.Session, Generation: t.Generation, SinceMs: t.Since,
-		Node: t.Node, Version: f.View().State.GetVersion(), From: f.Node})
+	f.sendTakeover(to, f.encodeTakeover(t))
+}
+
+func (f *Fence) encodeTakeover(t ports.Takeover) *clusterv1.Takeover {
+	return &clusterv1.Takeover{Tenant: t.Tenant, Session: t.Session, Generation: t.Generation, SinceMs: t.Since,
+		Node: t.Node, Version: f.View().State.GetVersion(), From: f.Node}
+}
+
+func decodeTakeover(m *clusterv1.Takeover) ports.Takeover {
+	return ports.Takeover{Tenant: m.GetTenant(), Session: m.GetSession(), Generation: m.GetGeneration(), Since: m.GetSinceMs(), Node: m.GetNode()}
 }
 
 func (f *Fence) sendTakeover(to string, takeover *clusterv1.Takeover) {
@@ -94,7 +103,7 @@ func (f *Fence) receiveTakeovers(s *actors.System) (stop func(), err error) {
 			f.Log.Warn("received an invalid takeover notification", "err", err)
 			return
 		}
-		t := ports.Takeover{Tenant: m.GetTenant(), Session: m.GetSession(), Generation: m.GetGeneration(), Since: m.GetSinceMs(), Node: m.GetNode()}
+		t := decodeTakeover(m)
 		if m.GetHeard() {
 			s.ConfirmTakeover(m.GetFrom(), t)
 			return
