@@ -34,6 +34,12 @@ type AbsentNodes interface {
 	EndAbsentSessions(ctx context.Context, tenant, user string) (sessions int, err error)
 }
 
+// RemovalLister is an optional interface of a Cluster whose sessions finish their writes after they have disconnected.
+type RemovalLister interface {
+	// SessionsForRemoval is like Cluster.Sessions, but includes those sessions.
+	SessionsForRemoval(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error)
+}
+
 func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) future {
 	if err := checkTarget(q); err != nil {
 		return failedFuture(err)
@@ -88,8 +94,12 @@ func EndSessions(ctx context.Context, c Cluster, tenant, user, session string) (
 	}
 	absent, mayBeAbsent := c.(AbsentNodes)
 	wasAbsent := mayBeAbsent && absent.HasAbsentNodes() // a node may leave or return while the sessions are listed
+	list := c.Sessions
+	if l, ok := c.(RemovalLister); ok {
+		list = l.SessionsForRemoval
+	}
 	for after, more := "", true; more; {
-		page, err := c.Sessions(ctx, tenant, user, after)
+		page, err := list(ctx, tenant, user, after)
 		if err != nil && mayBeAbsent { // a silent node must not keep the user connected to the other nodes
 			remaining, _ := absent.EndAbsentSessions(ctx, tenant, user) // the call has failed already
 			sessions += remaining

@@ -32,10 +32,25 @@ func (c Cluster) Members(tenant, channel string, done func([]*clientv1.Member, i
 
 // Sessions implements appapi.Cluster.
 func (c Cluster) Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error) {
+	return c.listSessions(ctx, tenant, user, after, c.owner.registry.List)
+}
+
+var _ appapi.RemovalLister = Cluster{}
+
+// SessionsForRemoval implements appapi.RemovalLister.
+func (c Cluster) SessionsForRemoval(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error) {
+	return c.listSessions(ctx, tenant, user, after, c.owner.registry.ListForRemoval)
+}
+
+func (c Cluster) listSessions(
+	ctx context.Context,
+	tenant, user, after string,
+	list func(context.Context, api.SessionQuery) (*api.Sessions, error),
+) (*appv1.SessionsResponse, error) {
 	if after != "" {
 		after = tenant + "/" + after // convert the cursor to the format used by api.Sessions.Next
 	}
-	page, err := c.owner.registry.List(ctx, api.SessionQuery{
+	page, err := list(ctx, api.SessionQuery{
 		Tenant: tenant,
 		User:   user,
 		After:  after,

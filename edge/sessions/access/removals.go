@@ -175,7 +175,7 @@ func (a *Lists) enforceRemoval(ctx context.Context, b *clusterv1.Block) (session
 		return 0
 	}
 	for _, session := range a.findRemoved(b, before) {
-		if isKicked, _ := a.Grants.kicked.checkSession(tenant, session); !isKicked {
+		if isKicked, _ := a.Grants.kicked.checkSession(tenant, session); !isKicked && a.System.HasSession(tenant, session) {
 			sessions++
 		}
 		a.removeSession(ctx, tenant, session, r)
@@ -188,10 +188,11 @@ func (a *Lists) enforceRemoval(ctx context.Context, b *clusterv1.Block) (session
 func (a *Lists) findRemoved(b *clusterv1.Block, before time.Time) (sessions []string) {
 	r := b.GetRemoval()
 	found, _ := a.System.Sessions(actors.SessionQuery{
-		Tenant:  b.GetTenant(),
-		User:    b.GetUser(),
-		Session: b.GetSession(),
-		Limit:   math.MaxInt / 4,
+		Tenant:     b.GetTenant(),
+		User:       b.GetUser(),
+		Session:    b.GetSession(),
+		Limit:      math.MaxInt / 4,
+		ForRemoval: true,
 	})
 	for _, s := range found {
 		hasOtherUser := r.GetChecksUser() && s.User != b.GetUser()

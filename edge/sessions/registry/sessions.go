@@ -28,7 +28,7 @@ func (r *Registry) handleSessions(ask *clusterv1.SessionsAsk) *clusterv1.Session
 		limit = maxListed
 	}
 	found, more := r.System.Sessions(actors.SessionQuery{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(),
-		After: ask.GetAfter(), Limit: limit})
+		After: ask.GetAfter(), Limit: limit, ForRemoval: ask.GetAbsent()})
 	answer := &clusterv1.SessionsAnswer{Node: r.Node, More: more}
 	for _, s := range found {
 		info := &clusterv1.SessionInfo{Tenant: s.Tenant, Session: s.Session, User: s.User,
@@ -48,6 +48,15 @@ func (r *Registry) handleSessions(ask *clusterv1.SessionsAsk) *clusterv1.Session
 
 // List implements admin.Sessions.
 func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions, error) {
+	return r.list(ctx, q, false)
+}
+
+// ListForRemoval is like List for one user, but includes the disconnected sessions that have unfinished writes.
+func (r *Registry) ListForRemoval(ctx context.Context, q api.SessionQuery) (*api.Sessions, error) {
+	return r.list(ctx, q, true)
+}
+
+func (r *Registry) list(ctx context.Context, q api.SessionQuery, includesAbsent bool) (*api.Sessions, error) {
 	nodes := r.sessionNodeIDs()
 	if q.Node != "" {
 		if r.View().Node(q.Node) == nil && q.Node != r.Node {
@@ -56,7 +65,7 @@ func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions,
 		nodes = []string{q.Node}
 	}
 	answers, unanswered := requestAll(ctx, r, nodes, sessionsCall,
-		&clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit)})
+		&clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit), Absent: includesAbsent})
 	page := &api.Sessions{Sessions: []api.Session{}, Unanswered: unanswered}
 	more := false
 	for _, a := range answers {
