@@ -113,9 +113,36 @@ func (d *Drainer) Drain(why error) {
 	} else {
 		d.env.Log.Log(ctx, level, "drained", "node", cfg.ID)
 	}
+	d.finishWrites(ctx)
 	d.deps.Member.StopHeartbeats()
 	if !errors.Is(why, ErrAllStop) && !d.deps.Placer.Alone() {
 		d.deps.Member.Leave(d.env.Life.Killed())
+	}
+}
+
+// minFinishTime lets a hook with the default timeout respond even if the drain has used up its time.
+const minFinishTime = 3 * time.Second
+
+// finishWrites waits for the last writes of the closed connections, for the rest of the drain's time.
+func (d *Drainer) finishWrites(drain context.Context) {
+	deadline, _ := drain.Deadline()
+	ctx, cancel := context.WithTimeout(d.env.Life.Killed(), max(time.Until(deadline), minFinishTime))
+	defer cancel()
+	if writing, _ := AwaitWrites(ctx, d.deps.System); writing > 0 {
+		d.env.Log.Warn("stopping before the backend has finished the last writes of some clients",
+			"node", d.env.Node, "connections", writing)
+	}
+}
+
+// AwaitWrites waits until the writes in progress have finished or ctx is done. It returns the last results
+// of actors.WriteWatch.Poll.
+func AwaitWrites(ctx context.Context, system *actors.System) (writing, deciding int) {
+	watch := system.WatchWrites()
+	for {
+		writing, deciding = watch.Poll(context.WithoutCancel(ctx))
+		if writing == 0 || !ticks.Sleep(ctx, PollInterval) {
+			return writing, deciding
+		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/admin/api"
+	"hawser/edge/node/drain"
 	"hawser/edge/node/machine"
 	"hawser/edge/transport"
 	"hawser/edge/transport/handover"
@@ -18,6 +19,9 @@ import (
 
 // Time limits of the old process. Only the last two count toward the pause of the connections.
 const (
+	// writesTimeout limits the wait for the clients' writes that have gone to the backend. It covers a hook
+	// request with the default timeout, including its longest wait in the queue.
+	writesTimeout = 10 * time.Second
 	// announceTimeout limits the transfer of leadership and the announcement of the pause, which
 	// may have to wait for the pause of another node.
 	announceTimeout = 20 * time.Second
@@ -87,6 +91,15 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	d.report.Moved = up.moveUncarriable(ctx, d.carrier)
 	up.deps.App.EndKeepAlive(ctx)
 	up.deps.Fabric.Role().HandOffClients(ctx) // some may have returned if the previous steps took minutes
+	resumeWrites := up.system.PauseWrites()
+	defer func() {
+		if err != nil {
+			resumeWrites()
+		}
+	}()
+	if err := up.finishWrites(ctx, writesTimeout); err != nil {
+		return err
+	}
 	if err := errors.Join(context.Cause(ctx), d.checked.Unchanged()); err != nil {
 		return err
 	}
@@ -102,6 +115,9 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	resumeAccepting := d.carrier.PauseAccepting()
 	defer resumeAccepting()
 	closed := up.closeUncarriable(ctx, d.carrier)
+	if len(closed) > 0 { // their paused writes have started, and freeze fails if they do not finish
+		_ = up.finishWrites(ctx, settleTimeout)
+	}
 	if err = up.checkRollback(); err == nil { // the steps since the first check may have taken minutes
 		err = up.stopSessionChanges(ctx)
 	}
@@ -116,6 +132,18 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	}
 	up.deps.Edge.Stop()
 	up.startBacklog(d)
+	return nil
+}
+
+// finishWrites waits for the writes that have gone to the backend, whose responses the next process could not
+// receive. An RPC may outlast the wait, because its client is told. A publication or an update must not.
+func (up *Upgrader) finishWrites(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if _, deciding := drain.AwaitWrites(ctx, up.system); deciding > 0 {
+		return fmt.Errorf("the backend has not finished the publications or updates of %d connections; "+
+			"try again when its hooks respond faster", deciding)
+	}
 	return nil
 }
 
@@ -181,8 +209,10 @@ func (up *Upgrader) freeze(ctx context.Context, d *departure, closed map[*actors
 	up.abandonUncarried(sockets.Conns(), closed)
 	d.report.Closed = len(closed)
 	err := up.quiesceCluster(quiesce, func(ctx context.Context) (err error) {
-		d.actors, err = up.system.Quiesce(ctx)
-		return err
+		if d.actors, err = up.system.Quiesce(ctx); err != nil || !d.actors.HasWriters() {
+			return err
+		}
+		return up.finishWrites(ctx, 0)
 	})
 	if err != nil {
 		if d.actors != nil {
