@@ -239,19 +239,39 @@ func (c *disconnectCommand) closeExcept(x *execution, user string, kept map[stri
 		}
 		more = page.GetMore()
 	}
+	sessions, unlisted := x.addWritingSessions(sessions, user, kept)
 	others := c.removal()
 	for _, session := range slices.Sorted(maps.Keys(kept)) {
 		if apilimits.IsSessionID(session) {
 			others.Except = append(others.Except, session)
 		}
 	}
-	incomplete := cmp.Or(x.removeAbsent(user, "", others), unreached)
+	incomplete := cmp.Or(x.removeAbsent(user, "", others), unreached, unlisted)
 	for _, session := range sessions {
 		if err := cmp.Or(x.call.Context().Err(), c.close(x, target{session: session})); err != nil {
 			return err
 		}
 	}
 	return incomplete
+}
+
+// addWritingSessions adds the user's sessions in this region that have disconnected with unfinished writes, unless
+// they are in the set "kept". The result is valid even if there is an error.
+func (x *execution) addWritingSessions(sessions []string, user string, kept map[string]bool) ([]string, error) {
+	lister, more := x.cluster.(api.RemovalLister)
+	for after := ""; more; {
+		page, err := lister.SessionsForRemoval(x.call.Context(), x.call.Key.Tenant, user, after)
+		if err != nil {
+			return sessions, err
+		}
+		for _, s := range page.GetSessions() {
+			if after = s.GetSession(); !kept[after] && !slices.Contains(sessions, after) {
+				sessions = append(sessions, after)
+			}
+		}
+		more = page.GetMore()
+	}
+	return sessions, nil
 }
 
 type refreshCommand struct {
