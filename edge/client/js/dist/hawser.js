@@ -2190,6 +2190,7 @@ var Channels = class {
   /** Forgets what belongs to the previous user. A subscription that has never started may be the new user's. */
   forgetUser() {
     for (const channel of this.#channels.values()) {
+      if (channel.permit || channel.member) this.#askAnew(channel);
       channel.permit?.replace();
       if (channel.begun) channel.member = "";
     }
@@ -3864,7 +3865,6 @@ var Connection = class {
     const error = userChangedError();
     if (this.#user !== void 0) this.#reports.emit("userchange", { previous: this.#user });
     this.#user = void 0;
-    this.#channels.forgetUser();
     this.#tokens.discard("connect", token);
     if (restart) {
       if (this.#session) this.#connecting = new Deferred();
@@ -3872,6 +3872,7 @@ var Connection = class {
       this.#route.endRound();
       this.#resumeToken = void 0;
     }
+    this.#channels.forgetUser();
     if (this.#session || restart) this.#calls.end(error);
     this.#session = void 0;
   }
