@@ -29,6 +29,7 @@ type sdkClient struct {
 
 	publishing sync.WaitGroup // tracks publish and subscribeFresh
 	up         atomic.Bool    // whether the application sees the client as connected
+	isBusy     atomic.Bool    // a slow reader is handling a publication
 	random     *rand.Rand     // used only by the connect method, and afterward only by the publish goroutine
 
 	session atomic.Pointer[client.Session] // the SDK's session state when the last event was recorded; initially nil
@@ -54,7 +55,7 @@ func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 	v := &sdkClient{cfg: c, name: p.name(), crowd: crowd, channels: make(map[string]*subscription), random: c.newRand(clientRandStream, p.number)}
 	url := func(region string) string { return "ws://" + Balancer(region) + "/ws/" + Tenant(c.Scenario, crowd) }
 	own := c.Scenario.RegionOf(v.name)
-	cfg := client.Config{URL: url(own), Name: "hawser-" + v.name, QueueLen: 64, Dial: v.dial,
+	cfg := client.Config{URL: url(own), Name: "hawser-" + v.name, Dial: v.dial,
 		OnState: v.recordState, OnResubscribed: v.recordResubscribed, OnGap: v.recordGap, OnDegraded: v.recordDegraded, OnMove: v.handleMoved, Rand: c.newRand(backoffRandStream, p.number)}
 	for _, region := range c.Scenario.RegionNames() {
 		if region != own && crowd.FailsOver() {
@@ -66,8 +67,6 @@ func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 		cfg.Protocol = client.JSON
 	case "no-backoff":
 		cfg.Rand = rand.New(zeros{})
-	case "slow-reader":
-		cfg.QueueLen = 1
 	}
 	var err error
 	if v.sdk, err = client.New(cfg); err != nil {
@@ -144,7 +143,9 @@ func (v *sdkClient) subscribe(ctx context.Context, channel string) error {
 // handlePublication is the SDK's publication handler.
 func (v *sdkClient) handlePublication(ctx context.Context, p client.Publication) {
 	if v.crowd.Kind == "slow-reader" {
+		v.isBusy.Store(true)
 		ticks.Sleep(ctx, time.Second) // returns early if the client closes
+		v.isBusy.Store(false)
 	}
 	id, _, _ := bytes.Cut(p.Data, []byte(" "))
 	e := event.Event{Kind: event.Delivered, Channel: v.fullName(p.Channel), ID: string(bytes.Trim(id, `"`)), Seq: p.Seq}
@@ -259,6 +260,16 @@ type socket struct {
 	to     string
 	once   sync.Once
 	closed atomic.Bool // set after the event for closing this socket has been recorded
+}
+
+// Read implements net.Conn. The SDK keeps reading while a handler is busy, so a slow reader has to
+// delay its socket in order to fill the node's outbox.
+func (s *socket) Read(p []byte) (int, error) {
+	const poll = 170 * time.Millisecond // rarely coincides with the instant between two publications
+	for s.v.isBusy.Load() && !s.closed.Load() {
+		ticks.Sleep(context.Background(), poll)
+	}
+	return s.Conn.Read(p)
 }
 
 // Close implements net.Conn. If the client is still connected, a new socket must have

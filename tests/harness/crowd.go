@@ -50,7 +50,6 @@ func (c *Cluster) Gather(n int, channels []string) *Crowd {
 		l.Client = NewSDK(c.T, nil, client.Config{
 			URL:            "ws://" + FrontAddress + "/ws/demo",
 			Protocol:       Protocols[i/len(channels)%2],
-			QueueLen:       64,
 			OnState:        l.changed,
 			OnResubscribed: l.back,
 			OnGap:          l.missed,

@@ -44,7 +44,7 @@ func (s *trafficClient) receive(data []byte) {
 // startSDK subscribes with the Go SDK. Dialing a second time is a fault.
 func (s *trafficClient) startSDK(t *testing.T, n UpgradeTarget, channel string, protocol client.Protocol) error {
 	var dials atomic.Int32
-	c := NewSDK(t, nil, client.Config{URL: "wss://" + n.Edge + "/ws/demo", TLS: n.TLS, Protocol: protocol, QueueLen: 64,
+	c := NewSDK(t, nil, client.Config{URL: "wss://" + n.Edge + "/ws/demo", TLS: n.TLS, Protocol: protocol,
 		OnGap: func(_ context.Context, gap client.Gap) error { s.fail(fmt.Errorf("gap: %+v", gap)); return nil },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			if dials.Add(1) > 1 {

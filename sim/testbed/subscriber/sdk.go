@@ -44,7 +44,6 @@ func (c *Client) sdkConfig(fail context.CancelCauseFunc, connected func()) clien
 		TLS:         c.TLS,
 		Dial:        c.dial,
 		StableAfter: c.StableAfter,
-		QueueLen:    64,
 		Logger:      slog.New(slog.DiscardHandler),
 		OnState: func(_ context.Context, change client.StateChange) {
 			if change.From == client.Connected && change.Err != nil {
