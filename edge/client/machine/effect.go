@@ -8,7 +8,7 @@ type Effect interface{ isEffect() }
 // The effects that Step can return.
 type (
 	// Enter reports a state change. The Suspended and Failed states are entered only in
-	// response to a Lost event, whose End field contains the reason, or after DropStalled.
+	// response to a Lost event, whose End field contains the reason, or after DropStalled or EndSession.
 	Enter struct{ State State }
 	// Dial starts a connection attempt.
 	Dial struct {
@@ -49,6 +49,8 @@ type (
 	StartStableTimer struct{}
 	// StopStableTimer cancels the pending StableDue event.
 	StopStableTimer struct{}
+	// EndSession fails the unfinished commands, and forgets the session and its user.
+	EndSession struct{}
 	// Disconnect stops the retry timer and ends the current attempt.
 	Disconnect struct{}
 )
@@ -75,4 +77,5 @@ func (DropStalled) isEffect()      {}
 func (StartRetryTimer) isEffect()  {}
 func (StartStableTimer) isEffect() {}
 func (StopStableTimer) isEffect()  {}
+func (EndSession) isEffect()       {}
 func (Disconnect) isEffect()       {}

@@ -11,6 +11,8 @@ type (
 	ConnectCalled struct{}
 	// CloseCalled reports that the application called Close.
 	CloseCalled struct{}
+	// UserChanged reports that the client's token belongs to another user than its session.
+	UserChanged struct{}
 	// Opened reports that an attempt is about to send its connect command. It matters only
 	// while a connection is stalled.
 	Opened struct{ Attempt int }
@@ -71,6 +73,7 @@ func (d Destination) isUnrequested() bool { return d.Failback || d.Upgrade }
 
 func (ConnectCalled) isEvent() {}
 func (CloseCalled) isEvent()   {}
+func (UserChanged) isEvent()   {}
 func (Opened) isEvent()        {}
 func (Established) isEvent()   {}
 func (Stalled) isEvent()       {}

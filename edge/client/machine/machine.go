@@ -100,6 +100,8 @@ func (m Machine) step(ev Event) (Machine, []Effect) {
 			return m.handleAbandonedAttempt(ev)
 		}
 		return m.handleLost(ev)
+	case UserChanged:
+		return m.changeUser()
 	case CloseCalled:
 		if m.state != Closed {
 			m, effects := m.cancelMove()

@@ -46,6 +46,8 @@ func describe(effects []Effect) string {
 			out = append(out, "start stable timer")
 		case StopStableTimer:
 			out = append(out, "stop stable timer")
+		case EndSession:
+			out = append(out, "end session")
 		case Disconnect:
 			out = append(out, "disconnect")
 		}

@@ -52,7 +52,7 @@ func (m Machine) stepStalled(ev Event) (Machine, []Effect) {
 		}
 	case Lost:
 		return m.handleLostInStall(ev)
-	case CloseCalled:
+	case CloseCalled, UserChanged:
 		m.stall = stall{}
 		m, effects := m.step(ev)
 		return m, append([]Effect{ResumeStalled{}}, effects...) // Disconnect then closes it with a close frame
