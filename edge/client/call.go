@@ -1,64 +1,134 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"errors"
 
 	clientv1 "hawser/proto/client/v1"
 
 	"hawser/proto/trace"
 )
 
-var errNotNumbered = errors.New("client: the node cannot detect a repeated update")
-
-// call waits for a connection, sends m and returns the response. If the command was not
-// executed because the client moved to another node, call resends the command on the new
-// connection. If the client lacks a permission, call tries once with a new token.
+// call queues an application's command and returns the response. The command is repeated if it was not
+// executed because the client has moved to another node, and once with a new token after error 403.
 func (c *Client) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1.ServerMessage, error) {
-	answer, _, err := c.callOn(ctx, m)
-	return answer, err
-}
-
-// callOn is like call, but also returns the socket that gave the result, or nil if there was none.
-func (c *Client) callOn(ctx context.Context, m *clientv1.ClientMessage) (*clientv1.ServerMessage, *socket, error) {
-	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))
+	cmd := &command{m: m}
+	if err := c.beginCommand(ctx, cmd); err != nil {
+		return nil, err
+	}
 	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
-	for retried := false; ; {
-		s, err := c.awaitTurn(ctx, m)
-		if err != nil {
-			return nil, nil, err
-		}
-		if m.GetUpdate().GetRetrySince() != nil && !s.numbered.Load() {
-			return nil, nil, errNotNumbered
-		}
-		before := c.renewals.mark()
-		answer, err := s.call(ctx, m)
-		channel, denied := channelOf(m), c.denialOf(err, before)
-		switch {
-		case isSafeToResend(err):
-			c.abandonSocket(s)
-		case !retried && channel != "" && denied != nil && c.renewAfterDenial(ctx, s, channel, denied):
-			retried = true
-		default:
-			if retried && err == nil {
-				c.renewals.forgetDenial(channel)
-			}
-			return answer, s, err
-		}
+	select {
+	case <-cmd.outcome.done:
+		return cmd.outcome.answer, cmd.outcome.err
+	case <-ctx.Done():
+		return c.cancelCommand(cmd, context.Cause(ctx))
 	}
 }
 
-// awaitTurn waits until m can be sent, and returns the socket for it.
-func (c *Client) awaitTurn(ctx context.Context, m *clientv1.ClientMessage) (*socket, error) {
-	if _, _, err := c.currentSocket(); err == ErrClosed {
-		return nil, err // programs may compare this error with ==
+// beginCommand gives a command its place in the queue.
+func (c *Client) beginCommand(ctx context.Context, cmd *command) error {
+	cmd.m.Traceparent, cmd.m.Tracestate = trace.Split(trace.CarrierOf(ctx))
+	cmd.channel, cmd.outcome = channelOf(cmd.m), &outcome{done: make(chan struct{})}
+	if ctx.Err() != nil && !c.closeCalled.Load() {
+		return markUnsent(c.annotateError(context.Cause(ctx)))
 	}
-	s, err := c.waitForSocket(ctx)
-	if err == nil && m.GetUpdate() != nil {
-		err = c.awaitWatch(ctx, m.GetUpdate().Channel)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.refusalError(); err != nil {
+		return markUnsent(err)
 	}
-	return s, markUnsent(err)
+	c.commands.add(cmd)
+	c.sendCommands()
+	return nil
+}
+
+// cancelCommand ends a command whose caller has stopped waiting, and returns the result for that caller.
+func (c *Client) cancelCommand(cmd *command, reason error) (*clientv1.ServerMessage, error) {
+	c.mu.Lock()
+	annotate := c.annotateError
+	if sub := c.subs[cmd.channel]; sub != nil {
+		annotate = sub.annotateError
+	}
+	c.mu.Unlock()
+	unsent := markUnsent(annotate(reason))
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case cmd.isOver:
+	case cmd.socket != nil:
+		cmd.socket.cancelPending(cmd.id)
+		c.commands.finish(cmd, nil, cmp.Or(cmd.lost, reason))
+	case cmd.refusal != nil:
+		c.commands.finish(cmd, nil, cmp.Or(cmd.lost, error(cmd.refusal)))
+	default:
+		c.commands.finish(cmd, nil, cmp.Or(cmd.lost, unsent))
+	}
+	c.sendCommands()
+	select {
+	case <-cmd.outcome.done:
+		return cmd.outcome.answer, cmd.outcome.err
+	default:
+		return nil, unsent // a later ephemeral set has replaced the command
+	}
+}
+
+// handleResponse finishes or repeats a command. It runs on the readLoop of s.
+func (c *Client) handleResponse(cmd *command, s *socket, m *clientv1.ServerMessage, err error) {
+	if isSafeToResend(err) {
+		c.abandonSocket(s)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cmd.socket != s {
+		return
+	}
+	defer c.sendCommands()
+	if c.state == Failed { // no connection follows on which the command could be repeated
+		defer c.commands.failWaiting(c.err, nil)
+	}
+	denied := c.denialOf(err, cmd.before)
+	switch {
+	case cmd.answers != nil && m.GetRpc().GetMore():
+		cmd.isBegun = true
+		cmd.answers.add(m, nil)
+	case isSafeToResend(err) && !cmd.isBegun:
+		c.commands.requeue(cmd)
+	case denied != nil && cmd.channel != "" && !cmd.isFinal:
+		cmd.refusal, cmd.isRenewing, cmd.isFinal = denied.err, true, true
+		c.commands.requeue(cmd)
+		c.sessions.Go(func() { c.renewCommand(cmd, s, denied) })
+	default:
+		if err == nil && cmd.refusal != nil {
+			c.renewals.forgetDenial(cmd.channel)
+		}
+		if cmd.m.GetUpdate().GetNumber() != 0 {
+			c.handleUpdated(cmd, s, m, err)
+			return
+		}
+		c.commands.finish(cmd, m, err)
+	}
+}
+
+// renewCommand gets a new token for a command that s has denied, and then repeats or fails the command.
+func (c *Client) renewCommand(cmd *command, s *socket, d *denial) {
+	ctx, cancel := context.WithTimeout(c.life, tokenTimeout+c.cfg.CommandTimeout)
+	defer cancel()
+	again := c.renewAfterDenial(ctx, s, cmd.channel, d) || c.hasMovedToNewToken(ctx, s, d)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if cmd.isRenewing = false; !again && !cmd.isOver {
+		c.commands.finish(cmd, nil, cmp.Or(cmd.lost, error(d.err)))
+	}
+	c.sendCommands()
+}
+
+// resumeCommands is like sendCommands, but the caller must not hold c.mu.
+func (c *Client) resumeCommands() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sendCommands()
 }
 
 // channelOf returns the channel of an application's command, or "" if it has none.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
@@ -57,21 +58,21 @@ type Stats struct {
 	Duplicates uint64 // number of publications dropped as duplicates
 	Gaps       uint64 // number of times publications may have been missed
 	Moves      uint64 // number of times the client has moved to another node or replaced a connection whose pong was late
-	Stalls     uint64 // number of times reading paused for a slow handler (backpressure)
+	Stalls     uint64 // number of times a slow handler has let a queue overflow; see Config.QueueLen
+	Dropped    uint64 // number of direct messages and backend subscriptions dropped because a queue was full
 }
 
 // Client maintains a session with a hawser cluster. Its methods are safe for concurrent
 // use. Handlers may call any method except Close, which waits for handlers to return.
 //
 // A handler that waits for a response, for example in Publish or RPC, delays all later
-// messages. If Config.QueueLen messages accumulate, the client stops reading and cannot
-// receive the response. The call then fails when its context ends.
+// callbacks, but not the response. See "Delivery" in the package documentation.
 type Client struct {
 	// These fields do not change after New returns.
 	cfg           Config
 	hasLogger     bool   // Config.Logger was set
 	hasOnState    bool   // Config.OnState was set
-	queue         *queue // callbacks waiting for the dispatch goroutine; socket readers block while the queue is full
+	queue         *queue // callbacks waiting for the dispatch goroutine
 	events        chan posted
 	tokenSlot     chan struct{} // semaphore held while Config.Token runs; never closed
 	life          context.Context
@@ -79,7 +80,9 @@ type Client struct {
 	kill          context.Context
 	cancelSockets context.CancelFunc // cancels the sockets' context, which closes the sockets without a close frame
 
-	renewals renewals
+	renewals    renewals
+	closeCalled atomic.Bool  // set with mu held
+	excessBytes atomic.Int64 // size of the queued messages that exceed Config.QueueLen
 
 	reportedState State // last state passed to OnState; owned by the dispatch goroutine
 
@@ -120,21 +123,27 @@ type Client struct {
 	assumed    limits  // guarded by mu; server limits to assume if the server does not report any
 	lastLimits *limits // guarded by mu; limits of the last connection; nil once a socket has pipelined with them
 
-	rand        *rand.Rand                    // guarded by mu
-	closeCalled bool                          // guarded by mu
-	started     bool                          // guarded by mu; the run and dispatch goroutines have been started
-	state       State                         // guarded by mu
-	err         *DisconnectError              // guarded by mu; reason the last connection ended
-	changed     chan struct{}                 // guarded by mu; closed and replaced on every state change
-	socket      *socket                       // guarded by mu; the current socket, or nil
-	joining     *socket                       // guarded by mu; the socket to the node that the client is moving to, once the session has resumed there, or a new socket with pipelined commands
-	held        bool                          // guarded by mu; commands are waiting for a new connection
-	session     Session                       // guarded by mu
-	subs        map[string]*Subscription      // guarded by mu
-	leaving     []*Subscription               // guarded by mu; subscriptions that have ended but whose unsubscribe command has not been sent
-	writers     writers                       // guarded by mu
-	ephemeral   map[ephemeralKey]*waitingSets // guarded by mu
-	stats       Stats                         // guarded by mu; the Stalls counter is maintained separately by the queue
+	rand     *rand.Rand               // guarded by mu
+	started  bool                     // guarded by mu; the run and dispatch goroutines have been started
+	state    State                    // guarded by mu
+	err      *DisconnectError         // guarded by mu; reason the last connection ended
+	changed  chan struct{}            // guarded by mu; closed and replaced on every state change
+	socket   *socket                  // guarded by mu; the current socket, or nil
+	joining  *socket                  // guarded by mu; the socket to the node that the client is moving to, once the session has resumed there, or a new socket with pipelined commands
+	held     bool                     // guarded by mu; commands are waiting for a new connection
+	session  Session                  // guarded by mu
+	subs     map[string]*Subscription // guarded by mu
+	leaving  []*Subscription          // guarded by mu; subscriptions that have ended but whose unsubscribe command has not been sent
+	commands commands                 // guarded by mu
+	stats    Stats                    // guarded by mu
+
+	user    string // guarded by mu; the user of the last connection, if hasUser is true
+	hasUser bool   // guarded by mu
+	era     int    // guarded by mu; number of changes of user
+
+	// These fields limit the queued callbacks that do not belong to a subscription. They are guarded by mu.
+	directs, accepts                                                    losses
+	stateNotices, healthNotices, moveNotices, groupNotices, userNotices notices
 }
 
 // New returns a client that is not yet connected. It returns an error if cfg is invalid.
@@ -150,7 +159,7 @@ func New(cfg Config) (*Client, error) {
 		hasOnState:   heard,
 		groups:       newGroups(cfg),
 		idleWays:     make([]httpstream.Way, 1+len(cfg.FailoverURLs)),
-		queue:        newQueue(cfg.QueueLen),
+		queue:        newQueue(),
 		events:       make(chan posted),
 		tokenSlot:    make(chan struct{}, 1),
 		closing:      make(chan struct{}),
@@ -161,8 +170,7 @@ func New(cfg Config) (*Client, error) {
 		changed:      make(chan struct{}),
 		subs:         make(map[string]*Subscription),
 		renewals:     renewals{slot: make(chan struct{}, 1), denied: make(map[string]time.Time)},
-		writers:      writers{channels: make(map[string]*channelWriters)},
-		ephemeral:    make(map[ephemeralKey]*waitingSets),
+		commands:     commands{lanes: make(map[string]*lane)},
 	}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	c.kill, c.cancelSockets = context.WithCancel(context.Background())
@@ -185,42 +193,11 @@ func (c *Client) Connect(ctx context.Context) error {
 	c.mu.Unlock()
 	_, hurried := ctx.Deadline()
 	defer c.trackConnect(!hurried)()
-	if !c.post(machine.ConnectCalled{}) {
+	if c.closeCalled.Load() || !c.post(machine.ConnectCalled{}) {
 		return ErrClosed
 	}
 	_, err := c.waitForSocket(ctx)
 	return err
-}
-
-// Close closes the connection with code 1000 and waits for the client's goroutines to exit.
-// Messages that are still queued are discarded. It is safe to call Close more than once.
-//
-// If ctx ends first, Close drops the connection and returns the context's error. An
-// application callback that ignores its context may then still be running.
-func (c *Client) Close(ctx context.Context) error {
-	c.mu.Lock()
-	c.closeCalled = true
-	if !c.started {
-		c.started = true
-		close(c.runDone)
-		close(c.dispatchDone)
-		close(c.closing)
-		c.state = Closed
-	}
-	c.mu.Unlock()
-	c.post(machine.CloseCalled{}) // post this event first; otherwise the cancellation would be treated as a lost connection
-	c.end(ErrClosed)
-	defer c.cancelSockets()
-	stop := context.AfterFunc(ctx, c.cancelSockets)
-	defer stop()
-	for _, done := range []chan struct{}{c.runDone, c.dispatchDone} {
-		select {
-		case <-done:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
 }
 
 // State returns the current state and the reason the last connection ended. The error is
@@ -228,6 +205,9 @@ func (c *Client) Close(ctx context.Context) error {
 func (c *Client) State() (State, *DisconnectError) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.closeCalled.Load() {
+		return Closed, c.err
+	}
 	return c.state, c.err
 }
 
@@ -243,9 +223,7 @@ func (c *Client) Session() Session {
 func (c *Client) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.stats
-	s.Stalls = c.queue.stalls.Load()
-	return s
+	return c.stats
 }
 
 // Publish sends data to a channel and waits for the server to accept it. The channel rule
@@ -254,8 +232,10 @@ func (c *Client) Stats() Stats {
 //
 // A *DisconnectError means that the connection ended before the response arrived, so the
 // data may or may not have been published, unless the error matches ErrNotSent.
-// With the JSON subprotocol, data that is not
-// valid JSON is sent as a string.
+// With the JSON subprotocol, data that is not valid JSON is sent as a string.
+//
+// The commands of one channel take effect in the order in which their calls began, even if
+// the calls are concurrent.
 func (c *Client) Publish(ctx context.Context, channel string, data []byte) error {
 	return c.PublishTagged(ctx, channel, data, nil)
 }
@@ -366,11 +346,25 @@ func (c *Client) currentSocket() (*socket, <-chan struct{}, error) {
 	if err := c.unusableError(); err != nil {
 		return nil, nil, err
 	}
-	isRestoring := c.socket != nil && c.socket.isRestoring
-	if c.state == Connected && !c.held && !isRestoring {
-		return c.socket, c.changed, nil
+	return c.readySocket(), c.changed, nil
+}
+
+// readySocket returns the socket for the application's commands, or nil if they have to wait. The caller
+// must hold c.mu.
+func (c *Client) readySocket() *socket {
+	s := c.socket
+	if c.state != Connected || c.held || s == nil || s.isRestoring || s.era != c.era || s.hasEnded() {
+		return nil
 	}
-	return nil, c.changed, nil
+	return s
+}
+
+// refusalError returns the reason why the client accepts no new call, or nil. The caller must hold c.mu.
+func (c *Client) refusalError() error {
+	if c.closeCalled.Load() {
+		return ErrClosed
+	}
+	return c.unusableError()
 }
 
 // unusableError returns nil if the client is connected or trying to connect. Otherwise it

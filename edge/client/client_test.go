@@ -538,39 +538,6 @@ func TestDirect(t *testing.T) {
 	})
 }
 
-func TestSlowHandlerStopsReading(t *testing.T) {
-	testkit.Bubble(t, func(t *testing.T) {
-		f := newFake(t)
-		c := start(t, f, func(cfg *Config) { cfg.QueueLen = 2 })
-		connect(t, c)
-		release, count := make(chan struct{}), 0
-		subscribe(t, c, "news", func(context.Context, Publication) { <-release; count++ })
-		const sent = 10
-		done := make(chan struct{})
-		go func() {
-			for range sent {
-				f.push("news", nil)
-			}
-			close(done)
-		}()
-		synctest.Wait()
-		select {
-		case <-done:
-			t.Error("the server could write everything: nothing pushed back")
-		default:
-		}
-		if c.Stats().Stalls == 0 {
-			t.Error("no stall was counted")
-		}
-		close(release)
-		<-done
-		synctest.Wait()
-		if count != sent {
-			t.Errorf("handled %d of %d: backpressure must lose nothing", count, sent)
-		}
-	})
-}
-
 func TestCloseWhileHandlerBlocks(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		f := newFake(t)
@@ -607,8 +574,8 @@ func TestCloseCutsAServerThatDoesNotAnswer(t *testing.T) {
 		if err := c.Close(t.Context()); err != nil {
 			t.Errorf("close: %v", err)
 		}
-		if got := time.Since(begin); got > closeTimeout {
-			t.Errorf("close took %v, want at most %v", got, closeTimeout)
+		if got := time.Since(begin); got > finishTimeout+closeTimeout {
+			t.Errorf("close took %v, want at most %v", got, finishTimeout+closeTimeout)
 		}
 		if err := <-failed; err == nil {
 			t.Error("publish under way: no error")

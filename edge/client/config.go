@@ -78,7 +78,7 @@ type Config struct {
 	// The client calls Token at most once per connection attempt, and again to refresh a
 	// token before it expires. Calls are never concurrent. The context is canceled when the
 	// attempt ends or after 30s. If Token returns an error other than ErrUnauthorized, the
-	// client retries with backoff.
+	// client retries with backoff. To log out, return the empty string and call RefreshToken.
 	Token func(ctx context.Context, reason TokenReason) (string, error)
 	// Login, if not nil, is an RPC that runs before any other command on every new
 	// connection, including after a move to another node. If the RPC fails with a permanent
@@ -92,9 +92,13 @@ type Config struct {
 	Name, Version string
 
 	// OnState is called when the connection state changes. It is called for every change,
-	// unless handlers fall behind by 256 changes. Further consecutive changes are then merged
+	// unless handlers fall behind by 256 changes. Further changes are then merged
 	// into a single change from the last reported state to the newest state.
 	OnState func(ctx context.Context, change StateChange)
+	// OnUserChange is called when the client has left the user "previous" for another one, for example
+	// because Token has returned another user's token. The empty string is an anonymous user. See
+	// "Waiting commands" in the package documentation.
+	OnUserChange func(ctx context.Context, previous string)
 	// OnDirect is called for each direct message, which is addressed to this user or
 	// session rather than to a channel.
 	OnDirect func(ctx context.Context, data []byte)
@@ -167,9 +171,9 @@ type Config struct {
 	// MaxRejections limits consecutive token rejections. When the limit is reached, the
 	// client enters the Failed state. The default is 3.
 	MaxRejections int
-	// QueueLen is the number of messages that may wait for handlers before the client stops
-	// reading. A longer queue tolerates slower handlers but uses more memory. The default
-	// is 1024.
+	// QueueLen is the number of publications that may wait for the handler of one subscription. The
+	// same limit applies to its member events, and to direct messages. See "Delivery" in the package
+	// documentation. A longer queue tolerates slower handlers but uses more memory. The default is 1024.
 	QueueLen int
 	// MaxMessageBytes is the size of the largest message accepted from the server. A larger
 	// message closes the connection. If the message is sent again after the reconnect, the
@@ -280,6 +284,9 @@ func (c Config) withDefaults() Config {
 	c.MaxMessageBytes = min(c.MaxMessageBytes, math.MaxInt32) // the largest limit that frame.Guard supports
 	if c.OnState == nil {
 		c.OnState = func(context.Context, StateChange) {}
+	}
+	if c.OnUserChange == nil {
+		c.OnUserChange = func(context.Context, string) {}
 	}
 	if c.OnDirect == nil {
 		c.OnDirect = func(context.Context, []byte) {}

@@ -66,16 +66,17 @@ func (c *Client) notifyMove(s *socket) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		session, health := c.session, c.health()
-		return func() {
+		return c.addNotice(&c.moveNotices, func() {
 			c.cfg.OnMove(c.life, session)
 			c.notifyHealth(c.life, health)
-		}
-	}, s.quit)
+		})
+	})
 }
 
-// healthCallback returns a callback that calls notifyHealth with the given status.
+// healthCallback returns a callback that calls notifyHealth with the given status, or nil. The
+// caller must hold c.mu.
 func (c *Client) healthCallback(now Degraded) func() {
-	return func() { c.notifyHealth(c.life, now) }
+	return c.addNotice(&c.healthNotices, func() { c.notifyHealth(c.life, now) })
 }
 
 // notifyHealth calls OnDegraded if the status has changed since the last call. It must run

@@ -41,6 +41,20 @@
 // A call made while the client is disconnected waits for a connection until its context ends. The
 // client never resends a publication or RPC that the server may have executed.
 //
+// # Waiting commands
+//
+// The commands of one channel take effect in the order in which their calls began, even if the
+// calls come from different goroutines, and also across a new token, a move or a reconnect.
+// Concurrent calls do not wait for each other's responses. A publication waits for a subscription
+// to its channel that is under way, so that the client receives it.
+//
+// A command runs as the user who issued it. If [Config.Token] returns another user's token or a new
+// connection has another user, the unfinished commands fail with [ErrUserChanged], and the client
+// calls [Config.OnUserChange]. It starts a new session and requests its subscriptions as the new
+// user, without the previous user's member data. After a login or a logout, call [Client.RefreshToken].
+//
+// [Client.Close] finishes the unfinished commands for up to 5 seconds before it closes the connection.
+//
 // # Subscriptions
 //
 // A client can have one [Subscription] per channel. Subscribing again fails with [ErrSubscribed] and
@@ -100,10 +114,18 @@
 // delivered, so it can reload the application's state. On a channel without history, publications
 // sent while the client is disconnected or moving can be lost, which is also reported as a Gap.
 //
-// Up to [Config.QueueLen] messages can wait for handlers. When the queue is full, the client stops
-// reading and increments [Stats.Stalls]. If the stall continues, the server closes the connection
-// with slow_consumer or pong_timeout, and the client reconnects. A channel rule can make the server
-// drop publications instead. The client itself drops only duplicates.
+// A slow handler delays the other callbacks, but the client keeps reading, so a handler can make calls
+// and wait for their responses. Up to [Config.QueueLen] messages of each kind can wait. A burst may exceed
+// that limit for one second and by 32 MiB. After that, the client increments [Stats.Stalls] and does this:
+//
+//   - It drops the subscription's publications and reads them from history when the handler has caught
+//     up, so they may follow later messages of other kinds. If the channel has no history or no longer
+//     retains them, the client reports a Gap. A subscription with Latest skips to the newest publication.
+//   - It merges member events, and reports only the differences.
+//   - It drops direct messages, and ignores new subscriptions from the backend. It counts both in
+//     [Stats.Dropped] and logs a warning.
+//
+// Once 256 calls to a callback such as OnState or OnMove are waiting, a further call replaces the last one.
 //
 // # Errors and limits
 //

@@ -13,8 +13,13 @@ import (
 )
 
 var (
-	// ErrClosed is returned by every call after Close.
-	ErrClosed = errors.New("client: closed")
+	// ErrClosed is returned by every call after Close, and matches ErrNotSent. If Close interrupts a
+	// command that has been sent, the error matches ErrClosed but not ErrNotSent.
+	ErrClosed error = unsentError{errors.New("client: closed")}
+	// ErrUserChanged matches the error of a command that was unfinished when the client changed to another
+	// user. The command never runs as the new user. It may have run as the previous user, unless the error
+	// also matches ErrNotSent.
+	ErrUserChanged = errors.New("client: the user has changed")
 	// ErrNotConnected is returned by calls made before the first call to Connect.
 	ErrNotConnected error = unsentError{errors.New("client: not connected: call Connect first")}
 	// ErrNotSent matches, with errors.Is, the error of a valid command that has certainly not been
@@ -37,8 +42,8 @@ var (
 	// retrying. From SubscriptionConfig.TokenFunc, it ends only that subscription.
 	ErrUnauthorized = errors.New("client: user is not authorized")
 
-	// errUnsent is returned for a command on a socket that has closed or been replaced. The
-	// command was not sent, so it is safe to retry on the next socket.
+	// errUnsent is returned for a command on a socket that is congested, has closed or has been
+	// replaced. The command was not sent, so it is safe to retry.
 	errUnsent = errors.New("client: command not sent")
 )
 

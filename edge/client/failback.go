@@ -31,8 +31,8 @@ func (c *Client) notifyGroup(s *socket) int {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.groups.reported = group
-			return func() { c.cfg.OnGroup(c.life, group) }
-		}, s.quit)
+			return c.addNotice(&c.groupNotices, func() { c.cfg.OnGroup(c.life, group) })
+		})
 	}
 	return group
 }

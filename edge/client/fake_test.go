@@ -63,6 +63,7 @@ type fake struct {
 	gone          bool                     // do not respond to pings
 	rate          limits                   // command rate limit, enforced like hawser's; zero means unlimited
 	expiresMs     uint64                   // reported in each response to subscribe
+	recovers      bool                     // reported in each response to subscribe
 	overRate      int                      // guarded by mu; number of rate-limited commands
 }
 
@@ -246,7 +247,7 @@ func (f *fake) answer(conn *fakeConn, m *clientv1.ClientMessage) *clientv1.Serve
 		f.mu.Lock()
 		conn.subs[body.Subscribe.Channel] = true
 		f.mu.Unlock()
-		subscribed := &clientv1.Subscribed{Channel: body.Subscribe.Channel, ExpiresMs: f.expiresMs}
+		subscribed := &clientv1.Subscribed{Channel: body.Subscribe.Channel, ExpiresMs: f.expiresMs, Recovered: f.recovers}
 		return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{Subscribed: subscribed}}
 	case *clientv1.ClientMessage_History:
 		return f.onHistory(body.History)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,9 +22,9 @@ type Login struct {
 	Data func(ctx context.Context) ([]byte, error)
 }
 
-// logIn sends the Config.Login RPC on a newly connected socket. If it returns an error, the
-// socket's goroutines have exited.
-func (c *Client) logIn(ctx context.Context, s *socket) *DisconnectError {
+// logIn sends the Config.Login RPC on a newly connected socket, and adds the user to the answer.
+// If it returns an error, the socket's goroutines have exited.
+func (c *Client) logIn(ctx context.Context, s *socket, answer *clientv1.Connected) *DisconnectError {
 	login := c.cfg.Login
 	if login == nil {
 		return nil
@@ -39,7 +40,9 @@ func (c *Client) logIn(ctx context.Context, s *socket) *DisconnectError {
 		return tokenFailure(fmt.Errorf("login data: %w", err))
 	}
 	c.setStep("while waiting for the login RPC %s", login.Method)
-	if _, err = s.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}); err == nil && ctx.Err() == nil {
+	m, err := s.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}})
+	if err == nil && ctx.Err() == nil {
+		answer.User = cmp.Or(m.GetRpc().GetUser(), answer.User)
 		return nil
 	}
 	s.closeNow()

@@ -94,6 +94,9 @@ func (c *Client) runMove(
 	}
 	stop := context.AfterFunc(c.kill, s.closeNow)
 	defer stop()
+	if !c.admitUser(s, answer) {
+		return userChangedError()
+	}
 	if !c.setJoining(s, answer) {
 		s.closeGracefully(cause.ClientClosed, "", closeTimeout)
 		s.wait()
@@ -145,6 +148,9 @@ func (c *Client) setJoining(s *socket, answer *clientv1.Connected) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := s.arrival.round
+	if s.era != c.era {
+		return false
+	}
 	if r.failback {
 		c.groups.reset(r.group)
 	} else if c.resumeToken != "" && !answer.Resumed {
@@ -260,7 +266,7 @@ func (c *Client) explainEnd(s *socket) *DisconnectError {
 	expectsReplacement := c.held || c.socket != s
 	replaced := s.err.Cause.Code == cause.Replaced && expectsReplacement
 	switch {
-	case c.closeCalled || !s.greeted:
+	case c.state == Closed || !s.greeted:
 	case hungUp || replaced:
 		return newDisconnectError(cause.Moved, "the session moved to another node before the call completed", nil)
 	case c.forgiving && s.err.Cause.Code == cause.Replaced:
@@ -298,8 +304,9 @@ func (c *Client) abandonSocket(s *socket) {
 	}
 }
 
-// wakeWaiters wakes the calls that are waiting for a connection. The caller must hold c.mu.
+// wakeWaiters resumes the calls and commands that are waiting for a connection. The caller must hold c.mu.
 func (c *Client) wakeWaiters() {
 	close(c.changed)
 	c.changed = make(chan struct{})
+	c.sendCommands()
 }

@@ -2,10 +2,8 @@ package client
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"math"
 	"net/http"
 	"slices"
@@ -16,125 +14,72 @@ import (
 	"hawser/edge/client/machine"
 )
 
-// maxWriters limits the updates of one channel that are in flight. Further calls wait.
-const maxWriters = 32
+// Each update names the previous unanswered update of its channel, and the server applies it only after
+// that one. Updates can therefore be pipelined and repeated without changing their order. See "Numbered
+// updates" in PROTOCOL.md.
 
-// writers numbers a client's updates. Concurrent calls have no order, so each uses a writer of its own
-// and never waits for another's response. Client.mu guards the fields.
-type writers struct {
-	prefix   string // random; empty until the first update
-	number   uint32 // the last number of any writer with the prefix
-	channels map[string]*channelWriters
-}
+// maxUpdates limits the updates of one channel that are in flight. Further calls wait.
+const maxUpdates = 32
 
-// channelWriters exists while a channel has updates in progress.
-type channelWriters struct {
-	calls int
-	room  chan struct{} // holds one element for each busy writer; never closed
-	busy  [maxWriters]bool
-}
-
-// sendUpdate sends an update until it has a response or cannot safely be repeated.
-func (c *Client) sendUpdate(ctx context.Context, u *clientv1.Update) (*clientv1.ServerMessage, error) {
-	ctx, cancel := c.withCommandTimeout(ctx)
-	defer cancel()
-	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Update{Update: u}}
-	if len(u.Ops) == 1 && u.Ops[0].Ephemeral && u.IfPosition == nil {
-		return c.sendEphemeral(ctx, m)
-	}
-	since, release, err := c.numberUpdate(ctx, u)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	answer, on, err := c.callOn(ctx, m)
-	if err == nil { // the node may have been upgraded or rolled back in place
-		on.numbered.Store(answer.GetUpdated().GetNumbered())
-	}
-	if !isLostResponse(on, err) {
-		return answer, err
-	}
-	u.RetrySince = since
-	return c.repeatUpdate(ctx, m, err)
-}
-
-// repeatUpdate sends an update again after its response was lost with the given error. It returns that
-// error unless it learns whether the update was applied.
-func (c *Client) repeatUpdate(ctx context.Context, m *clientv1.ClientMessage, lost error) (*clientv1.ServerMessage, error) {
-	for attempt := 0; ; attempt++ {
-		answer, on, err := c.callOn(ctx, m)
-		var refused *Error
-		switch isRefused := errors.As(err, &refused); {
-		case err == nil, isRefused && slices.Contains(codesOfState, refused.Code):
-			return answer, err
-		case !isLostResponse(on, err) && (!isRefused || !refused.Temporary || on == nil):
-			return nil, lost
-		}
-		if sleep(ctx, c.jitter(machine.Backoff(min(attempt, 2)))) != nil {
-			return nil, lost
-		}
-	}
-}
+var errNotNumbered = errors.New("client: the node cannot detect a repeated update")
 
 // codesOfState are the errors that the server returns only after it has looked for an earlier
 // transmission of the update.
 var codesOfState = []uint32{http.StatusConflict, http.StatusGone, http.StatusPreconditionFailed}
 
-// isLostResponse reports whether an update was sent to a node that detects repeats, and the connection
-// ended before the response arrived.
-func isLostResponse(on *socket, err error) bool {
-	_, disconnected := err.(*DisconnectError)
-	return disconnected && on != nil && on.numbered.Load()
+// numberUpdate prepares an update for a transmission on s. The caller must hold c.mu.
+func (c *Client) numberUpdate(cmd *command, s *socket) error {
+	q, u := &c.commands, cmd.m.GetUpdate()
+	if cmd.isFenced = s.numbered.Load(); cmd.lost != nil && !cmd.isFenced {
+		return errNotNumbered
+	}
+	if u.Number == 0 {
+		if q.writer == "" || q.number == math.MaxUint32 {
+			q.writer, q.number = rand.Text(), 0
+		}
+		q.number++
+		u.Writer, u.Number = q.writer, q.number
+		cmd.since = cmp.Or(c.replicaOf(u.Channel).Position(), new(clientv1.Position))
+	}
+	u.After = 0
+	for _, earlier := range slices.Backward(cmd.lane.sent) {
+		if previous := earlier.m.GetUpdate(); previous.GetWriter() == u.Writer {
+			u.After = previous.Number
+			break
+		}
+	}
+	return nil
 }
 
-// numberUpdate gives u a writer, which the caller must release. It returns the value for retry_since.
-func (c *Client) numberUpdate(ctx context.Context, u *clientv1.Update) (since *clientv1.Position, release func(), err error) {
-	w := c.countUpdate(u.Channel, 1)
-	select {
-	case w.room <- struct{}{}:
-	case <-ctx.Done():
-		c.countUpdate(u.Channel, -1)
-		return nil, nil, markUnsent(c.annotateError(context.Cause(ctx)))
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	all := &c.writers
-	if all.prefix == "" || all.number == math.MaxUint32 {
-		all.prefix, all.number = rand.Text(), 0
-	}
-	all.number++
-	i := slices.Index(w.busy[:], false)
-	w.busy[i], u.Writer, u.Number = true, fmt.Sprint(all.prefix, i), all.number
-	return cmp.Or(c.replicaOf(u.Channel).Position(), new(clientv1.Position)), func() {
-		c.mu.Lock()
-		w.busy[i] = false
-		c.mu.Unlock()
-		<-w.room
-		c.countUpdate(u.Channel, -1)
-	}, nil
-}
-
-// countUpdate adds n to the updates in progress on a channel.
-func (c *Client) countUpdate(channel string, n int) *channelWriters {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	w := c.writers.channels[channel]
-	if w == nil {
-		w = &channelWriters{room: make(chan struct{}, maxWriters)}
-		c.writers.channels[channel] = w
-	}
-	if w.calls += n; w.calls == 0 {
-		delete(c.writers.channels, channel)
-	}
-	return w
-}
-
-// sleep waits for d, or returns an error when ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+// handleUpdated finishes a numbered update, or repeats it if that is necessary and safe. An update whose
+// response was lost fails with the error of that loss, unless the client learns whether it was applied.
+// The caller must hold c.mu.
+func (c *Client) handleUpdated(cmd *command, s *socket, m *clientv1.ServerMessage, err error) {
+	q, u := &c.commands, cmd.m.GetUpdate()
+	refused, isRefused := err.(*Error)
+	switch {
+	case err == nil:
+		s.numbered.Store(m.GetUpdated().GetNumbered()) // the node may have been upgraded or rolled back in place
+		cmd.lane.window = min(cmd.lane.window+1, maxUpdates)
+		cmd.lane.streak++
+		q.finish(cmd, m, nil)
+	case !isRefused && s.numbered.Load():
+		cmd.lost, u.RetrySince = cmp.Or(cmd.lost, err), cmd.since
+		q.requeue(cmd)
+	case !isRefused:
+		q.finish(cmd, nil, cmp.Or(cmd.lost, err))
+	case refused.Code == http.StatusTooEarly && u.After != 0:
+		q.requeue(cmd)
+	case cmd.lost == nil || slices.Contains(codesOfState, refused.Code):
+		// The later updates in flight have to be sent again. This window keeps such repeats in proportion
+		// to the successes, so that frequent failures do not use up the rate limit.
+		cmd.lane.window, cmd.lane.streak = min(max(cmd.lane.streak, 1), maxUpdates), 0
+		q.finish(cmd, nil, err)
+	case refused.Temporary:
+		cmd.notBefore = time.Now().Add(time.Duration(c.rand.Int64N(int64(machine.Backoff(min(cmd.repeats, 2))))))
+		cmd.repeats++
+		q.requeue(cmd)
+	default:
+		q.finish(cmd, nil, cmd.lost)
 	}
 }

@@ -148,7 +148,7 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	pipelines := c.beginPipeline(r, s)
 	s.start()
 	c.setStep("while waiting for %s to respond to the connect command", o.target.addr())
-	command := c.connectCommand(r)
+	command := c.connectCommand(r, s)
 	s.token = command.GetConnect().GetToken()
 	m, err := s.callThen(ctx, command, func() {
 		if pipelines {
@@ -161,7 +161,7 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	}
 	if err == nil && ctx.Err() == nil && keep() { // from here on, the timeout cannot close an accepted socket
 		s.setLimits(c.limitsOf(answer))
-		if failure := c.logIn(ctx, s); failure != nil {
+		if failure := c.logIn(ctx, s, answer); failure != nil {
 			return nil, failure
 		}
 		s.startHeartbeat(durationFromMillis(uint64(answer.PingMs)), durationFromMillis(uint64(answer.PongMs)))
@@ -279,6 +279,7 @@ func (c *Client) newSocket(conn net.Conn, attempt int) *socket {
 	}
 	s.wire.onStall = func() bool { return c.reportStall(s) }
 	s.wire.onHeard = func() { c.post(machine.Heard{Attempt: attempt}) }
+	s.onRoom = c.resumeCommands
 	s.onPush = func(m *clientv1.ServerMessage) { c.handlePush(s, m) }
 	return s
 }
@@ -286,9 +287,10 @@ func (c *Client) newSocket(conn net.Conn, attempt int) *socket {
 // connectCommand returns the connect command for an attempt in r. A failback omits the resume
 // token, because the token would make the server close the old connection before the new one is
 // ready.
-func (c *Client) connectCommand(r *round) *clientv1.ClientMessage {
+func (c *Client) connectCommand(r *round, s *socket) *clientv1.ClientMessage {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	s.era = c.era
 	resume := c.resumeToken
 	if r.failback {
 		resume = ""

@@ -71,6 +71,11 @@ func (p *pace) hasSpareToken(now time.Time) bool {
 	return p.perSecond == 0 || p.full.Sub(now) <= time.Duration(p.burst/4)*p.tokenInterval()
 }
 
+// hasReserve reports whether at least a quarter of the bucket is full.
+func (p *pace) hasReserve(now time.Time) bool {
+	return p.perSecond == 0 || p.full.Sub(now) <= time.Duration(p.burst*3/4)*p.tokenInterval()
+}
+
 // leastAfter returns the delay until the client may send its next automatic command, even
 // if the application's commands use up the whole rate limit.
 func (p *pace) leastAfter(now time.Time) time.Duration {

@@ -111,6 +111,7 @@ func (c *Client) trackTokenWork(on *socket, sub *Subscription, work func(context
 			work(ctx)
 			c.mu.Lock()
 			on.own[ownToken]--
+			c.sendCommands()
 			c.mu.Unlock()
 			wakeup.Send(on.nudge)
 		})

@@ -53,7 +53,7 @@ type Gap struct {
 	// From is nil if the channel has no history.
 	From *Position
 	// Live is true if the gap occurred on one connection, because the node lost
-	// publications.
+	// publications or the handler was too slow.
 	Live bool
 }
 
@@ -71,12 +71,20 @@ func (c *Client) applyPosition(sub *Subscription, m *clientv1.Subscribed, recove
 	}
 	gap := Gap{Channel: sub.channel, Since: sub.read.clone(), From: from, Live: live}
 	sub.read = gap.From.clone()
-	if !asked || recovered {
+	isGap := asked && !recovered
+	if isGap && sub.backlog == nil && c.isFull(&sub.queued) {
+		sub.backlog = &backlog{at: gap.Since}
+	}
+	if b := sub.backlog; b != nil {
+		b.isInterrupted = b.isInterrupted || !live
+		return c.abandonBacklog(sub)
+	}
+	if !isGap {
 		sub.handled = gap.From.clone()
 		return nil
 	}
 	c.stats.Gaps++
-	return func() { c.recover(sub, gap) }
+	return c.charge(&sub.queued, 0, func() { c.recover(sub, gap) })
 }
 
 // hasRead reports whether s has already read all publications between two positions. This
@@ -91,12 +99,12 @@ func (s *Subscription) hasRead(since, from *Position) bool {
 // recover calls the application's Recover callback for a gap. It runs on the dispatch
 // goroutine.
 func (c *Client) recover(sub *Subscription, gap Gap) {
-	if sub.hasEnded() {
+	if sub.hasEnded() || c.closeCalled.Load() {
 		return
 	}
 	if sub.recover != nil {
 		if err := sub.recover(c.life, gap); err != nil {
-			if c.life.Err() == nil {
+			if !c.closeCalled.Load() {
 				err = fmt.Errorf("client: recover %s: %w", sub.channel, err)
 				c.endSubscription(sub, err)
 				c.reportEnd(sub, err)
@@ -137,21 +145,30 @@ func (c *Client) prepareDelivery(s *socket, p *clientv1.Publication) func() {
 	defer c.mu.Unlock()
 	c.stats.Received++
 	sub := c.subs[p.Channel]
-	if sub == nil || sub.source != s || sub.state != nil {
+	if sub == nil || sub.source != s || sub.state != nil || s.era != c.era {
 		return nil
 	}
 	if sub.read == nil && c.isMoving(sub) {
 		return nil // the new connection may deliver it too, and a gap is reported in any case
 	}
-	if p.Seq != 0 && sub.read != nil {
-		if p.Seq <= sub.read.Seq {
-			c.stats.Duplicates++
-			return nil
-		}
+	hasPosition := p.Seq != 0 && sub.read != nil
+	if hasPosition && p.Seq <= sub.read.Seq {
+		c.stats.Duplicates++
+		return nil
+	}
+	var run func()
+	isDropped := sub.backlog != nil || c.isFull(&sub.queued)
+	if isDropped {
+		run = c.dropPublication(sub, p)
+	}
+	if hasPosition {
 		sub.read.Seq = p.Seq
 	}
+	if isDropped {
+		return run
+	}
 	at := sub.read.clone()
-	return func() { sub.deliver(c.life, publicationOf(p), at) }
+	return c.charge(&sub.queued, len(p.Data), func() { sub.deliver(c.life, publicationOf(p), at) })
 }
 
 // isMoving reports whether a subscribe command for sub is pending on a newer socket than
@@ -164,7 +181,7 @@ func (c *Client) isMoving(sub *Subscription) bool {
 // deliver calls the subscription's handler. It runs on the dispatch goroutine.
 func (s *Subscription) deliver(ctx context.Context, p Publication, at *Position) {
 	s.client.mu.Lock()
-	ended := s.ended
+	ended := s.ended || s.client.closeCalled.Load()
 	if !ended {
 		s.handled = at
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	clientv1 "hawser/proto/client/v1"
@@ -67,7 +68,7 @@ func (s *Subscription) wantsPresence() bool {
 // subscription continues without join and leave events.
 func (c *Client) handleMemberList(s *socket, sub *Subscription, p *clientv1.Presence, err error) {
 	if err == nil {
-		c.queue.push(func() func() { return c.diffMembers(s, sub, p) }, s.quit)
+		c.queue.push(func() func() { return c.diffMembers(s, sub, p) })
 		return
 	}
 	var refused *Error
@@ -135,32 +136,63 @@ func (c *Client) handleJoinLeave(s *socket, channel string, m *clientv1.Member, 
 }
 
 // updateMembers applies changes to the subscription's member set and returns a callback
-// that reports them. The caller must hold client.mu.
+// that reports them, or nil. If too many events are waiting, the changes are merged until the
+// handlers have caught up. The caller must hold client.mu.
 func (s *Subscription) updateMembers(left, joined, changed []Member) func() {
+	c := s.client
+	if s.members == nil {
+		s.members = make(map[string]Member)
+	}
+	var run func()
+	switch {
+	case s.reportedMembers != nil:
+	case c.isFull(&s.memberEvents):
+		c.stats.Stalls++
+		s.reportedMembers, run = maps.Clone(s.members), s.reportMergedMembers
+	default:
+		run = c.charge(&s.memberEvents, 0, func() { s.reportMembers(left, joined, changed) })
+	}
 	for _, m := range left {
 		delete(s.members, m.Session)
 	}
 	for _, m := range slices.Concat(joined, changed) {
-		if s.members == nil {
-			s.members = make(map[string]Member)
-		}
 		s.members[m.Session] = m
 	}
-	return func() {
-		for _, m := range left {
-			if s.onLeave != nil {
-				s.onLeave(s.client.life, m)
-			}
+	return run
+}
+
+// reportMergedMembers reports how the members differ from the reported ones. It runs on the dispatch goroutine.
+func (s *Subscription) reportMergedMembers() {
+	var left, joined, changed []Member
+	s.client.mu.Lock()
+	for _, session := range slices.Sorted(maps.Keys(s.reportedMembers)) {
+		if _, stays := s.members[session]; !stays {
+			left = append(left, s.reportedMembers[session])
 		}
-		for _, m := range joined {
-			if s.onJoin != nil {
-				s.onJoin(s.client.life, m)
-			}
+	}
+	for _, session := range slices.Sorted(maps.Keys(s.members)) {
+		m := s.members[session]
+		if old, told := s.reportedMembers[session]; !told {
+			joined = append(joined, m)
+		} else if old.Data != m.Data {
+			changed = append(changed, m)
 		}
-		for _, m := range changed {
-			if s.onChange != nil {
-				s.onChange(s.client.life, m)
+	}
+	s.reportedMembers = nil
+	s.client.mu.Unlock()
+	s.reportMembers(left, joined, changed)
+}
+
+// reportMembers calls the member callbacks. It runs on the dispatch goroutine.
+func (s *Subscription) reportMembers(left, joined, changed []Member) {
+	report := func(callback func(context.Context, Member), members []Member) {
+		for _, m := range members {
+			if callback != nil && !s.client.closeCalled.Load() {
+				callback(s.client.life, m)
 			}
 		}
 	}
+	report(s.onLeave, left)
+	report(s.onJoin, joined)
+	report(s.onChange, changed)
 }

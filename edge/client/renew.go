@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	clientv1 "hawser/proto/client/v1"
 )
 
 // denialPause is the shortest interval at which error 403 on one channel causes a token fetch that does not
@@ -52,6 +54,13 @@ func (r *renewals) forgetDenial(channel string) {
 	delete(r.denied, channel)
 }
 
+// forgetDenials lets every channel cause a replacement again.
+func (r *renewals) forgetDenials() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.denied)
+}
+
 // A renewalMark holds the counters of renewals from before a command was sent.
 type renewalMark struct{ started, changed uint64 }
 
@@ -72,23 +81,54 @@ func (r *renewals) exclusively(ctx context.Context, f func() error) error {
 // connection. Subscriptions that it does not grant end. If the server rejects the token, the connection keeps its
 // permissions. After a timeout, it may have the permissions of either token.
 //
+// If the token belongs to another user, or is empty although the connection has a token, the client starts
+// a new session. RefreshToken then returns once the client is connected as the new user.
+//
 // The client also does this by itself, once, if a command on a channel fails with error 403.
 func (c *Client) RefreshToken(ctx context.Context) error {
 	if c.cfg.Token == nil {
 		return badRequest(errors.New("RefreshToken requires Config.Token"))
 	}
+	if c.closeCalled.Load() {
+		return ErrClosed
+	}
 	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
+	s, err := c.waitForSocket(ctx)
+	if err != nil {
+		return markUnsent(err)
+	}
+	err = c.renewals.exclusively(ctx, func() error { return c.replaceToken(ctx, s, TokenRefresh) })
+	if isInterrupted(err) {
+		_, err = c.carryToken(ctx)
+	}
+	return err
+}
+
+// isInterrupted reports whether a refresh has failed because its connection is no longer in use.
+func isInterrupted(err error) bool {
+	_, isLost := err.(*DisconnectError)
+	_, isRefused := err.(*Error)
+	return isLost || err == ErrUserChanged || errors.Is(err, errUnsent) || isRefused && isSafeToResend(err)
+}
+
+// carryToken waits for a connection, presents the current token unless the connection already has it,
+// and returns that token.
+func (c *Client) carryToken(ctx context.Context) (token string, err error) {
 	for {
-		s, err := c.awaitTurn(ctx, nil)
+		s, err := c.waitForSocket(ctx)
 		if err != nil {
-			return err
+			return "", err
 		}
-		err = c.renewals.exclusively(ctx, func() error { return c.replaceToken(ctx, s, TokenRefresh) })
-		if !isSafeToResend(err) {
-			return err
+		err = c.renewals.exclusively(ctx, func() error {
+			if token = c.currentToken(); token == s.token {
+				return nil
+			}
+			return c.presentToken(ctx, s, token)
+		})
+		if !isInterrupted(err) {
+			return token, err
 		}
-		c.abandonSocket(s)
 	}
 }
 
@@ -99,14 +139,26 @@ func (c *Client) replaceToken(ctx context.Context, s *socket, reason TokenReason
 	if err := c.fetchToken(ctx, reason); err != nil {
 		return err
 	}
-	ctx, cancel := c.withCommandTimeout(ctx)
-	defer cancel()
-	command := c.refreshCommand()
-	m, err := s.call(ctx, command)
+	return c.presentToken(ctx, s, c.currentToken())
+}
+
+// presentToken sends a token on s, and returns ErrUserChanged if that has ended the session. The caller
+// must hold renewals.slot.
+func (c *Client) presentToken(ctx context.Context, s *socket, token string) error {
+	if token == "" && s.token != "" {
+		c.restartSession(s)
+		return ErrUserChanged
+	}
+	c.setRefreshing(s, true)
+	defer c.setRefreshing(s, false)
+	m, err := c.sendRefresh(ctx, s, token)
+	if isSafeToResend(err) {
+		c.abandonSocket(s)
+	}
 	if err != nil {
 		return err
 	}
-	if token := command.GetRefresh().Token; token != s.token {
+	if token != s.token {
 		s.token = token
 		c.renewals.changed.Add(1)
 	}
@@ -116,6 +168,41 @@ func (c *Client) replaceToken(ctx context.Context, s *socket, reason TokenReason
 	}
 	s.refreshes <- c.recordExpiry(s, m.GetRefreshed().GetExpiresMs())
 	return nil
+}
+
+// sendRefresh sends the refresh command and waits for the response. Error 403 changes the user even if it
+// arrives after ctx has ended.
+func (c *Client) sendRefresh(ctx context.Context, s *socket, token string) (*clientv1.ServerMessage, error) {
+	ctx, cancel := c.withCommandTimeout(ctx)
+	defer cancel()
+	result := outcome{done: make(chan struct{})}
+	command := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: token}}}
+	_, err := s.send(ctx, command, func(m *clientv1.ServerMessage, err error) {
+		if refused, ok := err.(*Error); ok && refused.Code == http.StatusForbidden {
+			c.restartSession(s)
+			err = ErrUserChanged
+		}
+		result.answer, result.err = m, err
+		close(result.done)
+	})
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-result.done:
+		return result.answer, result.err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// setRefreshing holds or releases the application's commands, which the node could execute with either
+// token while a refresh is unanswered.
+func (c *Client) setRefreshing(s *socket, on bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.isRefreshing = on
+	c.sendCommands()
 }
 
 // denialOf returns the denial that err represents, or nil if a new token cannot overcome err.
@@ -149,14 +236,26 @@ func (c *Client) renewAfterDenial(ctx context.Context, s *socket, channel string
 	return d.err.Temporary || r.changed.Load() != d.before.changed
 }
 
+// hasMovedToNewToken reports whether the client has left the socket that denied a command, and now has a
+// connection with another token.
+func (c *Client) hasMovedToNewToken(ctx context.Context, from *socket, d *denial) bool {
+	if now, _, _ := c.currentSocket(); now == from {
+		return false
+	}
+	token, err := c.carryToken(ctx)
+	isNew := false
+	if err == nil {
+		err = c.renewals.exclusively(ctx, func() error { isNew = token != from.token; return nil })
+	}
+	return err == nil && (isNew || c.renewals.changed.Load() != d.before.changed)
+}
+
 // retryWithToken continues a denied subscription after it has tried to get a new token. It runs in place
 // of a fetch of a subscription token.
 func (c *Client) retryWithToken(ctx context.Context, on *socket, sub *Subscription, d *denial) {
 	again := c.renewAfterDenial(ctx, on, sub.channel, d)
-	select {
-	case <-on.ended:
+	if on.hasEnded() || c.isOutdated(on) {
 		return // the next connection subscribes again
-	default:
 	}
 	c.mu.Lock()
 	if on.phases[sub] == paging {

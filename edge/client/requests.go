@@ -104,7 +104,8 @@ func (c *Client) nextRequests(s *socket, wake bool, now time.Time) (due []reques
 }
 
 // pendingSubscriptions returns the subscriptions that need a command to be sent. New
-// subscriptions come first, because their callers are waiting. The caller must hold c.mu.
+// subscriptions and channels with unfinished commands come first, because their callers are
+// waiting. The caller must hold c.mu.
 func (c *Client) pendingSubscriptions(s *socket, wake bool, now time.Time) (subs []*Subscription, resting bool) {
 	for _, sub := range c.subs {
 		if wake && s.phases[sub] == rests {
@@ -123,12 +124,14 @@ func (c *Client) pendingSubscriptions(s *socket, wake bool, now time.Time) (subs
 		isLive := s.phases[sub] == live
 		needsMember := isLive && sub.needsMemberCommand(s)
 		needsPresence := isLive && sub.wantsPresence() && s.presencePhases[sub] == idle
-		if s.phases[sub] == idle || needsMember || needsPresence || s.needsRenewal(sub, now) {
+		needsPage := isLive && sub.backlog.needsPage()
+		if s.phases[sub] == idle || needsMember || needsPresence || needsPage || s.needsRenewal(sub, now) {
 			subs = append(subs, sub)
 		}
 	}
 	slices.SortFunc(subs, func(a, b *Subscription) int {
 		return cmp.Or(cmp.Compare(s.phases[a], s.phases[b]), compareBools(a.granted, b.granted),
+			compareBools(c.commands.lanes[a.channel] == nil, c.commands.lanes[b.channel] == nil),
 			cmp.Compare(a.channel, b.channel))
 	})
 	return subs, resting
@@ -154,6 +157,8 @@ func (s *socket) nextKind(sub *Subscription, now time.Time) ownKind {
 		return ownToken
 	case s.phases[sub] == live && sub.wantsPresence() && s.presencePhases[sub] == idle:
 		return ownPresence
+	case s.phases[sub] == live && sub.backlog.needsPage():
+		return ownHistory
 	case s.phases[sub] == live:
 		return ownMember
 	case sub.permit.needsFetch(now):
@@ -173,6 +178,9 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 		return c.trackRequest(s, kind, presenceOf(sub.channel),
 			func(m *clientv1.ServerMessage, err error) { c.handleMemberList(s, sub, m.GetPresence(), err) })
 	case ownHistory:
+		if sub.backlog != nil {
+			return c.requestBacklog(s, sub)
+		}
 		return c.requestPage(s, sub)
 	case ownMember:
 		return c.requestMember(s, sub)
@@ -254,6 +262,7 @@ func (c *Client) trackRequest(s *socket, kind ownKind, m *clientv1.ClientMessage
 		s.own[kind]--
 		c.mu.Unlock()
 		done(m, err)
+		c.resumeCommands()
 		wakeup.Send(s.nudge)
 	}}
 }

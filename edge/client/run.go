@@ -15,6 +15,7 @@ type posted struct {
 	event machine.Event
 	err   *DisconnectError // set for machine.Lost
 	take  func()           // set for machine.MoveReady; switches to the new socket
+	from  *socket          // set for machine.UserChanged
 	done  chan struct{}    // closed by the run goroutine after it has applied the effects
 }
 
@@ -55,6 +56,11 @@ func (c *Client) run() {
 		case machine.Lost:
 			ev.End.Worked = worked
 			p.event = ev
+		case machine.UserChanged:
+			if c.isOutdated(p.from) {
+				close(p.done)
+				continue
+			}
 		case machine.Stalled:
 			ev.Worked = worked
 			p.event = ev
@@ -121,6 +127,8 @@ func (c *Client) applyEffect(e machine.Effect, p *posted) {
 		c.stable.Reset(c.cfg.StableAfter)
 	case machine.StopStableTimer:
 		c.stable.Stop()
+	case machine.EndSession:
+		c.endSession()
 	case machine.Disconnect:
 		c.retry.Stop()
 		if c.first != nil {
@@ -167,18 +175,24 @@ func (c *Client) reportState(state State, err *DisconnectError) {
 		if err != nil {
 			c.err = err
 		}
+		if state == Failed {
+			c.commands.failWaiting(c.err, nil)
+		}
 		lately := c.err
 		unreported = c.needsWarning(state)
 		health := c.health()
 		c.wakeWaiters()
-		return func() {
+		if c.closeCalled.Load() && state != Closed {
+			return nil // the client is only finishing its commands
+		}
+		return c.addNotice(&c.stateNotices, func() {
 			c.notifyHealth(c.life, health)
 			change.From, c.reportedState = c.reportedState, change.To // intermediate states may have been merged
 			if change.From == Connected && change.To != Closed {
 				change.Err = cmp.Or(change.Err, lately)
 			}
 			c.cfg.OnState(c.life, change)
-		}
+		})
 	})
 	if state == Closed {
 		close(c.closing)
@@ -193,7 +207,7 @@ func (c *Client) dispatch() {
 	for {
 		it, ok := c.queue.pop()
 		if ok {
-			if it.change || c.life.Err() == nil {
+			if it.change || !c.closeCalled.Load() {
 				it.run()
 			}
 			continue
@@ -222,4 +236,14 @@ func stoppedTimer() *time.Timer {
 	t := time.NewTimer(time.Hour)
 	t.Stop()
 	return t
+}
+
+// sleep waits for d, or returns an error when ctx ends.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }

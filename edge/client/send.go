@@ -33,16 +33,9 @@ type sent struct {
 // blocks while the queue is full. It returns an error without calling the done callback if
 // the command is too large, the socket no longer accepts commands, or ctx ends first.
 func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answer) (uint32, error) {
-	var command []byte
-	for registered := false; !registered; {
-		if m.Id = s.lastID.Add(1); m.Id == 0 {
-			continue // ID 0 is reserved for commands that do not expect a response
-		}
-		command = codec.AppendClient(nil, s.codec, m)
-		var err error
-		if registered, err = s.register(m.Id, sent{done, len(command), m.GetRpc().GetStream() > 0}); err != nil {
-			return 0, err
-		}
+	command, err := s.prepare(m, done)
+	if err != nil {
+		return 0, err
 	}
 	select {
 	case s.out <- command:
@@ -54,6 +47,40 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 			return 0, markUnsent(context.Cause(ctx))
 		}
 		return m.Id, nil
+	}
+}
+
+// trySend is like send, but returns errUnsent instead of blocking. The socket then calls onRoom later.
+func (s *socket) trySend(m *clientv1.ClientMessage, done answer) (uint32, error) {
+	command, err := s.prepare(m, done)
+	if err != nil {
+		return 0, err
+	}
+	for range 2 { // writeLoop may empty the queue just before the flag is set
+		select {
+		case s.out <- command:
+			return m.Id, nil
+		default:
+			s.congested.Store(true)
+		}
+	}
+	if s.cancelPending(m.Id) {
+		return 0, errUnsent
+	}
+	return m.Id, nil // readLoop is responsible for calling the done callback
+}
+
+// prepare gives a command an ID, adds it to the pending set and returns its encoding.
+func (s *socket) prepare(m *clientv1.ClientMessage, done answer) ([]byte, error) {
+	for {
+		if m.Id = s.lastID.Add(1); m.Id == 0 {
+			continue // ID 0 is reserved for commands that do not expect a response
+		}
+		command := codec.AppendClient(nil, s.codec, m)
+		registered, err := s.register(m.Id, sent{done, len(command), m.GetRpc().GetStream() > 0})
+		if registered || err != nil {
+			return command, err
+		}
 	}
 }
 
@@ -100,6 +127,9 @@ func (s *socket) writeLoop() {
 		buf, next = s.buildBatch(buf[:0], command)
 		if err := s.ws.WriteMessage(opcode, buf); err != nil {
 			return // the connection is closed; wire.Write hides all other errors
+		}
+		if s.congested.Swap(false) {
+			s.onRoom()
 		}
 	}
 }

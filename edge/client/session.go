@@ -41,6 +41,9 @@ func (c *Client) runAttempt(ctx context.Context, d machine.Dial, retired <-chan 
 	}
 	stop := context.AfterFunc(c.kill, s.closeNow)
 	defer stop()
+	if !c.admitUser(s, answer) {
+		return userChangedError()
+	}
 	c.attach(s, answer)
 	defer c.detach(s)
 	defer c.recordEnd(s)
@@ -158,33 +161,33 @@ func (c *Client) serve(
 func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Publication:
-		c.queue.push(func() func() { return c.prepareDelivery(s, body.Publication) }, s.quit)
+		c.queue.push(func() func() { return c.prepareDelivery(s, body.Publication) })
 	case *clientv1.ServerMessage_State:
 		c.handleState(s, body.State)
 	case *clientv1.ServerMessage_Direct:
-		c.queue.push(func() func() { return c.prepareDirectDelivery(body.Direct) }, s.quit)
+		c.queue.push(func() func() { return c.prepareDirectDelivery(s, body.Direct) })
 	case *clientv1.ServerMessage_Subscribed:
 		if body.Subscribed.GetGrant() != "" {
-			c.queue.push(func() func() { return c.acceptSubscription(s, body.Subscribed) }, s.quit)
+			c.queue.push(func() func() { return c.acceptSubscription(s, body.Subscribed) })
 			return
 		}
-		c.queue.push(func() func() { return c.handleSkip(s, body.Subscribed) }, s.quit)
+		c.queue.push(func() func() { return c.handleSkip(s, body.Subscribed) })
 	case *clientv1.ServerMessage_Join:
 		c.queue.push(func() func() {
 			return c.handleJoinLeave(s, body.Join.GetChannel(), body.Join.GetMember(), true)
-		}, s.quit)
+		})
 	case *clientv1.ServerMessage_Leave:
 		c.queue.push(func() func() {
 			return c.handleJoinLeave(s, body.Leave.GetChannel(), body.Leave.GetMember(), false)
-		}, s.quit)
+		})
 	case *clientv1.ServerMessage_Member:
-		c.queue.push(func() func() { return c.handleMemberChanged(s, body.Member) }, s.quit)
+		c.queue.push(func() func() { return c.handleMemberChanged(s, body.Member) })
 	case *clientv1.ServerMessage_Unsubscribed:
 		c.handleUnsubscribed(s, body.Unsubscribed)
 	case *clientv1.ServerMessage_Move:
 		c.handleMove(s, body.Move)
 	case *clientv1.ServerMessage_Degraded:
-		c.queue.push(func() func() { return c.handleDegraded(s, body.Degraded) }, s.quit)
+		c.queue.push(func() func() { return c.handleDegraded(s, body.Degraded) })
 		if blocksDelivery(body.Degraded.GetOn(), body.Degraded.GetReason()) {
 			c.continueMove(s)
 		}
@@ -197,12 +200,18 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 }
 
 // prepareDirectDelivery updates the statistics for a direct message and returns a callback
-// that delivers it.
-func (c *Client) prepareDirectDelivery(m *clientv1.Direct) func() {
+// that delivers it, or nil.
+func (c *Client) prepareDirectDelivery(s *socket, m *clientv1.Direct) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stats.Received++
-	return func() { c.cfg.OnDirect(c.life, m.Data) }
+	switch {
+	case s.era != c.era:
+		return nil
+	case c.isFull(&c.directs.allowance):
+		return c.dropMessage(&c.directs, "client dropped direct messages because a handler is too slow")
+	}
+	return c.charge(&c.directs.allowance, len(m.Data), func() { c.cfg.OnDirect(c.life, m.Data) })
 }
 
 // handleUnsubscribed handles a subscription that the server has ended.

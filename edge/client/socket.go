@@ -41,11 +41,12 @@ type socket struct {
 	wire      *wire
 	codec     codec.Protocol
 	onPush    func(*clientv1.ServerMessage)  // called on readLoop for each message that is not a response
+	onRoom    func()                         // called on writeLoop when the socket is no longer congested
 	explain   func(*socket) *DisconnectError // called on readLoop to get the error for pending commands
 	out       chan []byte                    // encoded commands for writeLoop; never closed
 	pingTimer *time.Timer                    // fires when writeLoop should check whether to ping the server
 	ended     chan struct{}                  // closed by readLoop after it sets the err field
-	quit      chan struct{}                  // closed by unblockReadLoop to unblock onPush
+	quit      chan struct{}                  // closed by unblockReadLoop
 	nudge     chan struct{}                  // capacity 1; wakes the session goroutine; never closed
 	drained   chan struct{}                  // closed once the socket rejects new commands and has no pending ones
 	loops     sync.WaitGroup
@@ -62,12 +63,13 @@ type socket struct {
 	unpingedRead int64 // reads with an earlier wire.readStart already have their pong timeout
 	pingedParts  int64 // wire.parts at the last ping during a long message
 
-	hungUp atomic.Bool  // closeGracefully has been called
-	frames atomic.Int64 // data frames received
-	mute   atomic.Bool  // the client closed the socket because it did not respond to a ping
-	lastID atomic.Uint32
-	ping   atomic.Int64 // idle time before a ping, in nanoseconds; 0 disables pings
-	pong   atomic.Int64 // pong timeout, in nanoseconds
+	hungUp    atomic.Bool  // closeGracefully has been called
+	congested atomic.Bool  // trySend has found the "out" channel full
+	frames    atomic.Int64 // data frames received
+	mute      atomic.Bool  // the client closed the socket because it did not respond to a ping
+	lastID    atomic.Uint32
+	ping      atomic.Int64 // idle time before a ping, in nanoseconds; 0 disables pings
+	pong      atomic.Int64 // pong timeout, in nanoseconds
 
 	isSuccessor bool // replaces a stalled socket without a state change; set while the session goroutine awaits its Established event
 
@@ -83,6 +85,8 @@ type socket struct {
 	own            [ownKinds]int           // guarded by Client.mu; number of internal commands in flight, by kind
 	phases         map[*Subscription]phase // guarded by Client.mu; a subscription without an entry is in the idle phase
 	presencePhases map[*Subscription]phase // guarded by Client.mu; status of each member list request
+	era            int                     // guarded by Client.mu; Client.era when the socket connected
+	isRefreshing   bool                    // guarded by Client.mu; the application's commands wait for the response to refresh
 	isStalled      bool                    // guarded by Client.mu; the client has begun to replace the socket, because its pong is late
 	isRestoring    bool                    // guarded by Client.mu; the application's commands wait for restoreSubscriptions
 	health         Degraded                // guarded by Client.mu; the node's last reported status
@@ -97,6 +101,16 @@ func (s *socket) start() {
 
 // wait blocks until readLoop and writeLoop have exited.
 func (s *socket) wait() { s.loops.Wait() }
+
+// hasEnded reports whether the connection has ended.
+func (s *socket) hasEnded() bool {
+	select {
+	case <-s.ended:
+		return true
+	default:
+		return false
+	}
+}
 
 // cancelPending stops waiting for the response to a command. It reports whether the command was
 // still pending.
@@ -171,7 +185,7 @@ func (s *socket) closeNow() {
 	_ = s.wire.Close()
 }
 
-// unblockReadLoop unblocks readLoop if it is waiting for space in the callback queue.
+// unblockReadLoop unblocks readLoop if it is waiting in awaitAnnouncement.
 func (s *socket) unblockReadLoop() { s.quitOnce.Do(func() { close(s.quit) }) }
 
 // readLoop dispatches incoming messages until the connection ends, and then fails all

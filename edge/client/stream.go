@@ -13,7 +13,6 @@ import (
 
 	"hawser/proto/codec"
 	"hawser/proto/names"
-	"hawser/proto/trace"
 )
 
 // streamWindow is the flow control window of a streaming RPC. The backend service blocks
@@ -68,75 +67,72 @@ func (a *answers) add(m *clientv1.ServerMessage, err error) {
 // runStreamingRPC runs a streaming RPC and passes each response to the given callback. It
 // returns nil when the RPC completes or the callback returns false.
 func (c *Client) runStreamingRPC(ctx context.Context, rpc *clientv1.Rpc, take func([]byte) bool) error {
-	for {
-		answers := newAnswers()
-		s, id, err := c.beginStream(ctx, rpc, answers.add)
-		if err != nil {
-			return err
-		}
-		begun := false // once this is true, retrying the RPC would deliver responses twice
-		err = s.receiveResponses(ctx, id, answers, func(data []byte) bool { begun = true; return take(data) })
-		if begun || !isSafeToResend(err) {
-			return err
-		}
-		c.abandonSocket(s)
+	cmd := &command{m: &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}, answers: newAnswers()}
+	if err := c.beginCommand(ctx, cmd); err != nil {
+		return err
 	}
-}
-
-// beginStream sends the request for a streaming RPC. Like any other command, it waits for a
-// connection until the command times out.
-func (c *Client) beginStream(ctx context.Context, rpc *clientv1.Rpc, done answer) (*socket, uint32, error) {
-	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{Rpc: rpc}}
-	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))
-	ctx, cancel := c.withCommandTimeout(ctx)
-	defer cancel()
-	for {
-		s, err := c.awaitTurn(ctx, m)
-		if err != nil {
-			return nil, 0, err
-		}
-		id, err := s.send(ctx, m, done)
-		if !isSafeToResend(err) {
-			return s, id, err
-		}
-		c.abandonSocket(s)
-	}
-}
-
-func (s *socket) receiveResponses(ctx context.Context, id uint32, answers *answers, take func([]byte) bool) error {
+	defer c.cancelStream(cmd)
 	for taken := uint32(0); ; {
-		select {
-		case a := <-answers.come:
-			if answers.overflowed.Load() {
-				s.cancelStream(id)
-				return errWindowExceeded
-			}
-			if a.err != nil || !a.more && len(a.data) == 0 {
-				return a.err
-			}
-			if !take(a.data) {
-				if a.more {
-					s.cancelStream(id)
-				}
-				return nil
-			}
-			if !a.more {
-				return nil
-			}
-			if taken++; taken == streamWindow/2 {
+		a := c.awaitStreamed(ctx, cmd)
+		switch {
+		case cmd.answers.overflowed.Load():
+			return errWindowExceeded
+		case a.err != nil || !a.more && len(a.data) == 0:
+			return a.err
+		case !take(a.data) || !a.more:
+			return nil
+		}
+		if taken++; taken == streamWindow/2 {
+			if s, id := c.locateCommand(cmd); s != nil {
 				s.sendFlowControl(id, &clientv1.Stream{Messages: taken})
-				taken = 0
+			}
+			taken = 0
+		}
+	}
+}
+
+// awaitStreamed returns the next response of a streaming RPC. Config.CommandTimeout applies only while
+// the request waits to be sent.
+func (c *Client) awaitStreamed(ctx context.Context, cmd *command) streamed {
+	for {
+		var timeout <-chan time.Time
+		if _, hasDeadline := ctx.Deadline(); !hasDeadline && len(cmd.answers.come) == 0 {
+			timeout = time.After(c.cfg.CommandTimeout)
+		}
+		select {
+		case a := <-cmd.answers.come:
+			return a
+		case <-timeout:
+			if s, _ := c.locateCommand(cmd); s == nil {
+				_, _ = c.cancelCommand(cmd, ErrNoAnswer) // the result arrives as a response
 			}
 		case <-ctx.Done():
-			s.cancelStream(id)
-			return context.Cause(ctx)
+			if s, _ := c.locateCommand(cmd); s != nil {
+				return streamed{err: context.Cause(ctx)}
+			}
+			_, err := c.cancelCommand(cmd, context.Cause(ctx))
+			return streamed{err: cmp.Or(err, context.Cause(ctx))}
 		}
 	}
 }
 
-// cancelStream cancels a streaming RPC whose responses are no longer being read.
-func (s *socket) cancelStream(id uint32) {
-	if s.cancelPending(id) {
+// locateCommand returns the socket and the ID of a command that is in flight, and otherwise a nil socket.
+func (c *Client) locateCommand(cmd *command) (*socket, uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return cmd.socket, cmd.id
+}
+
+// cancelStream ends a streaming RPC whose responses are no longer being read.
+func (c *Client) cancelStream(cmd *command) {
+	c.mu.Lock()
+	s, id := cmd.socket, cmd.id
+	if !cmd.isOver {
+		c.commands.withdraw(cmd)
+		c.commands.release(cmd)
+	}
+	c.mu.Unlock()
+	if s != nil && s.cancelPending(id) {
 		s.sendFlowControl(id, &clientv1.Stream{End: true})
 	}
 }

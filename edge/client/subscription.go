@@ -46,7 +46,7 @@ type Resubscribed struct {
 }
 
 // Handler receives the publications of a channel, one at a time and in order. The context
-// is canceled when Client.Close is called.
+// is canceled by Client.Close, once the unfinished commands have ended.
 type Handler func(ctx context.Context, p Publication)
 
 // Subscription is a subscription to one channel. It survives reconnects, and lasts until
@@ -69,16 +69,21 @@ type Subscription struct {
 	left     chan struct{}         // closed once the subscription no longer exists on the server
 
 	// Guarded by client.mu.
-	grant            string            // the server's authorization (grant) for a subscription that the backend created; otherwise empty
-	permit           permit            // the subscription token, if any
-	memberData       string            // the latest member data that the application has set
-	isDuplicate      bool              // the server still had an earlier subscription when it received the subscribe command
-	sentMember       *sentMember       // member data sent since the last subscribe command; may be nil
-	truncated        bool              // value of HistoryResult.Truncated
-	source           *socket           // socket that delivers the publications, or nil
-	broken           bool              // delivery was interrupted, so publications may be missing
-	read             *Position         // position of the last queued publication; nil for a channel without history
-	past             *backfill         // past publications that have not been delivered yet; may be nil
+	grant            string      // the server's authorization (grant) for a subscription that the backend created; otherwise empty
+	permit           permit      // the subscription token, if any
+	memberData       string      // the latest member data that the application has set
+	isDuplicate      bool        // the server still had an earlier subscription when it received the subscribe command
+	sentMember       *sentMember // member data sent since the last subscribe command; may be nil
+	truncated        bool        // value of HistoryResult.Truncated
+	source           *socket     // socket that delivers the publications, or nil
+	broken           bool        // delivery was interrupted, so publications may be missing
+	read             *Position   // position of the last publication that is queued or in the backlog; nil for a channel without history
+	past             *backfill   // past publications that have not been delivered yet; may be nil
+	backlog          *backlog    // publications that were dropped because the handler is too slow; may be nil
+	queued           allowance   // waiting publications and gaps
+	memberEvents     allowance
+	notices          notices           // waiting calls to OnResubscribed
+	reportedMembers  map[string]Member // while member events are merged, the members before those events; otherwise nil
 	found            int               // number of past publications delivered
 	handled          *Position         // position of the last publication passed to the handler
 	stuck            *Position         // the subscription's position when the last oversized message arrived
@@ -359,7 +364,7 @@ func (s *Subscription) annotateError(err error) error {
 func (c *Client) register(s *Subscription) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.unusableError(); err != nil {
+	if err := c.refusalError(); err != nil {
 		return err
 	}
 	if c.subs[s.channel] != nil {

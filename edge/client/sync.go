@@ -77,6 +77,7 @@ func (c *Client) removeSubscription(s *Subscription, err error) {
 			delete(on.presencePhases, s)
 		}
 	}
+	c.sendCommands()
 }
 
 // endAll ends all remaining subscriptions after the last session goroutine has exited.
@@ -110,7 +111,7 @@ func (c *Client) handleSubscribed(
 			c.cfg.Logger.Warn("client ignored SubscriptionConfig.Latest because the channel has no history",
 				"channel", sub.channel)
 		}
-		c.queue.push(func() func() { return c.activateSubscription(s, sub, since, feed, m) }, s.quit)
+		c.queue.push(func() func() { return c.activateSubscription(s, sub, since, feed, m) })
 	case errors.As(err, &refused):
 		c.refuseAnswer(s, sub, refused)
 	}
@@ -142,13 +143,10 @@ func (c *Client) activateSubscription(
 	c.acceptToken(s, sub, m.GetExpiresMs())
 	if state := sub.state; state != nil { // handleState completes the subscription when the keys arrive
 		state.feed, state.behind = feed, state.behind || broken
-		if broken {
-			c.wakeWaiters() // see awaitWatch
-		}
 		if !broken || !state.loaded {
 			return nil
 		}
-		return func() { c.cfg.OnResubscribed(c.life, Resubscribed{sub.channel, true}) }
+		return c.addNotice(&sub.notices, func() { c.cfg.OnResubscribed(c.life, Resubscribed{sub.channel, true}) })
 	}
 	recovered := m.GetRecovered() || sub.hasRead(since, positionOf(m.GetPosition()))
 	again := Resubscribed{sub.channel, recovered}
@@ -160,12 +158,18 @@ func (c *Client) activateSubscription(
 	if !broken {
 		return tell
 	}
-	return func() {
-		c.cfg.OnResubscribed(c.life, again)
-		if tell != nil {
-			tell()
-		}
+	return joinCallbacks(c.addNotice(&sub.notices, func() { c.cfg.OnResubscribed(c.life, again) }), tell)
+}
+
+// joinCallbacks returns a callback that runs both arguments, either of which may be nil.
+func joinCallbacks(first, second func()) func() {
+	switch {
+	case first == nil:
+		return second
+	case second == nil:
+		return first
 	}
+	return func() { first(); second() }
 }
 
 // acceptSubscription registers a subscription that the backend created. It returns a
@@ -185,8 +189,11 @@ func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 	if m.State {
 		canAccept = c.cfg.AcceptState != nil
 	}
-	if !canAccept {
+	if !canAccept || s.era != c.era {
 		return nil
+	}
+	if c.isFull(&c.accepts.allowance) {
+		return c.dropMessage(&c.accepts, "client ignored subscriptions from the backend because a handler is too slow")
 	}
 	at := positionOf(m.Position)
 	sub := c.newSubscription(SubscriptionConfig{Channel: m.Channel, Since: at})
@@ -200,12 +207,12 @@ func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 		sub.state.feed, _ = sub.state.replica.Subscribe()
 		return nil
 	}
-	return func() {
+	return c.charge(&c.accepts.allowance, 0, func() {
 		sub.handler = c.cfg.Accept(c.life, sub)
 		if sub.handler == nil {
 			c.endSubscription(sub, nil)
 		}
-	}
+	})
 }
 
 // refuseAnswer handles an error response to a subscribe command. A 409 error caused by a
@@ -270,6 +277,9 @@ func (c *Client) handleSubscribeError(s *socket, sub *Subscription, err *Error) 
 func (c *Client) attach(s *socket, answer *clientv1.Connected) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if s.era != c.era {
+		return // a change of user has canceled the attempt
+	}
 	c.resumeToken = answer.ResumeToken
 	c.socket, c.joining, c.session, c.groups.active = s, nil, sessionOf(answer), c.groups.current
 }

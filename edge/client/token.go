@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	clientv1 "hawser/proto/client/v1"
-
 	"hawser/proto/cause"
 )
 
@@ -102,7 +100,7 @@ func (c *Client) recordExpiry(s *socket, expiresMs uint64) time.Duration {
 // connection with token_expired.
 func (c *Client) refresh(ctx context.Context, s *socket) time.Duration {
 	err := c.renewals.exclusively(ctx, func() error { return c.replaceToken(ctx, s, TokenRefresh) })
-	if err == nil {
+	if err == nil || errors.Is(err, ErrUserChanged) {
 		return 0
 	}
 	c.cfg.Logger.Info("client token refresh failed", "err", err)
@@ -111,8 +109,8 @@ func (c *Client) refresh(ctx context.Context, s *socket) time.Duration {
 	return retryRefreshAfter(err, s.tokenExpires)
 }
 
-func (c *Client) refreshCommand() *clientv1.ClientMessage {
+func (c *Client) currentToken() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: c.token}}}
+	return c.token
 }

@@ -152,6 +152,9 @@ func (o Operation) proto() *clientv1.Operation {
 // applies it only once. After a *DisconnectError, a timeout or error 503, the update may have been
 // stored, unless the error matches ErrNotSent.
 //
+// Concurrent updates of one channel are applied in the order in which their calls began. If the
+// server rejects one, the client sends the later ones again, which costs a round trip.
+//
 // An update that only sets one ephemeral key also waits for the rate limit. While it waits, the next
 // such update of the key replaces it, and both calls return the result of the later one.
 func (c *Client) Update(ctx context.Context, channel string, ops ...Operation) (Position, error) {
@@ -182,7 +185,7 @@ func (c *Client) update(ctx context.Context, channel string, at *Position, ops [
 		update.Ops[i] = op.proto()
 	}
 	c.completeChecks(update)
-	m, err := c.sendUpdate(ctx, update)
+	m, err := c.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Update{Update: update}})
 	stored := m.GetUpdated().GetPosition()
 	return Position{Incarnation: stored.GetIncarnation(), Seq: stored.GetSeq()}, err
 }

@@ -88,6 +88,9 @@ func newStage(t *testing.T, p Protocol, urls []string, hasToken bool) *stage {
 				st.told(object{"event": change.To.String()})
 			}
 		},
+		OnUserChange: func(_ context.Context, previous string) {
+			st.told(object{"event": "userchange", "previous": previous})
+		},
 		OnResubscribed: func(_ context.Context, r Resubscribed) {
 			st.told(object{"event": "resubscribed", "channel": r.Channel, "recovered": r.Recovered})
 		},
@@ -226,6 +229,13 @@ func (st *stage) act(s object) error {
 		go func() { _ = st.subs[channel].Unsubscribe(ctx) }()
 	case "publish":
 		go func() { st.called(s.text("as"), nil, c.PublishTagged(ctx, channel, data, tagsOf(s))) }()
+	case "refresh":
+		go func() { st.called(s.text("as"), nil, c.RefreshToken(ctx)) }()
+	case "update":
+		go func() {
+			_, err := c.Update(ctx, channel, operationsOf(s)...)
+			st.called(s.text("as"), nil, err)
+		}()
 	case "rpc":
 		go func() {
 			answer, err := c.RPC(ctx, s.text("method"), nil)
@@ -285,6 +295,9 @@ func (st *stage) called(as string, data []byte, err error) {
 		o["event"] = "error"
 	case len(data) > 0:
 		o["data"] = json.RawMessage(data)
+	}
+	if err != nil {
+		o["not_sent"] = errors.Is(err, ErrNotSent)
 	}
 	st.calls = append(st.calls, o)
 }
@@ -388,6 +401,15 @@ func tagsOf(s object) map[string]string {
 	return tags
 }
 
+// operationsOf returns the operations of an update step.
+func operationsOf(s object) (ops []Operation) {
+	for _, op := range s["ops"].([]any) {
+		o := object(op.(map[string]any))
+		ops = append(ops, Operation{op: o.text("op"), key: o.text("key"), data: encode(o["data"])})
+	}
+	return ops
+}
+
 // filterOf returns the filter of a step. A string matches a single value, and an object
 // specifies bounds.
 func filterOf(s object) Filter {
@@ -433,13 +455,14 @@ func (st *stage) happened(s object) error {
 	return nil
 }
 
-// trim removes the code from o if the step s does not specify one.
+// trim removes the details of an error from o that the step s does not specify.
 func trim(o, s object) object {
-	if s["code"] != nil {
-		return o
-	}
 	o = maps.Clone(o)
-	delete(o, "code")
+	for _, key := range []string{"code", "not_sent"} {
+		if s[key] == nil {
+			delete(o, key)
+		}
+	}
 	return o
 }
 
@@ -613,22 +636,39 @@ func (st *stage) wait(ok func() bool) {
 }
 
 // matches compares a command with the expected command, ignoring the command ID and the
-// client's name and version. It saves the ID for the response.
+// fields that the vectors leave open. It saves the ID for the response.
 func (a *actor) matches(got object, want any) bool {
 	id, _ := got["id"].(float64)
 	bare := maps.Clone(got)
 	delete(bare, "id")
-	if hello, ok := bare["connect"].(map[string]any); ok {
-		bare["connect"] = map[string]any{}
-		if token, ok := hello["resume_token"]; ok {
-			bare["connect"] = map[string]any{"resume_token": token}
-		}
+	keepFields(bare, "update", "channel", "ops")
+	if keepFields(bare, "connect", "resume_token", "token"); !same(bare, want) {
+		keepFields(bare, "connect", "resume_token")
 	}
 	if !same(bare, want) {
 		return false
 	}
 	a.asked[nameOf(bare)] = uint32(id)
+	a.asked[nameOf(bare)+" "+detailOf(bare)] = uint32(id)
 	return true
+}
+
+// keepFields removes all other fields from a command of the given kind.
+func keepFields(command object, kind string, names ...string) {
+	if fields, ok := command[kind].(map[string]any); ok {
+		fields = maps.Clone(fields)
+		maps.DeleteFunc(fields, func(name string, _ any) bool { return !slices.Contains(names, name) })
+		command[kind] = fields
+	}
+}
+
+// detailOf returns the first key of an update, or the data of a publication.
+func detailOf(command object) string {
+	if update, ok := command["update"].(map[string]any); ok {
+		return operationsOf(update)[0].key
+	}
+	publish, _ := command["publish"].(map[string]any)
+	return fmt.Sprint(publish["data"])
 }
 
 // nameOf returns a name for a command, such as "subscribe news", "rpc clock.now" or

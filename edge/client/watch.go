@@ -79,7 +79,7 @@ func (c *Client) handleState(s *socket, m *clientv1.State) {
 	case err != nil:
 		c.failSubscription(sub, fmt.Errorf("client: state of %s: %w", sub.channel, err))
 	case offer:
-		c.queue.push(func() func() { return c.offerState(state) }, s.quit)
+		c.queue.push(func() func() { return c.offerState(state) })
 	}
 }
 
@@ -92,32 +92,11 @@ func (c *Client) offerState(state *SharedState) func() {
 		return nil
 	}
 	state.unoffered = false
-	return func() {
+	return c.charge(&c.accepts.allowance, 0, func() {
 		if !state.sub.hasEnded() && !c.cfg.AcceptState(c.life, state) {
 			c.endSubscription(state.sub, nil)
 		}
-	}
-}
-
-// awaitWatch waits until an interrupted subscription to a state channel has been restored. The
-// server would otherwise reject the updates that require a subscription, such as those of
-// ephemeral keys. It returns immediately if there is no such subscription.
-func (c *Client) awaitWatch(ctx context.Context, channel string) error {
-	for {
-		c.mu.Lock()
-		sub, changed := c.subs[channel], c.changed
-		restoring := sub != nil && sub.state != nil && sub.broken && c.unusableError() == nil
-		c.mu.Unlock()
-		if !restoring {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-sub.done:
-		case <-ctx.Done():
-			return sub.annotateError(context.Cause(ctx))
-		}
-	}
+	})
 }
 
 // maxOversized is the number of connections that may close because of an oversized message
