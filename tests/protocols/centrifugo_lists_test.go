@@ -17,9 +17,10 @@ import (
 )
 
 // readReply returns the next message other than a ping.
-func (s cfSocket) readReply() (reply protocol.Reply) {
+func (s cfSocket) readReply() *protocol.Reply {
 	s.t.Helper()
-	if err := json.Unmarshal([]byte(s.want(`{"…`)), &reply); err != nil {
+	reply := new(protocol.Reply)
+	if err := json.Unmarshal([]byte(s.want(`{"…`)), reply); err != nil {
 		s.t.Fatal(err)
 	}
 	return reply
