@@ -21,6 +21,8 @@ type commands struct {
 	timer   *time.Timer      // calls sendCommands when a delay has passed; may be nil
 	due     time.Time        // when the timer fires
 
+	awaitedTokens int // calls of RefreshToken that began offline; the commands wait for them
+
 	writer string // identifies the client's numbered updates; empty until the first one
 	number uint32 // of the writer's latest update
 
@@ -205,7 +207,7 @@ func (q *commands) failAll(unsent, sent error) {
 // sendCommands sends the commands that no longer have to wait. It never blocks.
 func (c *Client) sendCommands() {
 	q, s := &c.commands, c.readySocket()
-	if len(q.waiting) == 0 || s == nil || s.isRefreshing || s.congested.Load() {
+	if len(q.waiting) == 0 || s == nil || s.isRefreshing || q.awaitedTokens > 0 || s.congested.Load() {
 		return
 	}
 	q.pass++

@@ -94,6 +94,7 @@ func (c *Client) RefreshToken(ctx context.Context) error {
 	}
 	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
+	defer c.holdIfOffline()()
 	s, err := c.waitForSocket(ctx)
 	if err != nil {
 		return markUnsent(err)
@@ -103,6 +104,24 @@ func (c *Client) RefreshToken(ctx context.Context) error {
 		_, err = c.carryToken(ctx)
 	}
 	return err
+}
+
+// holdIfOffline keeps an offline client from sending its commands with the old token, which may be a previous user's.
+// They wait until release is called.
+func (c *Client) holdIfOffline() (release func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.readySocket() != nil {
+		return func() {}
+	}
+	c.hasToken = false // an attempt after this call's timeout must not use it either
+	c.commands.awaitedTokens++
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.commands.awaitedTokens--
+		c.sendCommands()
+	}
 }
 
 // isInterrupted reports whether a refresh has failed because its connection is no longer in use.

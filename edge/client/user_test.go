@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,6 +51,45 @@ func TestEmptyTokenLogsOut(t *testing.T) {
 		}
 		synctest.Wait()
 		wantText(t, "commands", seen.text(), `connect "ann" ""`, `subscribe "for ann" "1"`, `connect "" ""`, `subscribe "for" ""`)
+	})
+}
+
+// TestOfflineRefreshHoldsCommands switches the user while an attempt with the old token is under way.
+func TestOfflineRefreshHoldsCommands(t *testing.T) {
+	bubble(t, func(t *testing.T, p Protocol) {
+		f, token := newFake(t), "ann"
+		f.onConnect = func(m *clientv1.Connect) *clientv1.ServerMessage {
+			answer := connectedAnswer(0)
+			answer.GetConnected().User = m.Token
+			return answer
+		}
+		dials := make(chan struct{}, 1)
+		c := start(t, f, func(cfg *Config) {
+			quiet(p)(cfg)
+			cfg.Token = func(context.Context, TokenReason) (string, error) { return token, nil }
+			cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				<-dials
+				return f.dial(ctx, network, addr)
+			}
+		})
+		dials <- struct{}{}
+		connect(t, c)
+		f.kill()
+		<-time.After(time.Second)
+		synctest.Wait()
+		token = ""
+		refreshed, published := make(chan error), make(chan error)
+		go func() { refreshed <- c.RefreshToken(t.Context()) }()
+		synctest.Wait()
+		go func() { published <- c.Publish(t.Context(), "room", []byte("1")) }()
+		synctest.Wait()
+		close(dials)
+		if err := <-published; !errors.Is(err, ErrUserChanged) || !errors.Is(err, ErrNotSent) {
+			t.Errorf("got %v, want ErrUserChanged for a command that was not sent", err)
+		}
+		if err := <-refreshed; err != nil || c.Session().User != "" {
+			t.Errorf("got %v and the session %+v, want an anonymous one", err, c.Session())
+		}
 	})
 }
 

@@ -38,6 +38,7 @@ class Call:
     refreshes: bool
     """It presents a new connection token."""
     timer: asyncio.TimerHandle = field(init=False)
+    pings: bool = False
     answered: bool = False
     """A part of a stream has arrived, so the call must not be repeated."""
     link: Link | None = None

@@ -44,6 +44,8 @@ class Calls:
         self._calls: dict[int, Call] = {}  # in the order of the calls
         self._drains: dict[Link, Callable[[], None]] = {}  # links that wait for their last answer
         self._lanes: dict[str, Lane] = {}  # of the channels that have unfinished calls
+        self.awaited_tokens = 0
+        """The requests for a new token that were made offline. Commands wait for them, because the token may be another user's."""
         self._refreshes: set[Call] = set()  # that were sent and are unanswered
         self._renewing: set[asyncio.Task[None]] = set()
         self._queued = 0  # calls not sent yet
@@ -154,7 +156,7 @@ class Calls:
         call_id = self._next_id()
         text = encode({"id": call_id, **command}, self._encoder)
         refreshes = "refresh" in command and "channel" not in command["refresh"]
-        call = Call(call_id, next(self._orders), text, done, timeout, urgent, streams, channel, write, "publish" in command, refreshes)
+        call = Call(call_id, next(self._orders), text, done, timeout, urgent, streams, channel, write, "publish" in command, refreshes, "ping" in command)
         if write and (lane := self._lanes.get(channel)) and (old := lane.find_replaceable(write)):
             return self._replace(old, call)
         link = by or self._take_turn(call)
@@ -182,6 +184,8 @@ class Calls:
     def _may_send(self, call: Call, link: Link) -> bool:
         if self._refreshes and any(refresh.link is link for refresh in self._refreshes):
             return False  # the token, and even the user, of a command that follows a refresh is uncertain
+        if self.awaited_tokens and not (call.refreshes or call.pings):
+            return False
         if not call.channel:
             return True
         lane = self._lanes.get(call.channel)

@@ -327,13 +327,23 @@ class Client:
         """
         if not callable(self._settings.token):
             raise usage_error("refresh_token: the token of the client must be a function")
-        if self.state != "connected":
-            try:
-                await self._call({"ping": {}}, None)  # waits for a connection
-            except HawserError as error:
-                if (error.kind, error.code) != ("closed", 401):  # otherwise the connection belongs to another user already
-                    raise
-        await self._connection.refresh_token()
+        if self.state == "connected":
+            return await self._connection.refresh_token()
+        self._connection.forget_token()
+        self._calls.awaited_tokens += 1
+        try:
+            await self._await_connection()
+            await self._connection.refresh_token()
+        finally:
+            self._calls.awaited_tokens -= 1
+            self._calls.resume_soon()
+
+    async def _await_connection(self) -> None:
+        try:
+            await self._call({"ping": {}}, None)
+        except HawserError as error:
+            if (error.kind, error.code) != ("closed", 401):  # otherwise the connection belongs to another user already
+                raise
 
     def _timeout(self, given: float | None) -> float:
         return self._settings.command_timeout if given is None else check_seconds("timeout", given)

@@ -623,6 +623,10 @@ class Connection:
         self._has_token = bool(self._link and self._link.token)
         self._tokens.watch(connected.get("expires_ms", 0) / 1000, lambda token: self._present(token))  # Tokens tells connections apart by it
 
+    def forget_token(self) -> None:
+        """Makes the next attempt fetch a new token."""
+        self._tokens.refuse()
+
     async def refresh_token(self) -> None:
         """Implements ``Client.refresh_token``."""
         async with self._tokens.replacing:

@@ -122,6 +122,20 @@ class Users(unittest.TestCase):
         self.assertEqual(await catch(bench.client.refresh_token()), ("token", 401, False))
         self.assertEqual((len(bench.dials), bench.client.state), (2, "connected"))
 
+    @connected(token=fetch_token)
+    async def test_a_command_after_an_offline_refresh_waits_for_the_new_token(self, bench: Bench) -> None:
+        await bench.server.die()
+        await asyncio.sleep(2)  # the next attempt has the old token
+        refresh = asyncio.create_task(bench.client.refresh_token())
+        [call] = await publish(bench, 1)
+        await bench.server.welcome()
+        await answer_all(bench, "ping", {"pong": {}})
+        await settled()
+        self.assertEqual(find(bench, "publish"), [])
+        await answer_all(bench, "refresh", DENIED)
+        self.assertEqual(await catch(call), (*USER_CHANGED, True))
+        refresh.cancel()
+
     @connected()
     async def test_a_lost_update_is_not_repeated_as_another_user(self, bench: Bench) -> None:
         await reconnect(bench)
