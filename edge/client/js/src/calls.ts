@@ -38,8 +38,8 @@ interface Call {
   readonly urgent: boolean;
   /** It may have several answers, and lasts as long as they come. */
   readonly streams: boolean;
-  /** A stream has had a response, so sending it again would repeat responses. */
-  begun?: boolean;
+  /** It must not be sent again, because it is a stream that has had a response, or its session has ended. */
+  final?: boolean;
   /** That it was sent by; undefined while it waits for one. */
   link: Link | undefined;
 }
@@ -239,12 +239,16 @@ export class Calls {
     queueMicrotask(() => this.resume());
   }
 
+  /** Sends nothing more on `link`. */
+  leaveLink(link: Link): void {
+    if (link !== this.#link) return;
+    this.#link = undefined;
+    this.#ready = false;
+  }
+
   /** `link` is gone: calls without an answer end with `error`, those not sent wait for the next one. */
   detach(error: HawserError, link: Link): void {
-    if (link === this.#link) {
-      this.#link = undefined;
-      this.#ready = false;
-    }
+    this.leaveLink(link);
     const under = [...this.#calls.values()].filter((call) => call.link === link);
     if (error.code === TOO_BIG && under.length > 0) {
       const [longest] = under.sort((a, b) => byteLength(b.text) - byteLength(a.text));
@@ -262,9 +266,12 @@ export class Calls {
     this.#drained(link);
   }
 
-  /** Every command ends with `error`, except those that the SDK has sent for itself, which end with their link. */
+  /** The session is over, and the waiting commands end with `error`. One that has been sent ends with its response or its link. */
   end(error: HawserError): void {
-    for (const { id, link, urgent } of this.#calls.values()) if (!link || !urgent) this.#settle(id, { error });
+    for (const call of this.#calls.values()) {
+      call.final = true;
+      if (!call.link || call.streams) this.#settle(call.id, { error });
+    }
     this.writes?.end(error);
   }
 
@@ -274,9 +281,9 @@ export class Calls {
     if (!call?.link) return;
     const error = message.error && serverError(message.error);
     if (call.streams && message.rpc?.more) {
-      call.begun = true;
+      call.final = true;
       call.done({ answer: message });
-    } else if (error?.code === 403 && call.mark) {
+    } else if (error?.code === 403 && call.mark && !call.final) {
       void this.renew(call.channel!, call.mark, error, () => this.#settle(call.id, { error }));
       call.mark = undefined;
       call.refusal = error;
@@ -291,7 +298,7 @@ export class Calls {
   repeat(id: number): boolean {
     const call = this.#calls.get(id);
     const link = call?.link;
-    if (!link || call.urgent || call.begun) return false;
+    if (!link || call.urgent || call.final) return false;
     if (call.streams) call.stopTimer = this.#startTimer(id, call.timeoutMs);
     call.link = undefined;
     this.#queued++;

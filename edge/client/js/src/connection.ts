@@ -110,7 +110,8 @@ export class Connection {
   #resumeToken: string | undefined;
   #connecting = new Deferred<void>(); // what connect() returned
   #closing: Promise<void> = Promise.resolve(); // what close() returned
-  #finish: (() => void) | undefined; // set while close() waits for commands; it ends the wait
+  #finish: ((early?: boolean) => void) | undefined; // set while close() waits for commands; it ends the wait
+  #lingering: Link | undefined; // of a closed session, while it receives its last responses beside the next one
 
   // Timers and listeners; each stops when its state is left.
   #stopRetry: Stop = () => {};
@@ -130,7 +131,7 @@ export class Connection {
     this.#health = new Health((now) => reports.degraded(now));
     this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
-    this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error));
+    this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error), (error) => this.#logOut(error));
     calls.tokens = this.#tokens;
   }
 
@@ -175,6 +176,7 @@ export class Connection {
   async refreshToken(): Promise<void> {
     if (!this.#tokens.renewable) throw usageError("refreshToken: the option token must be a function");
     if (this.state === "suspended") this.#tokens.discard("refresh");
+    if (this.state === "failed" && (this.#error?.code === BAD_TOKEN || this.#error?.kind === "token")) return this.connect(); // a login after a logout
     if (this.state !== "connected" && this.state !== "connecting") return;
     await this.#tokens.renew();
     if (!this.#session) await this.#connecting.promise;
@@ -201,6 +203,12 @@ export class Connection {
     });
   }
 
+  /** The token function has refused for good, so the client fails as it would when connecting. */
+  #logOut(error: HawserError): void {
+    this.#tokens.discard("connect");
+    (this.#stall?.link ?? this.#link)?.fail(error);
+  }
+
   /** Ends the session of the previous user and its commands. With `restart`, the client connects again with `token`. */
   #changeUser(token: string | undefined, restart: boolean): void {
     const error = userChangedError();
@@ -219,7 +227,7 @@ export class Connection {
   }
 
   connect(): Promise<void> {
-    this.#finish?.();
+    this.#finish?.(true);
     this.#dispatch({ type: "connect" });
     return this.#connecting.promise;
   }
@@ -236,11 +244,20 @@ export class Connection {
       const deadline = this.#env.now() + FINISH_MS;
       const poll = (): Stop => this.#env.after(FINISH_POLL_MS, () => (this.#calls.isBusy && this.#env.now() < deadline ? (stop = poll()) : this.#finish!()));
       let stop = poll();
-      this.#finish = () => {
+      this.#finish = (early) => {
         stop();
+        // A new session does not wait, but its commands follow those that the old link has yet to answer.
+        const link = (this.#lingering = early && this.#machine.state === "connected" && !this.#machine.moving ? this.#link : undefined);
+        if (link) {
+          this.#calls.writes?.sendLast();
+          this.#calls.leaveLink(link);
+          this.#channels.detach(link);
+          this.#link = undefined;
+        }
         this.#dispatch({ type: "close" });
         this.#finish = undefined;
         resolve(this.#retired.closeAll());
+        if (link) this.#retired.add(link, deadline - this.#env.now(), (done) => this.#calls.drain(link, done), () => this.#bury(link, unfinishedError()));
       };
     }));
   }
@@ -259,6 +276,7 @@ export class Connection {
     let error = event.type === "lost" || event.type === "heir_lost" ? event.loss.error : undefined;
     if (event.type === "leave") error = new HawserError("disconnected", PAGE_LEFT, "disconnected: the page was left or frozen", true);
     if (event.type === "restart") error = userChangedError();
+    if (event.type === "close" && this.#finish) error = unfinishedError();
     // The client's own move or stray attempt has replaced the link, so the application may retry its calls.
     if (error?.code === REPLACED && machine.state === "connected") error = movedError();
     if (error?.code === REPLACED && machine.state === "suspended") error = new HawserError(error.kind, error.code, error.message, true);
@@ -594,7 +612,7 @@ export class Connection {
   #received(message: ServerMessage, link: Link): void {
     const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state, access } = message;
     if (message.id) this.#answered(message, link);
-    else if (this.#finish && (publication || direct || subscribed)) return; // the positions stay, so connect() recovers them
+    else if ((this.#finish || link === this.#lingering) && (publication || direct || subscribed)) return; // the positions stay, so connect() recovers them
     else if (publication) this.#channels.deliver(publication, link);
     else if (state) this.#channels.applyState(state, link);
     else if (access) this.#channels.applyAccess(access, link);
@@ -843,6 +861,10 @@ export class Connection {
       this.#reports.emit("disconnect", { error: cause ?? closedError(), willReconnect: state === "suspended" });
     }
   }
+}
+
+function unfinishedError(): HawserError {
+  return new HawserError("closed", 1000, "the client was closed before the command had finished", false);
 }
 
 /** Ends the calls that are still running on a link that a move has replaced. */

@@ -32,6 +32,7 @@ export class Tokens {
   #life = 0; // fences a token that was asked for before the last discard
   #stopTimer: Stop = () => {};
   readonly #present: Present;
+  readonly #logOut: (error: HawserError) => void;
   #accepted: string | undefined; // the token of the current connection
   #renewals = 0; // the number of renewals that have started
   #renewal: Promise<void> = Promise.resolve(); // the newest renewal
@@ -39,7 +40,8 @@ export class Tokens {
   #refusals = { since: -Infinity, counts: new Map<string, number>() };
   readonly #waits = new Set<Stop>(); // of temporary refusals
 
-  constructor(env: Environment, settings: Settings, present: Present, report: (error: HawserError) => void) {
+  constructor(env: Environment, settings: Settings, present: Present, report: (error: HawserError) => void, logOut: (error: HawserError) => void) {
+    this.#logOut = logOut;
     this.#env = env;
     this.#present = present;
     this.#settings = settings;
@@ -166,7 +168,10 @@ export class Tokens {
 
   async #replace(): Promise<void> {
     const life = this.#life;
-    const token = await this.#ask("refresh");
+    const token = await this.#ask("refresh").catch((error: HawserError) => {
+      if (life === this.#life && !error.temporary && error.kind !== "usage") this.#logOut(error);
+      throw error;
+    });
     if (life !== this.#life) return; // the next connection fetches its own token
     if (token === undefined || !(token || this.#accepted)) throw tokenError("returned no token");
     try {

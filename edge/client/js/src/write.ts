@@ -37,6 +37,8 @@ export interface Write {
   doubt?: HawserError;
   /** It is undefined once a new token has been tried, and if the client cannot get one. */
   mark: TokenMark | undefined;
+  /** The end of the write's session, if that came while a response was expected. The write is then not sent again. */
+  ended?: HawserError;
   /** The position that the server has confirmed. */
   storedAt?: Position;
   stopTimer?: Stop;

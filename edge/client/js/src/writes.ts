@@ -174,7 +174,7 @@ export class Writes {
     return true;
   }
 
-  /** Fails all unsettled writes. */
+  /** Fails the unsettled writes, except those whose response may still arrive. */
   end(error: HawserError): void {
     this.#stopPoll?.();
     this.#stopPoll = undefined;
@@ -183,6 +183,7 @@ export class Writes {
     for (const lane of this.#lanes.values()) {
       for (const write of lane.writes) {
         if (write.storedAt) this.#remove(lane, write);
+        else if (write.link) write.ended = error;
         else this.#fail(lane, write, error);
       }
     }
@@ -287,6 +288,7 @@ export class Writes {
     const responded = kind === "server";
     const moved = responded && code === 409 && temporary;
     if (responded ? code >= 500 : !error.notSent) write.doubt = error;
+    if (write.ended) return this.#fail(lane, write, responded ? error : write.ended);
     const successor = write.disposable && lane.unsettled.find((other) => other.number > write.number && overlaps(other, write));
     if (successor && supersedes(successor, write)) {
       write.resolve(successor.result);
@@ -328,7 +330,7 @@ export class Writes {
     const own = this.#ownKeys.get(replica!) ?? new OwnKeys();
     if (replica) this.#ownKeys.set(replica, own);
     for (const write of stored) {
-      for (const op of write.command.update.ops) own.record(op, position, this.#connection.session!.id, this.#env.now());
+      for (const op of write.ended ? [] : write.command.update.ops) own.record(op, position, this.#connection.session!.id, this.#env.now());
       write.stopTimer?.();
       write.storedAt = position;
       write.resolve(position);

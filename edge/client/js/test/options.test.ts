@@ -65,9 +65,9 @@ test("the version is package.json's", () => {
   assert.equal(VERSION, JSON.parse(readFileSync("package.json", "utf8")).version);
 });
 
-test("the built module stays within 40,000 bytes, gzip", () => {
+test("the built module stays within 40,500 bytes, gzip", () => {
   const bytes = gzipSync(readFileSync("dist/hawser.min.js")).length;
-  assert.ok(bytes <= 40_000, `${bytes} bytes`);
+  assert.ok(bytes <= 40_500, `${bytes} bytes`);
 });
 
 test("the built module has short lines, as Node prints the one of an uncaught error", () => {

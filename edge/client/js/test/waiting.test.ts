@@ -1,6 +1,7 @@
 // What proto/vectors/waiting.json cannot express about waiting commands.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { HawserError } from "../src/hawser.js";
 import { bench, connectedBench, failure, settled } from "./world.js";
 
 const published = ({ commands }: { commands: { publish?: { data?: unknown } }[] }) => commands.flatMap(({ publish }) => publish?.data ?? []);
@@ -95,22 +96,42 @@ test("a login by RPC as another user does not continue the session", async () =>
   assert.deepEqual([socket().last("connect").connect.resume_token, client.session?.user], [undefined, "bob"]);
 });
 
-test("a closing client calls no handler, and connect() starts a new session at once", async () => {
-  const { client, socket, sockets } = await connectedBench();
+test("a closing client calls no handler, and the next session follows its last commands", async () => {
+  const { client, socket } = await connectedBench();
   const heard: unknown[] = [];
+  client.on("direct", (data) => heard.push(data));
   client.subscribe("news", (data) => heard.push(data));
   await settled();
   await socket().answer("subscribe", { subscribed: { channel: "news", recoverable: true, position: { incarnation: "e", seq: 1 } } });
-  const call = failure(client.rpc("a.b"));
-  void client.close();
-  await socket().say({ publication: { channel: "news", seq: 2, data: "late" } });
-  void client.connect();
-  void failure(client.publish("chat", "mine"));
+  const calls = [client.publish("chat", "first"), client.update("board", [{ op: "delete", key: "a" }]), client.publish("other", "refused")].map(failure);
   await settled();
+  const old = socket();
+  void client.close();
+  await old.say({ publication: { channel: "news", seq: 2, data: "late" } });
+  void client.connect();
+  void failure(client.publish("chat", "second"));
+  await old.say({ direct: { data: "for the previous user" } });
   await socket().welcome({ user: "bob" });
-  assert.deepEqual([heard, (await call).kind, sockets[0]!.closed, socket().last("subscribe").subscribe.since?.seq], [[], "closed", 1000, 1]);
+  assert.deepEqual([heard, socket().last("subscribe").subscribe.since?.seq], [[], 1]);
   await socket().answer("subscribe", { subscribed: { channel: "news" } });
-  assert.deepEqual([published(sockets[0]!), published(socket())], [[], ["mine"]]);
+  assert.deepEqual(published(socket()), []);
+  const [first, update, refused] = old.commands.slice(-3).map(({ id }) => id!) as [number, number, number];
+  await old.say({ id: first, published: {} }, { id: update, updated: { position: { incarnation: "e", seq: 1 } } }, { id: refused, error: { code: 409, temporary: true } });
+  assert.deepEqual([(await Promise.all(calls)).map((result) => result.code ?? result), published(socket()), old.closed], [["resolved", "resolved", 409], ["second"], 1000]);
+});
+
+test("a token function that refuses for good ends the connection, and the next login restores it", async () => {
+  let user: string | undefined = "ann";
+  const { client, socket } = await connectedBench({ token: () => user ?? Promise.reject(new HawserError("token", 401, "logged out", false)) });
+  client.on("error", () => {});
+  user = undefined;
+  assert.deepEqual([(await failure(client.refreshToken())).message, client.state, socket().closed !== undefined], ["logged out", "failed", true]);
+  user = "bob";
+  const refreshed = client.refreshToken();
+  await settled();
+  await socket().welcome({ user });
+  await refreshed;
+  assert.equal(client.session?.user, "bob");
 });
 
 test("a page that is left sends the writes that wait for a response", async () => {

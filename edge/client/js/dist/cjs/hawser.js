@@ -946,12 +946,15 @@ var Calls = class {
   resumeSoon() {
     queueMicrotask(() => this.resume());
   }
+  /** Sends nothing more on `link`. */
+  leaveLink(link) {
+    if (link !== this.#link) return;
+    this.#link = void 0;
+    this.#ready = false;
+  }
   /** `link` is gone: calls without an answer end with `error`, those not sent wait for the next one. */
   detach(error, link) {
-    if (link === this.#link) {
-      this.#link = void 0;
-      this.#ready = false;
-    }
+    this.leaveLink(link);
     const under = [...this.#calls.values()].filter((call) => call.link === link);
     if (error.code === TOO_BIG && under.length > 0) {
       const [longest] = under.sort((a, b) => byteLength(b.text) - byteLength(a.text));
@@ -967,9 +970,12 @@ var Calls = class {
     this.#drains.set(link, done);
     this.#drained(link);
   }
-  /** Every command ends with `error`, except those that the SDK has sent for itself, which end with their link. */
+  /** The session is over, and the waiting commands end with `error`. One that has been sent ends with its response or its link. */
   end(error) {
-    for (const { id, link, urgent } of this.#calls.values()) if (!link || !urgent) this.#settle(id, { error });
+    for (const call of this.#calls.values()) {
+      call.final = true;
+      if (!call.link || call.streams) this.#settle(call.id, { error });
+    }
     this.writes?.end(error);
   }
   /** Takes a message that may be an answer. Late and unknown ids are ignored. */
@@ -978,9 +984,9 @@ var Calls = class {
     if (!call?.link) return;
     const error = message.error && serverError(message.error);
     if (call.streams && message.rpc?.more) {
-      call.begun = true;
+      call.final = true;
       call.done({ answer: message });
-    } else if (error?.code === 403 && call.mark) {
+    } else if (error?.code === 403 && call.mark && !call.final) {
       void this.renew(call.channel, call.mark, error, () => this.#settle(call.id, { error }));
       call.mark = void 0;
       call.refusal = error;
@@ -994,7 +1000,7 @@ var Calls = class {
   repeat(id) {
     const call = this.#calls.get(id);
     const link = call?.link;
-    if (!link || call.urgent || call.begun) return false;
+    if (!link || call.urgent || call.final) return false;
     if (call.streams) call.stopTimer = this.#startTimer(id, call.timeoutMs);
     call.link = void 0;
     this.#queued++;
@@ -3488,6 +3494,7 @@ var Tokens = class {
   #stopTimer = () => {
   };
   #present;
+  #logOut;
   #accepted;
   // the token of the current connection
   #renewals = 0;
@@ -3499,7 +3506,8 @@ var Tokens = class {
   #refusals = { since: -Infinity, counts: /* @__PURE__ */ new Map() };
   #waits = /* @__PURE__ */ new Set();
   // of temporary refusals
-  constructor(env, settings, present, report) {
+  constructor(env, settings, present, report, logOut) {
+    this.#logOut = logOut;
     this.#env = env;
     this.#present = present;
     this.#settings = settings;
@@ -3609,7 +3617,10 @@ var Tokens = class {
   }
   async #replace() {
     const life = this.#life;
-    const token = await this.#ask("refresh");
+    const token = await this.#ask("refresh").catch((error) => {
+      if (life === this.#life && !error.temporary && error.kind !== "usage") this.#logOut(error);
+      throw error;
+    });
     if (life !== this.#life) return;
     if (token === void 0 || !(token || this.#accepted)) throw tokenError("returned no token");
     try {
@@ -3716,6 +3727,8 @@ var Connection = class {
   // what close() returned
   #finish;
   // set while close() waits for commands; it ends the wait
+  #lingering;
+  // of a closed session, while it receives its last responses beside the next one
   // Timers and listeners; each stops when its state is left.
   #stopRetry = () => {
   };
@@ -3738,7 +3751,7 @@ var Connection = class {
     this.#health = new Health((now) => reports.degraded(now));
     this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
-    this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error));
+    this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error), (error) => this.#logOut(error));
     calls.tokens = this.#tokens;
   }
   get state() {
@@ -3773,6 +3786,7 @@ var Connection = class {
   async refreshToken() {
     if (!this.#tokens.renewable) throw usageError("refreshToken: the option token must be a function");
     if (this.state === "suspended") this.#tokens.discard("refresh");
+    if (this.state === "failed" && (this.#error?.code === BAD_TOKEN || this.#error?.kind === "token")) return this.connect();
     if (this.state !== "connected" && this.state !== "connecting") return;
     await this.#tokens.renew();
     if (!this.#session) await this.#connecting.promise;
@@ -3795,6 +3809,11 @@ var Connection = class {
       this.#calls.start({ refresh: { token } }, this.#settings.commandTimeoutMs, done, !this.#held);
     });
   }
+  /** The token function has refused for good, so the client fails as it would when connecting. */
+  #logOut(error) {
+    this.#tokens.discard("connect");
+    (this.#stall?.link ?? this.#link)?.fail(error);
+  }
   /** Ends the session of the previous user and its commands. With `restart`, the client connects again with `token`. */
   #changeUser(token, restart) {
     const error = userChangedError();
@@ -3812,7 +3831,7 @@ var Connection = class {
     this.#session = void 0;
   }
   connect() {
-    this.#finish?.();
+    this.#finish?.(true);
     this.#dispatch({ type: "connect" });
     return this.#connecting.promise;
   }
@@ -3828,11 +3847,19 @@ var Connection = class {
       const deadline = this.#env.now() + FINISH_MS;
       const poll = () => this.#env.after(FINISH_POLL_MS, () => this.#calls.isBusy && this.#env.now() < deadline ? stop = poll() : this.#finish());
       let stop = poll();
-      this.#finish = () => {
+      this.#finish = (early) => {
         stop();
+        const link = this.#lingering = early && this.#machine.state === "connected" && !this.#machine.moving ? this.#link : void 0;
+        if (link) {
+          this.#calls.writes?.sendLast();
+          this.#calls.leaveLink(link);
+          this.#channels.detach(link);
+          this.#link = void 0;
+        }
         this.#dispatch({ type: "close" });
         this.#finish = void 0;
         resolve(this.#retired.closeAll());
+        if (link) this.#retired.add(link, deadline - this.#env.now(), (done) => this.#calls.drain(link, done), () => this.#bury(link, unfinishedError()));
       };
     });
   }
@@ -3850,6 +3877,7 @@ var Connection = class {
     let error = event.type === "lost" || event.type === "heir_lost" ? event.loss.error : void 0;
     if (event.type === "leave") error = new HawserError("disconnected", PAGE_LEFT, "disconnected: the page was left or frozen", true);
     if (event.type === "restart") error = userChangedError();
+    if (event.type === "close" && this.#finish) error = unfinishedError();
     if (error?.code === REPLACED2 && machine.state === "connected") error = movedError();
     if (error?.code === REPLACED2 && machine.state === "suspended") error = new HawserError(error.kind, error.code, error.message, true);
     if (event.type === "lost" && this.#stall && (this.#stall.ended || event.loss.offline || machine.state === "failed")) this.#dropStalled();
@@ -4156,7 +4184,7 @@ var Connection = class {
   #received(message, link) {
     const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state, access } = message;
     if (message.id) this.#answered(message, link);
-    else if (this.#finish && (publication || direct || subscribed)) return;
+    else if ((this.#finish || link === this.#lingering) && (publication || direct || subscribed)) return;
     else if (publication) this.#channels.deliver(publication, link);
     else if (state) this.#channels.applyState(state, link);
     else if (access) this.#channels.applyAccess(access, link);
@@ -4381,6 +4409,9 @@ var Connection = class {
     }
   }
 };
+function unfinishedError() {
+  return new HawserError("closed", 1e3, "the client was closed before the command had finished", false);
+}
 function movedError() {
   return new HawserError("disconnected", MOVED, "disconnected: the session moved to another node before the call finished", true);
 }
@@ -5230,7 +5261,7 @@ var Writes = class {
     }
     return true;
   }
-  /** Fails all unsettled writes. */
+  /** Fails the unsettled writes, except those whose response may still arrive. */
   end(error) {
     this.#stopPoll?.();
     this.#stopPoll = void 0;
@@ -5239,6 +5270,7 @@ var Writes = class {
     for (const lane of this.#lanes.values()) {
       for (const write of lane.writes) {
         if (write.storedAt) this.#remove(lane, write);
+        else if (write.link) write.ended = error;
         else this.#fail(lane, write, error);
       }
     }
@@ -5334,6 +5366,7 @@ var Writes = class {
     const responded = kind === "server";
     const moved = responded && code === 409 && temporary;
     if (responded ? code >= 500 : !error.notSent) write.doubt = error;
+    if (write.ended) return this.#fail(lane, write, responded ? error : write.ended);
     const successor = write.disposable && lane.unsettled.find((other) => other.number > write.number && overlaps(other, write));
     if (successor && supersedes(successor, write)) {
       write.resolve(successor.result);
@@ -5373,7 +5406,7 @@ var Writes = class {
     const own = this.#ownKeys.get(replica) ?? new OwnKeys();
     if (replica) this.#ownKeys.set(replica, own);
     for (const write of stored) {
-      for (const op of write.command.update.ops) own.record(op, position, this.#connection.session.id, this.#env.now());
+      for (const op of write.ended ? [] : write.command.update.ops) own.record(op, position, this.#connection.session.id, this.#env.now());
       write.stopTimer?.();
       write.storedAt = position;
       write.resolve(position);
