@@ -140,8 +140,8 @@ func TestTiptapUniqueID(t *testing.T) {
 	t.Parallel()
 	script := `import UniqueID from "@tiptap/extension-unique-id";` +
 		harness.Substitute(t, recipeBlock(t, "shared-editor", "editor.js"),
-			"const extensions = [",
-			`await provider.ready; const extensions = [UniqueID.configure({ types: ["paragraph"] }), `)
+			"const editor = new Editor({ element, extensions: [",
+			`await provider.ready; const editor = new Editor({ element, extensions: [UniqueID.configure({ types: ["paragraph"] }), `)
 	n := startRecipeNode(t, "shared-editor", script, "doc:*")
 	ann := openRecipe(t, n.site, "ann", n.Edge)
 	ann.Wait("p[data-id]", "")
