@@ -1064,7 +1064,7 @@ var DocumentSync = class {
     }
   }
   get #isLoaded() {
-    return this.#shared.state === "active" && !!this.#readAt;
+    return this.#shared.state === "active" && !!this.#readAt && !this.#interrupted;
   }
   get #hasWork() {
     return this.#isLoaded && (this.#compare || this.#queue.length > 0);

@@ -203,7 +203,8 @@ export class DocumentSync {
   }
 
   get #isLoaded(): boolean {
-    return this.#shared.state === "active" && !!this.#readAt;
+    // The subscription can be active again before its changes have been read.
+    return this.#shared.state === "active" && !!this.#readAt && !this.#interrupted;
   }
 
   get #hasWork(): boolean {
