@@ -28,7 +28,7 @@ func TestLoginOptionSurvivesADrain(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: rpcLoginConfig})
 	nc := harness.ConnectApp(t, c.NATSURL())
 	_, err := nc.Subscribe("shop.*", func(m *nats.Msg) {
-		reply := &nats.Msg{Data: []byte("{}"), Header: nats.Header{"hw-user": {"ann"}}}
+		reply := &nats.Msg{Data: []byte("{}")}
 		if m.Subject == "shop.login" && string(m.Data) != `"sesame"` {
 			reply.Header = nats.Header{"Nats-Service-Error-Code": {"403"}, "Nats-Service-Error": {"wrong password"}}
 		}
@@ -60,9 +60,6 @@ func TestLoginOptionSurvivesADrain(t *testing.T) {
 	hw, err := connect(`"sesame"`)
 	if err != nil {
 		t.Fatal(err)
-	}
-	if user := hw.Session().User; user != "ann" {
-		t.Errorf("the session's user is %q, want the one that the service has named", user)
 	}
 	if _, err := c.Admin().StartDrain(testkit.Context(t), hw.Session().Node, api.StartDrain{}); err != nil {
 		t.Fatal(err)

@@ -338,6 +338,16 @@ routes:
 	if got := <-direct; got != `"hello"` {
 		t.Errorf("direct message: got %s", got)
 	}
+
+	request := func(context.Context) ([]byte, error) { return []byte(`{"item": "user:bob"}`), nil }
+	bob, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"), Login: &client.Login{Method: "login.verify", Data: request}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer bob.Close(context.Background())
+	if err := bob.Connect(ctx); err != nil || bob.Session().User != "bob" {
+		t.Errorf("with the option Login: got %v and the user %q, want bob", err, bob.Session().User)
+	}
 	if reply, err := nc.RequestWithContext(ctx, "hw.app.demo.block",
 		[]byte(`{"user":"ann","for_ms":60000}`)); err != nil || strings.Contains(string(reply.Data), "error") {
 		t.Fatalf("block: got %v, %v", reply, err)
