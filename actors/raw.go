@@ -187,8 +187,11 @@ func (c rawConn) isReadyForMessages() bool {
 
 // mayOutliveSocket reports whether the backend still receives the messages of a closing connection.
 func (c rawConn) mayOutliveSocket() bool {
-	hasLoggedIn := c.established.Load() && c.session.Cause() != cause.ConnectTimeout
-	return hasLoggedIn && !c.session.HasCanceledWrites() && c.system.checkAccess(c.tenant, c.user) == nil
+	// A tenant that has exceeded its share of memory must get it back at once.
+	if code := c.session.Cause(); code == cause.ConnectTimeout || code == cause.RateLimited {
+		return false
+	}
+	return c.established.Load() && !c.session.HasCanceledWrites() && c.system.checkAccess(c.tenant, c.user) == nil
 }
 
 // Backlog implements ports.RawConn.

@@ -19,7 +19,7 @@ const (
 )
 
 // Credential holds the times that show whether the backend has withdrawn a client's permission since it
-// granted it. Every session with grants stores one, so it is small.
+// granted it. It must stay small, because every session with grants stores one.
 type Credential struct {
 	IssuedMs int64  // Unix milliseconds; 0 if the token has no iat claim
 	Expires  uint32 // Unix seconds, including the leeway; 0 if the credential never expires

@@ -230,7 +230,11 @@ func TestRawLimits(t *testing.T) {
 	flood.EnableWriteCompression(true)
 	flood.say(numberedTexts("%-60000d", 100)...).Close()
 	n.awaitMetric(harness.ClosedBy("rate_limited"), 1)
+	began = time.Now()
 	n.awaitMetric("hawser_edge_raw_waiting_bytes", 0)
+	if took := time.Since(began); took > 25*time.Second { // other closed connections keep their messages for 30 s
+		t.Errorf("the tenant got its share of memory back after %v", took)
+	}
 	own.isDown.Store(false)
 
 	restricted := n.open("demo/binary", "")
