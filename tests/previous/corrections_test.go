@@ -28,4 +28,9 @@ var corrections = []correction{
 		dir: "tests/protocols", test: "TestPusherAPI", message: "set public_channels for the app",
 		reason: "without channel rules, every client could read every channel",
 	},
+	{dir: "tests/protocols", test: "TestCentrifugo/raw/offset_0", message: `"pub":{"data":1,`, reason: recoveredInReply},
+	{dir: "tests/protocols", test: "TestQuietChannels", message: `"data":"missed"`, reason: recoveredInReply},
+	{dir: "tests/protocols", test: "TestTrustAcrossProtocols/publications", message: `"data":17`, reason: recoveredInReply},
 }
+
+const recoveredInReply = "hasRecoveredPublications was always false, because the subscribe reply had no publications"
