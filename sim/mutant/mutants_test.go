@@ -271,7 +271,7 @@ var mutants = []mutant{
 		name:   "sdk-gap",
 		breaks: "the SDK does not report a gap to the application",
 		file:   "edge/client/position.go",
-		old:    "\treturn func() { c.recover(sub, gap) }",
+		old:    "\treturn c.charge(&sub.queued, 0, func() { c.recover(sub, gap) })",
 		new:    "\treturn nil",
 		wants:  "I1 I2",
 		tries:  on("S1", "history-emptied"),
