@@ -109,13 +109,12 @@ func (r *run) changePermission(ctx context.Context, _ Step) error {
 		return err
 	}
 	r.closedChannels++
+	r.exempt(earlier) // the new rules also end the existing subscriptions
 	var err error
 	if r.config.has(StoredSettings) {
-		r.exempt(earlier) // a new version also ends the existing subscriptions
 		err = r.applySettings(ctx)
 	} else {
 		err = r.reloadRules(ctx, f)
-		r.exempt(earlier) // they cannot subscribe again
 	}
 	if err != nil {
 		return err
@@ -130,7 +129,7 @@ func reload(n *testbed.Node) error {
 	return errors.Join(n.Configure(), n.Process().Signal(syscall.SIGHUP))
 }
 
-// reloadRules closes a channel on one node after another, and checks that its subscriptions continue.
+// reloadRules closes a channel on one node after another.
 func (r *run) reloadRules(ctx context.Context, f *feed) error {
 	for _, n := range f.region.Nodes() {
 		n.Settings["channels"] = r.rules()
@@ -150,9 +149,8 @@ func (r *run) reloadRules(ctx context.Context, f *feed) error {
 		if err != nil {
 			return err
 		}
-		r.publishNext(ctx, f)
 	}
-	return r.checkNotices(ctx)
+	return nil
 }
 
 // exempt ends the right of clients to be served.
