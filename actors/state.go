@@ -182,7 +182,7 @@ func (c *Conn) updateState(e session.Update) {
 	})
 	hasLeft := e.HasLeft || c.session.State() == session.Disconnected && c.endsForGood(c.session.Cause())
 	if hasLeft && slices.ContainsFunc(e.Update.Ops, (*clientv1.Operation).GetEphemeral) {
-		// The session's keys may already have been deleted, so the new ones need another Leave.
+		// The session's ephemeral keys may already have been deleted, so call Leave again for the keys of this update.
 		s.topics.states.Enter(c.tenant, channel, c.sessionID)
 		s.topics.states.Leave(c.tenant, channel, c.sessionID, true)
 	}

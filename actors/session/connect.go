@@ -213,7 +213,7 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 	return confirmRefresh(e, out)
 }
 
-// ErrOtherUser rejects a refresh whose token identifies another user than the session's.
+// ErrOtherUser rejects a refresh whose token does not identify the session's user.
 var ErrOtherUser = status.Permanent(status.Forbidden, "the token belongs to a different user")
 
 // rejectRefresh reserves error 403 for a change of user, because clients end their session when they receive it.

@@ -15,7 +15,7 @@ import (
 // A lagging replica can return such a page.
 const maxStalePages = 4
 
-// A backlog stands for the publications that a subscription has dropped because its handler is too slow.
+// A backlog records which publications a subscription has dropped because its handler is too slow.
 // The subscription keeps following the channel, and reads the backlog from history, one page each time
 // that the handler has caught up. If that is impossible, the backlog becomes a gap. Client.mu guards the
 // fields.

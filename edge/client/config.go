@@ -95,7 +95,7 @@ type Config struct {
 	// unless handlers fall behind by 256 changes. Further changes are then merged
 	// into a single change from the last reported state to the newest state.
 	OnState func(ctx context.Context, change StateChange)
-	// OnUserChange is called when the client has left the user "previous" for another one, for example
+	// OnUserChange is called when the client has switched from the user "previous" to another, for example
 	// because Token has returned another user's token. The empty string is an anonymous user. See
 	// "Waiting commands" in the package documentation.
 	OnUserChange func(ctx context.Context, previous string)

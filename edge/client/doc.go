@@ -53,7 +53,7 @@
 // calls [Config.OnUserChange]. It starts a new session and requests its subscriptions as the new
 // user, without the previous user's member data. After a login or a logout, call [Client.RefreshToken].
 //
-// [Client.Close] finishes the unfinished commands for up to 5 seconds before it closes the connection.
+// [Client.Close] waits up to 5 seconds for unfinished commands before it closes the connection.
 //
 // # Subscriptions
 //

@@ -16,7 +16,7 @@ func userChangedError() *DisconnectError {
 }
 
 // admitUser checks the user of a new connection, and reports whether the client may continue on s.
-// Otherwise, s has been closed and the client connects again.
+// If it returns false, it has closed s, and the client reconnects.
 func (c *Client) admitUser(s *socket, answer *clientv1.Connected) bool {
 	mayContinue := true
 	c.queue.push(func() func() {

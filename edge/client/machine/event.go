@@ -11,7 +11,7 @@ type (
 	ConnectCalled struct{}
 	// CloseCalled reports that the application called Close.
 	CloseCalled struct{}
-	// UserChanged reports that the client's token belongs to another user than its session.
+	// UserChanged reports that the client's token does not belong to its session's user.
 	UserChanged struct{}
 	// Opened reports that an attempt is about to send its connect command. It matters only
 	// while a connection is stalled.

@@ -150,7 +150,7 @@ func (t *translator) refuseConnect(clientID uint32, e *clientv1.Error, out *port
 
 // handleRestored adds a server-side subscription to the connect reply. A subscription that can
 // never succeed is left out, which the client reports as the end of that subscription. As in
-// Centrifugo, a login with too many channels is refused, because an arbitrary part of them would be missing.
+// Centrifugo, a login with too many channels is refused, because some of them would be dropped silently.
 func (t *translator) handleRestored(c *call, r ports.Reply, out *ports.Translation) {
 	if t.phase != phaseConnecting {
 		return

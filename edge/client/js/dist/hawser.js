@@ -937,7 +937,7 @@ var Calls = class {
   resume() {
     if (this.#ready) this.flush();
   }
-  /** Like `resume`, but after the current code. */
+  /** Calls `resume` in a microtask. */
   resumeSoon() {
     queueMicrotask(() => this.resume());
   }
@@ -5647,7 +5647,8 @@ var Hawser = class _Hawser {
   /**
    * Calls the token function and applies the new token's permissions without reconnecting. With the token
    * of another user, it resolves once the client has connected as that user. If the client is offline,
-   * the call resolves at once, and the next connection fetches a new token.
+   * the call resolves at once, and the next connection fetches a new token. If the client has failed
+   * for lack of a valid token, the call reconnects it.
    */
   refreshToken() {
     return this.#connection.refreshToken();

@@ -43,7 +43,7 @@ export interface HawserEvents {
         readonly error: HawserError;
         readonly willReconnect: boolean;
     };
-    /** The client has left its user for another one, and the commands that were unfinished have failed. */
+    /** The client has switched to another user, and its unfinished commands have failed. */
     userchange: {
         readonly previous: string;
     };

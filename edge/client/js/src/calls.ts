@@ -9,7 +9,7 @@ import { byteLength, type Command, type ServerMessage } from "./wire.js";
 
 const MAX_ID = 2 ** 32 - 1; // uint32 in client.proto
 
-/** The room in the queue for calls that wait for an earlier command on a working connection. A burst must fit, which would otherwise have been sent. */
+/** The number of calls that can wait for an earlier command on a working connection. It exceeds the server's default burst of 200. */
 const MAX_HELD = 1_000;
 
 /** How a call ended: exactly one member is there. A stream has one for each answer. */
@@ -234,7 +234,7 @@ export class Calls {
     if (this.#ready) this.flush();
   }
 
-  /** Like `resume`, but after the current code. */
+  /** Calls `resume` in a microtask. */
   resumeSoon(): void {
     queueMicrotask(() => this.resume());
   }

@@ -49,7 +49,7 @@ export interface HawserEvents {
   state: StateChange;
   connect: Session;
   disconnect: { readonly error: HawserError; readonly willReconnect: boolean };
-  /** The client has left its user for another one, and the commands that were unfinished have failed. */
+  /** The client has switched to another user, and its unfinished commands have failed. */
   userchange: { readonly previous: string };
   /** Data sent to this user or this session, outside any channel. */
   direct: unknown;

@@ -52,7 +52,8 @@ export declare class Hawser {
     /**
      * Calls the token function and applies the new token's permissions without reconnecting. With the token
      * of another user, it resolves once the client has connected as that user. If the client is offline,
-     * the call resolves at once, and the next connection fetches a new token.
+     * the call resolves at once, and the next connection fetches a new token. If the client has failed
+     * for lack of a valid token, the call reconnects it.
      */
     refreshToken(): Promise<void>;
     /**
