@@ -153,8 +153,8 @@
 // A draining node asks its clients to move. The client opens a second connection, resumes its
 // session and subscriptions on it, and closes the first connection once its pending commands have
 // completed. The state remains Connected, and [Config.OnMove] reports the new node. New commands
-// wait briefly during the switch. A channel without history may miss or repeat a publication that
-// is sent at that moment.
+// wait briefly during the switch. A channel without history may miss a publication that is sent at
+// that moment, so its subscription reports a gap.
 //
 // Running calls and streaming RPCs continue on the first connection for as long as its node allows.
 // After that, they fail with a [*DisconnectError] that has Code cause.Moved and Advice cause.Retry.
