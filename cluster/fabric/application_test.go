@@ -3,10 +3,10 @@ package fabric_test
 import (
 	"testing"
 
-	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/fabrictest"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -65,7 +65,7 @@ func TestKeyIDIsUnique(t *testing.T) {
 	for _, tenant := range []string{"a", "aa"} {
 		for _, channel := range []string{"a", "aa", "a.a", "a.aa", "a.a.a"} {
 			for _, key := range keys[1:] {
-				id, parts := fabric.KeyID(tenant, channel, key), [3]string{tenant, channel, key}
+				id, parts := writes.KeyID(tenant, channel, key), [3]string{tenant, channel, key}
 				if other, taken := seen[id]; taken {
 					t.Fatalf("%q and %q both have the id %q", parts, other, id)
 				}
@@ -79,7 +79,7 @@ func TestKeyIDIsUnique(t *testing.T) {
 // agree.
 func TestKeyIDMatchesEarlierReleases(t *testing.T) {
 	for _, key := range []string{"post-17", "6f1c2a9e-0b7d-4c58-9d0e-3a1f5b7c9e2d", "order:17.paid", "2026-01-01T00:00:00.123Z", "ann@example.org"} {
-		if got, want := fabric.KeyID("acme", "room.1", key), "acme.room.1."+key; got != want {
+		if got, want := writes.KeyID("acme", "room.1", key), "acme.room.1."+key; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -118,7 +118,7 @@ func TestIdempotencyKeysOfUnusualNames(t *testing.T) {
 	for _, c := range [][2]string{
 		{"a", "b:c.d"}, {"a.b:c", "d"}, {"a.", "b"}, {"a", ".b"}, {"a b", "c.d"}, {"a%20b", "c.d"},
 	} {
-		id := fabric.KeyID("acme", c[0], c[1])
+		id := writes.KeyID("acme", c[0], c[1])
 		if other, found := seen[id]; found {
 			t.Errorf("%q and %q have the same message ID %q", other, c, id)
 		}

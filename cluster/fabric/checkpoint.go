@@ -97,7 +97,7 @@ func (f *Fabric) publishStamped(
 	default:
 		id := stamp
 		if key != "" {
-			id = keyID(tenant, p.Channel, key)
+			id = writes.KeyID(tenant, p.Channel, key)
 		}
 		o.Subject = f.endpoint.Subjects.Pub + tenant + "." + names.Subject(p.Channel)
 		o.AddHeader(jetstream.MsgIDHeader, id)

@@ -14,8 +14,6 @@ import (
 
 const MaxNewsPause = maxNewsPause
 
-var KeyID = keyID
-
 func (c *Config) SetInterestWait(d time.Duration) { c.interestWait = d }
 
 func (f *Fabric) AllLinks() []*bus.Link                                { return f.allLinks() }

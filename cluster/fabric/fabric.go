@@ -108,6 +108,7 @@ type Fabric struct {
 
 	pause         pause
 	holdsBackends atomic.Bool // see AdmitBackends
+	plainIDs      writes.PlainIDs
 	isClosing     atomic.Bool
 	rtt           atomic.Int64 // round-trip time of the last test message (canary), in nanoseconds
 }

@@ -7,6 +7,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -116,7 +117,8 @@ func (f *Fabric) FindPublication(
 	if seq > 0 {
 		return f.history.FindStored(ctx, s, subject, seq)
 	}
-	return f.history.FindStored(ctx, s, subject, 0, id, keyID(tenant, channel, id), dottedKeyID(tenant, channel, id))
+	return f.history.FindStored(ctx, s, subject, 0,
+		id, writes.KeyID(tenant, channel, id), writes.DottedKeyID(tenant, channel, id))
 }
 
 // Streams returns the last known state of each shared stream in class order, followed by the

@@ -63,6 +63,7 @@ func (f *Fabric) newEndpoint() *bus.Endpoint {
 		Lateness: cfg.Lateness,
 	}
 	e.Log, f.closeLog = conditions.Of(cfg.Conditions, cfg.Logger)
+	e.Drops = bus.NewDropLog(e.Log)
 	f.outage = bus.NewOutage(e.Log)
 	if f.IsExternal() {
 		f.failover = bus.NewFailover(cfg.URL, cfg.CanaryTimeout, e.Log)
@@ -146,6 +147,7 @@ func (f *Fabric) openStreams() {
 		MaxWrites:  cfg.PendingPublishes,
 		MaxBytes:   cfg.PendingPublishBytes,
 		APIPrefix:  streams.APIPrefix(cfg.JetStreamDomain),
+		PlainIDs:   &f.plainIDs,
 		CheckDisk:  f.checkDisk,
 		Explain:    f.explainPublishError,
 		WakeExpiry: f.wakeExpiry,

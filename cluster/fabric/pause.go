@@ -8,6 +8,7 @@ import (
 
 	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/live"
+	"hawser/cluster/fabric/streams"
 	"hawser/cluster/fabric/unnumbered"
 	livev1 "hawser/proto/support/live/v1"
 	pausev1 "hawser/proto/support/pause/v1"
@@ -53,6 +54,7 @@ func (f *Fabric) Export() *pausev1.Server { return f.pause.server.Load() }
 // After an error, the next process reports a loss.
 func (f *Fabric) BeginPause(ctx context.Context, list func() []live.Direct) error {
 	plan := &pausev1.Replay{Process: f.endpoint.Process, Unneeded: f.isAlone()}
+	plan.ScopesIds = f.plainIDs.Remaining(time.Now()) == 0
 	defer f.pause.plan.Store(plan)
 	if plan.Unneeded {
 		return nil
@@ -154,6 +156,9 @@ func (f *Fabric) importPause() {
 	}
 	f.pause.keepsSender.Store(plan.Sender != nil) // a rollback passes it on again
 	f.holdsBackends.Store(true)
+	if !plan.ScopesIds {
+		f.plainIDs.Extend(time.Now(), streams.DuplicateWindow)
+	}
 	if len(plan.Lanes) > 0 {
 		f.live.Import(plan.Lanes)
 	}

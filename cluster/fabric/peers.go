@@ -19,6 +19,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
 )
@@ -127,6 +128,11 @@ func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 		return
 	}
 	h.Node = node
+	plainIDs := streams.DuplicateWindow
+	if h.PlainIDs != nil {
+		plainIDs = min(*h.PlainIDs, plainIDs)
+	}
+	w.f.plainIDs.Extend(time.Now(), plainIDs)
 	if h.Leaving {
 		w.leftAt.Store(new(time.Now()))
 	}
@@ -299,7 +305,7 @@ func newsLimit(nodes int) rate.Limit {
 }
 
 func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
-	h.Announcement = w.f.rules.Announcement()
+	h.Announcement, h.PlainIDs = w.f.rules.Announcement(), new(w.f.plainIDs.Remaining(time.Now()))
 	text, _ := json.Marshal(h) // the type contains nothing that can fail
 	m := &nats.Msg{Subject: w.subject(subjectPeer, h.Node), Header: nats.Header{headerHeartbeat: {string(text)}}}
 	if servers := core.ServerOf(w.f.role).Servers(); servers != nil && !h.IsClient {

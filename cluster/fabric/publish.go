@@ -2,7 +2,6 @@ package fabric
 
 import (
 	"maps"
-	"strings"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -13,6 +12,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 )
@@ -104,7 +104,7 @@ func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, 
 	}
 	o.Subject = f.endpoint.Subjects.Pub + tenant + "." + names.Subject(channel)
 	if key != "" {
-		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
+		o.AddHeader(jetstream.MsgIDHeader, writes.KeyID(tenant, channel, key))
 	}
 	f.writer.Store(stream, o, withChannelEpoch(stream, channel, done))
 }
@@ -178,27 +178,6 @@ var errPublishToState = &status.Error{
 	Message: "cannot publish to a state channel; use the update method to change its keys",
 }
 
-// keyID returns the Nats-Msg-Id for a publication with an idempotency key. NATS
-// deduplicates across all channels of a stream, so different arguments must produce
-// different IDs.
-//
-// Release 0.2.0 uses the format of dottedKeyID for every key. keyID keeps that format
-// whenever it is unambiguous. During an upgrade, old and new nodes then produce the same
-// ID, so a retry is stored only once. A key such as "17.paid" is ambiguous, because its
-// first token could be part of the channel name. Such a key is separated from the channel
-// name by a space, which is not valid in keys or subjects. The space is also used for every
-// channel name that the release does not accept.
-func keyID(tenant, channel, key string) string {
-	first, _, dotted := strings.Cut(key, ".")
-	isAmbiguous := dotted && names.IsToken(first)
-	if isAmbiguous || names.CheckDotted(channel) != nil {
-		return tenant + "." + names.Subject(channel) + " " + key
-	}
-	return dottedKeyID(tenant, channel, key)
-}
-
-func dottedKeyID(tenant, channel, key string) string { return tenant + "." + channel + "." + key }
-
 // StoreRaw stores a publication that a backend has sent in another region. It calls done once,
 // with the stream's acknowledgment, which can itself report an error, or with a *status.Error.
 // The publication must not be modified afterward. The callback must not block.
@@ -217,6 +196,7 @@ func (f *Fabric) StoreRaw(tenant, channel string, p entry.RawPublication, done f
 	default:
 		o := bus.Outgoing{Subject: subject, Data: p.Data, Header: nats.Header{}}
 		maps.Copy(o.Header, p.Header)
+		f.writer.ScopeID(s, tenant, channel, o.Header)
 		f.writer.StoreRaw(s, o, func(ack []byte, why *status.Error) { done(ack, status.OrNil(why)) })
 	}
 }

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/names"
+	"hawser/proto/support/refusals"
 )
 
 // maxServed is the maximum number of backend requests that can wait for one Serve handler.
@@ -19,9 +21,17 @@ const maxServed = 1024
 // servingQueue is the NATS queue group that spreads the requests of backends over the nodes.
 const servingQueue = "hawser"
 
+// noReplySubject describes a call that was published instead of requested. Such a call must not be executed. A
+// response has no reply subject either, and a backend can make NATS send one to the subject of any tenant.
+var noReplySubject = refusals.Refusal{
+	Reason:  "no_reply_subject",
+	Problem: "the call was not executed, because it has no reply subject",
+	Advice:  "send it as a NATS request instead of publishing it, and check the response",
+}
+
 // Serve handles backend requests on <prefix>.<what>.<tenant>.<channel>. Each request goes
 // to only one of the nodes that serve the subject. Requests without a valid reply subject,
-// tenant or channel are dropped and counted in Stats.ForeignMessages.
+// tenant or channel are dropped, logged and counted in Stats.ForeignMessages.
 //
 // fn is called on a dedicated goroutine in order of arrival, and must not block. reply may
 // be called once, at any time and from any goroutine. It copies its argument and never
@@ -79,14 +89,21 @@ func (f *Fabric) serveLoop(
 		if m == nil {
 			return
 		}
-		tenant, tokens, _ := strings.Cut(strings.TrimPrefix(m.Subject, prefix), ".")
-		channel, err := names.ParseSubject(tokens)
-		if names.CheckTenant(tenant) != nil || err != nil || !bus.IsInbox(m.Reply) {
+		switch tenant, channel, err := bus.CutChannel(strings.TrimPrefix(m.Subject, prefix)); {
+		case err != nil:
+			f.endpoint.DropBadSubject(m.Subject, err)
+			if f.endpoint.Subjects.CanReply(m.Reply) {
+				f.sendError(m.Reply, status.BadName(err))
+			}
+		case m.Reply == "":
 			f.endpoint.Foreign.Add(1)
-			continue
+			f.endpoint.LogDrop(m.Subject, noReplySubject)
+		case !f.endpoint.Subjects.CanReply(m.Reply):
+			f.endpoint.DropBadReply(m.Subject, m.Reply, "the call was not executed")
+		default:
+			f.endpoint.CountIn(m)
+			fn(tenant, channel, bus.ReadTrace(m.Header), m.Data, func(answer []byte) { f.sendReply(m.Reply, answer) })
 		}
-		f.endpoint.CountIn(m)
-		fn(tenant, channel, bus.ReadTrace(m.Header), m.Data, func(answer []byte) { f.sendReply(m.Reply, answer) })
 	}
 }
 
@@ -95,9 +112,12 @@ func (f *Fabric) serveLoop(
 func (f *Fabric) sendReply(subject string, response []byte) {
 	err := f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: response})
 	if err != nil && err.Code == status.CodeTooLarge {
-		text := fmt.Appendf(nil,
-			`{"error":"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead","code":%d}`,
-			len(response), err.Code)
-		_ = f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: text}) // fails only if NATS is unavailable
+		f.sendError(subject, &status.Error{Code: err.Code, Message: fmt.Sprintf(
+			"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead", len(response))})
 	}
+}
+
+func (f *Fabric) sendError(subject string, err *status.Error) {
+	message, _ := json.Marshal(err.Message) // encoding a string cannot fail
+	f.endpoint.Respond(subject, fmt.Sprintf(`{"error":%s,"code":%d}`, message, err.Code))
 }

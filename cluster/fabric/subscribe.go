@@ -8,8 +8,10 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/refusals"
 )
 
 // This file contains the receiving side: the subscriptions, and the loop that passes each message to its part.
@@ -58,6 +60,13 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 	f.endpoint.Lanes.Of(subject).Unsubscribe(subject)
 }
 
+// notFromStream describes a backend's message on hw.live.
+var notFromStream = refusals.Refusal{
+	Reason:  "wrong_subject",
+	Problem: "only the channel's stream may publish on this subject",
+	Advice:  "write pub instead of live in the subject",
+}
+
 // dispatchLoop handles the messages of one lane. It returns when it receives a nil message.
 func (f *Fabric) dispatchLoop(index int) {
 	n := f.endpoint.Lanes[index]
@@ -91,6 +100,9 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg, age time.Duration) {
 		}
 		if foreign {
 			e.Foreign.Add(1)
+			if m.Header.Get(streams.HeaderStream) == "" {
+				e.LogDrop(m.Subject, notFromStream)
+			}
 		}
 		return
 	}

@@ -18,15 +18,19 @@
 //
 // A stray is a publication on hw.fire for a channel with history, or on hw.pub for a channel without.
 //
+// A message that cannot be passed on is reported to its backend and to the log (drops.go).
+//
 // # Goroutines
 //
 // The owner runs [Router.ForwardLoop], and [Router.Serve] for as long as the node has a server. It waits for both.
+// The control connection has a goroutine for the acknowledgements that pass through the node (acks.go).
 //
 // # Limits
 //
 //	resource             limit              behavior at the limit
 //	mapped messages      portBacklog        the node stops reading, and NATS slows the backends down
 //	unmapped messages    Config.MaxPending  new messages are dropped and logged
+//	acknowledgements     those of nats.go   new ones are dropped and logged
 //	error responses      maxRefusalRate     the backend's request times out
 //
 // The server treats the node like any other slow consumer. If the node falls about 10 seconds behind its

@@ -81,12 +81,12 @@ type forwarder struct {
 	rounds   atomic.Uint64 // number of calls to updateForwarding that ForwardLoop has completed
 }
 
-// Open makes the forwarding node's subscriptions. It must be called when the NATS connections have been opened.
+// Open makes the node's subscriptions. It must be called when the NATS connections have been opened.
 func (r *Router) Open(ctx context.Context) error {
 	if r.cfg.HasSubstitute {
 		r.forwarder.yieldsUntil = time.Now().Add(announcementAge)
 	}
-	return errors.Join(r.listenForForwarder(), r.updateForwarding(ctx, time.Now()))
+	return errors.Join(r.listenForAcks(), r.listenForForwarder(), r.updateForwarding(ctx, time.Now()))
 }
 
 // ForwardLoop handles the unmapped messages until ctx is done. It starts and stops the forwarding according
@@ -141,7 +141,7 @@ func (r *Router) forward(m *nats.Msg) {
 	}
 	kind, tenant, channel := r.subjects.Parse(m.Subject)
 	if kind != bus.KindFire && kind != bus.KindPub {
-		r.endpoint.Foreign.Add(1)
+		r.endpoint.DropBadSubject(m.Subject, r.subjects.Explain(m.Subject))
 		return
 	}
 	r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub})

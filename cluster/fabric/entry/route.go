@@ -3,6 +3,7 @@ package entry
 import (
 	"errors"
 	"maps"
+	"net/http"
 	"strings"
 	"sync"
 
@@ -25,23 +26,14 @@ const (
 	forwardedCopy = "copy"
 )
 
-// noStream is the response sent when a publisher expects a specific stream but history is
-// not enabled for the channel.
-const noStream = `{"error":{"code":400,"err_code":10060,"description":"the channel has no history and therefore no stream"}}`
-
-// noRule is the response to a publication on a channel that no class matches.
-const noRule = `{"error":{"code":404,"err_code":10059,"description":"no channel rule matches the channel"}}`
-
-// noPublications is the response to a publication on a state channel.
-const noPublications = `{"error":{"code":400,"err_code":10003,"description":"a state channel has no publications; use the API method update"}}`
-
 // A publication is a backend's message on hw.fire or hw.pub.
 type publication struct {
 	*nats.Msg
 	tenant, channel string
-	isPub           bool // it was sent to hw.pub instead of hw.fire
-	hasEntered      bool // a mapping of this node's server has kept it from the subscribers of its subject
-	wasHeld         bool // it has waited for the new rule of its channel
+	inbox           string // the reply subject, or "" if there is none to which the node may respond
+	isPub           bool   // it was sent to hw.pub instead of hw.fire
+	hasEntered      bool   // a mapping of this node's server has kept it from the subscribers of its subject
+	wasHeld         bool   // it has waited for the new rule of its channel
 }
 
 // enter handles a message that this node's server has mapped, and whose subject has been restored.
@@ -50,20 +42,29 @@ func (r *Router) enter(m *nats.Msg) {
 	delete(m.Header, headerForwarded) // a backend has copied it from a message that it received
 	var err error
 	switch kind, tenant, channel := r.subjects.Parse(m.Subject); {
-	case kind == bus.KindUser, kind == bus.KindSession, kind == bus.KindFire && !r.needsRoute(channel):
+	case kind == bus.KindUser, kind == bus.KindSession:
+		err = r.cfg.Live.Enter(m)
+	case kind == bus.KindFire && !r.needsRoute(channel):
+		if !r.hasRule(channel) && !r.hasListeners(m.Subject) {
+			r.endpoint.LogDrop(m.Subject, noRule.Refusal)
+		}
 		err = r.cfg.Live.Enter(m)
 	case kind == bus.KindFire || kind == bus.KindPub:
 		r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub, hasEntered: true})
 	case r.hasListeners(m.Subject): // the subject is not valid, but that is for its subscribers to decide
 		err = r.endpoint.Publisher.Write(m)
 	default:
-		r.endpoint.Foreign.Add(1)
+		why := r.subjects.Explain(m.Subject)
+		r.endpoint.DropBadSubject(m.Subject, why)
+		if r.subjects.CanReply(m.Reply) {
+			r.respond(publication{inbox: m.Reply}, apiError{Code: http.StatusBadRequest, Description: why.Error()}.ack())
+		}
 	}
 	switch {
 	case err == nil:
 	case errors.Is(err, nats.ErrMaxPayload) || errors.Is(err, nats.ErrBadSubject):
 		// One backend's mistake is no gap for all tenants.
-		r.endpoint.Log.Warn("dropping a backend's message that cannot be published again", "err", err)
+		r.logFailure(m.Subject, status.OfPublish(err))
 	default:
 		r.reportLoss()
 	}
@@ -74,6 +75,8 @@ func (r *Router) needsRoute(channel string) bool {
 	class := r.cfg.Rules.ClassOf(channel)
 	return (class.HasStream() && !class.PubOnly) || class.IsDiverted()
 }
+
+func (r *Router) hasRule(channel string) bool { return r.cfg.Rules.Classes().Index(channel) >= 0 }
 
 func (r *Router) reportLoss() {
 	r.endpoint.Log.Error("messages of NATS backends were lost because this node could not pass them on in time; notifying clients")
@@ -88,19 +91,22 @@ func (r *Router) hasListeners(subject string) bool {
 // accept routes a publication at once, or when the new rule of its channel applies.
 func (r *Router) accept(p publication) {
 	book := r.cfg.Rules
+	if r.subjects.CanReply(p.Reply) {
+		p.inbox = p.Reply
+	}
 	switch {
 	case history.IsMarker(p.Header, p.Data) && !p.hasEntered:
 		// It is meant only for the stream that listens on its subject.
 	case r.cfg.History.HasTenants() && r.cfg.Writer.Sheds(p.tenant):
 		// All tenants share one queue, so this must be quick.
-		r.refuse(p.tenant, p.Reply, status.ErrOutboxFull)
+		r.refuse(p, status.ErrOutboxFull)
 	case !book.MustHold(p.channel):
 		r.route(p)
 	case book.ClassOf(p.channel).IsState() || book.ClassOf(p.channel).IsDiverted() || !p.isRegular(r.findStream(p)):
 		p.wasHeld = true
 		book.Hold(p.tenant, p.Size(), func(err *status.Error) {
 			if err != nil {
-				r.refuse(p.tenant, p.Reply, err)
+				r.refuse(p, err)
 				return
 			}
 			r.route(p)
@@ -126,25 +132,26 @@ func (p publication) isRegular(s *history.Stream) bool {
 // route passes a publication on, as the current class of its channel requires.
 func (r *Router) route(p publication) {
 	book, stream := r.cfg.Rules, r.findStream(p)
-	class, hasRule := book.ClassOf(p.channel), book.Classes().Index(p.channel) >= 0
+	class, hasRule := book.ClassOf(p.channel), r.hasRule(p.channel)
 	switch {
 	case p.hasEntered && !hasRule && r.hasListeners(p.Subject): // the subject belongs to the backends
 		r.check(p, r.endpoint.Publisher.Write(p.Msg))
 		return
 	case class.IsState():
-		r.endpoint.Log.Warn("publication dropped because its channel is a state channel; use the API method update",
-			"tenant", p.tenant, "channel", p.channel)
-		r.respond(p, noPublications)
+		r.reject(p, noPublications)
 		return
 	case class.IsDiverted() && r.divert(p):
 		return
 	case p.isRegular(stream):
 		return // the forwarding node's subscriptions cannot exclude all regular traffic
 	}
+	if p.Reply != p.inbox && !r.cfg.Live.IsNumbered(p.Msg) {
+		r.endpoint.DropBadReply(p.Subject, p.Reply, "the publication is not acknowledged")
+	}
 	// Without a response, delivery to some subscribers is better than none.
-	if bus.IsInbox(p.Reply) || book.IsOutdated() {
+	if p.inbox != "" || book.IsOutdated() {
 		if err := book.Check(p.channel); err != nil {
-			r.refuse(p.tenant, p.Reply, err)
+			r.refuse(p, err)
 			return
 		}
 	}
@@ -162,10 +169,10 @@ func (r *Router) route(p publication) {
 	case stream != nil:
 		r.store(p, stream, header)
 	case !hasRule:
-		r.respond(p, noRule)
+		r.reject(p, noRule)
 		return
 	case expectsStream(p.Header):
-		r.respond(p, noStream)
+		r.reject(p, noStream)
 		return
 	default:
 		r.deliver(p, header)
@@ -180,37 +187,37 @@ func (r *Router) route(p publication) {
 func (r *Router) store(p publication, s *history.Stream, header nats.Header) {
 	o := bus.Outgoing{Subject: r.subjects.Pub + p.tenant + "." + names.Subject(p.channel), Header: header, Data: p.Data}
 	hasTenants, destination := r.cfg.History.HasTenants(), s.PublishSubject(o.Subject)
-	isRerouted := hasTenants || destination != p.Subject
-	needsCopy := isRerouted && r.needsCopy(p)
-	if needsCopy && header.Get(jetstream.MsgIDHeader) == "" {
-		// The manual promises that the copy of a stored publication has an ID.
-		header.Set(jetstream.MsgIDHeader, nuid.Next())
+	var duplicate *nats.Msg
+	if isRerouted := hasTenants || destination != p.Subject; isRerouted && r.needsCopy(p) {
+		if header.Get(jetstream.MsgIDHeader) == "" {
+			// The manual promises that the copy of a stored publication has an ID.
+			header.Set(jetstream.MsgIDHeader, nuid.Next())
+		}
+		duplicate = copyOf(p, header)
 	}
+	r.cfg.Writer.ScopeID(s, p.tenant, p.channel, header)
 	if hasTenants {
-		r.storeForTenant(p, s, o, needsCopy)
+		r.storeForTenant(p, s, o, duplicate)
 		return
 	}
 	err := r.cfg.Writer.Check(s, o)
-	if err == nil && p.hasEntered && bus.IsInbox(p.Reply) && !r.hasListeners(destination) {
+	if err == nil && p.hasEntered && p.inbox != "" && !r.hasListeners(destination) {
 		err = status.ErrNoStream // NATS reports this only to the connection that publishes
 	}
 	if err != nil {
-		r.refuse(p.tenant, p.Reply, err)
+		r.refuse(p, err)
 		return
 	}
-	m := &nats.Msg{Subject: destination, Header: header, Data: p.Data}
-	if bus.IsInbox(p.Reply) {
-		m.Reply = p.Reply
-	}
-	if r.check(p, r.endpoint.Publisher.Write(m)) && needsCopy {
-		_ = r.endpoint.Publisher.Write(copyOf(p, header)) // the publisher counts a failure
+	m := &nats.Msg{Subject: destination, Reply: r.replyFor(p, destination != o.Subject), Header: header, Data: p.Data}
+	if r.check(p, r.endpoint.Publisher.Write(m)) && duplicate != nil {
+		_ = r.endpoint.Publisher.Write(duplicate) // the publisher counts a failure
 	}
 }
 
-func (r *Router) storeForTenant(p publication, s *history.Stream, o bus.Outgoing, needsCopy bool) {
-	if needsCopy {
+// storeForTenant implements store in a cluster with tenants. Unless c is nil, it is published after o.
+func (r *Router) storeForTenant(p publication, s *history.Stream, o bus.Outgoing, c *nats.Msg) {
+	if c != nil {
 		var once sync.Once // the write may be repeated
-		c := copyOf(p, o.Header)
 		o.Sent = func(err error) {
 			if err == nil {
 				once.Do(func() {
@@ -220,23 +227,17 @@ func (r *Router) storeForTenant(p publication, s *history.Stream, o bus.Outgoing
 		}
 	}
 	r.cfg.Writer.StoreRaw(s, o, func(ack []byte, why *status.Error) {
-		if why != status.ErrAckUnknown { // there is no response if the publication may have been stored
-			r.acknowledge(p, ack, why)
+		if why == status.ErrAckUnknown { // there is no response if the publication may have been stored
+			r.logFailure(p.Subject, why)
+			return
 		}
+		r.acknowledge(p, ack, why)
 	})
-}
-
-func (r *Router) acknowledge(p publication, ack []byte, why *status.Error) {
-	if why != nil {
-		r.refuse(p.tenant, p.Reply, why)
-	} else if bus.IsInbox(p.Reply) {
-		r.endpoint.Respond(p.Reply, string(ack))
-	}
 }
 
 // deliver passes a publication to the subscribers of its channel, which has no history.
 func (r *Router) deliver(p publication, header nats.Header) {
-	if err := r.cfg.Live.Err(); err != nil && bus.IsInbox(p.Reply) {
+	if err := r.cfg.Live.Err(); err != nil && p.inbox != "" {
 		r.check(p, err)
 		return
 	}
@@ -261,10 +262,13 @@ func (r *Router) deliver(p publication, header nats.Header) {
 // response, so that it retries.
 func (r *Router) check(p publication, err error) bool {
 	if errors.Is(err, nats.ErrMaxPayload) { // the added header does not fit
-		r.refuse(p.tenant, p.Reply, status.OfPublish(err))
+		r.refuse(p, status.OfPublish(err))
 	} else if err != nil {
-		r.endpoint.Log.Warn("publication lost while forwarding it to the correct subject",
-			"tenant", p.tenant, "channel", p.channel, "err", err)
+		why, ok := errors.AsType[*status.Error](err)
+		if !ok {
+			why = status.OfPublish(err)
+		}
+		r.logFailure(p.Subject, why)
 	}
 	return err == nil
 }
@@ -302,9 +306,9 @@ func (r *Router) divert(p publication) bool {
 
 // respond writes the response behind the publication, so the server has received both or neither.
 func (r *Router) respond(p publication, response string) {
-	if bus.IsInbox(p.Reply) {
+	if p.inbox != "" {
 		// If the write fails, the backend retries.
-		_ = r.endpoint.Publisher.Write(&nats.Msg{Subject: p.Reply, Data: []byte(response)})
+		_ = r.endpoint.Publisher.Write(&nats.Msg{Subject: p.inbox, Data: []byte(response)})
 	}
 }
 

@@ -1,10 +1,8 @@
 package entry
 
 import (
-	"encoding/json"
-	"net/http"
+	"crypto/rand"
 	"sync/atomic"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"golang.org/x/time/rate"
@@ -13,14 +11,9 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/rules"
-	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/writes"
 	"hawser/proto/support/wakeup"
 )
-
-// maxRefusalRate is the number of error responses per second that a node sends to
-// backends. The responses to a flood would otherwise fill the publish queue.
-const maxRefusalRate = 1000
 
 // Server is the node's own NATS server.
 type Server interface {
@@ -62,6 +55,7 @@ type Router struct {
 	endpoint *bus.Endpoint
 	subjects *bus.Subjects
 	refusals *rate.Limiter // see maxRefusalRate
+	ackInbox string        // see replyFor
 	// republished is live.Delivery.RepublishedSubjects, except in tests.
 	republished func() []string
 
@@ -74,8 +68,8 @@ type Router struct {
 	mappings  mappings
 	port      atomic.Pointer[port] // nil unless the server's mappings lead to it
 
-	warnFrom   atomic.Int64           // when refuse may log again, in nanoseconds since Endpoint.Start
-	droppedFor atomic.Pointer[string] // the tenant that refuse last logged
+	refusedUntil atomic.Int64           // when refuse may replace droppedFor, in nanoseconds since Endpoint.Start
+	droppedFor   atomic.Pointer[string] // the tenant that refuse last recorded
 }
 
 // New returns a Router that receives nothing yet.
@@ -85,6 +79,7 @@ func New(cfg Config) *Router {
 		endpoint:    cfg.Endpoint,
 		subjects:    &cfg.Endpoint.Subjects,
 		refusals:    rate.NewLimiter(maxRefusalRate, maxRefusalRate),
+		ackInbox:    nats.InboxPrefix + cfg.Endpoint.Node + "." + rand.Text() + ".",
 		republished: cfg.Live.RepublishedSubjects,
 	}
 	r.forwarder.kick, r.forwarder.in = make(chan struct{}, 1), make(chan *nats.Msg, cfg.MaxPending)
@@ -106,37 +101,4 @@ func (r *Router) Reroute() {
 func (r *Router) UpdateSubjects() {
 	r.forwarder.outdated.Store(true)
 	wakeup.Send(r.forwarder.kick)
-}
-
-// LastRefusal returns the tenant whose publication was last refused, unless that was longer ago than the given time.
-func (r *Router) LastRefusal(within time.Duration) (tenant string, ok bool) {
-	last := r.droppedFor.Load()
-	if last == nil || time.Since(r.endpoint.Start) >= time.Duration(r.warnFrom.Load())+within {
-		return "", false
-	}
-	return *last, true
-}
-
-// refuse reports that a backend's publication was not passed on.
-func (r *Router) refuse(tenant, reply string, err *status.Error) {
-	if bus.IsInbox(reply) && r.refusals.Allow() {
-		r.endpoint.Respond(reply, refusalOf(err))
-	}
-	// Even a suppressed log message is too slow for a flood.
-	if now := time.Since(r.endpoint.Start); now >= time.Duration(r.warnFrom.Load()) {
-		r.warnFrom.Store(int64(now + time.Second))
-		r.droppedFor.Store(new(tenant))
-		r.endpoint.Log.Warn("dropping publications of a backend", "tenant", tenant, "err", err)
-	}
-}
-
-// refusalOf returns a JetStream acknowledgement that reports an error.
-func refusalOf(err *status.Error) string {
-	code := int(err.Code)
-	if err == status.ErrOutboxFull {
-		code = http.StatusTooManyRequests
-	}
-	// Encoding strings and numbers cannot fail.
-	text, _ := json.Marshal(map[string]any{"error": map[string]any{"code": code, "description": err.Message}})
-	return string(text)
 }

@@ -1,11 +1,13 @@
 package entry
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/nats-io/nats.go"
 
 	"hawser/proto/names"
+	"hawser/proto/support/refusals"
 )
 
 // maxSamples limits the channels that a node watches for unforwarded publications.
@@ -60,7 +62,10 @@ func (r *Router) reportUnforwarded(m *nats.Msg) {
 		return names.Overlap(filter, m.Subject)
 	})
 	if r.cfg.Rules.ClassOf(channel).PubOnly && !isForwarded {
-		r.endpoint.Log.Warn("publication dropped because a backend sent it to the wrong NATS subject for a Pusher cache channel",
-			"subject", m.Subject, "correct_subject", r.subjects.Pub+tenant+"."+names.Subject(channel))
+		r.endpoint.LogDrop(m.Subject, refusals.Refusal{
+			Reason: "wrong_subject",
+			Problem: fmt.Sprintf("this is the wrong NATS subject for a Pusher cache channel; publish to %q",
+				r.subjects.Pub+tenant+"."+names.Subject(channel)),
+		})
 	}
 }

@@ -149,11 +149,11 @@ func (d *Delivery) PassOver(m *nats.Msg) {
 // handleDirect handles a message for a user or a session.
 func (d *Delivery) handleDirect(m *nats.Msg, direct Direct, delay time.Duration) {
 	isArbiter, relay, reply := d.isArbiter(m), d.relayFor(m), d.stamps.ReplyOf(m.Reply)
-	isRequest, sessions := bus.IsInbox(reply), 0
+	isRequest, sessions := d.endpoint.Subjects.CanReply(reply), 0
 	if !IsForArbiter(m) {
 		d.endpoint.CountIn(m)
 		if reply != "" && !isRequest {
-			d.endpoint.Foreign.Add(1)
+			d.endpoint.DropBadReply(m.Subject, reply, "the message gets no response")
 		}
 	}
 	switch { // before the delivery, because the Receiver takes ownership of the data
@@ -198,7 +198,7 @@ func (d *Delivery) deliverDirect(direct Direct, delay time.Duration) int {
 // responds with the reason.
 func (d *Delivery) Reject(m *nats.Msg) {
 	if !IsForArbiter(m) {
-		d.endpoint.Foreign.Add(1)
+		d.endpoint.DropBadSubject(m.Subject, d.endpoint.Subjects.Explain(m.Subject))
 	}
 	if why := d.endpoint.Subjects.CheckDirect(m.Subject); why != nil && d.IsRequest(m) && d.isArbiter(m) {
 		// Encoding strings cannot fail.

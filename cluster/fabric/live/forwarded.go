@@ -1,10 +1,6 @@
 package live
 
-import (
-	"github.com/nats-io/nats.go"
-
-	"hawser/cluster/fabric/internal/bus"
-)
+import "github.com/nats-io/nats.go"
 
 // A backend can receive a message and publish it on another subject, with the same reply subject and headers. What
 // a node added to the first message is wrong for the second one, and would make the nodes drop it.
@@ -34,4 +30,6 @@ func (d *Delivery) RemoveForeignStamp(m *nats.Msg) bool {
 }
 
 // IsRequest reports whether m expects a response, which is the case if its publisher's reply subject is an inbox.
-func (d *Delivery) IsRequest(m *nats.Msg) bool { return bus.IsInbox(d.stamps.ReplyOf(m.Reply)) }
+func (d *Delivery) IsRequest(m *nats.Msg) bool {
+	return d.endpoint.Subjects.CanReply(d.stamps.ReplyOf(m.Reply))
+}

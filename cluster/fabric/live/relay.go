@@ -68,7 +68,7 @@ func (d *Delivery) PassToRegions(m *nats.Msg) bool {
 		return kind == bus.KindFire && d.cfg.Export.selects(name)
 	}
 	r := d.relayFor(m)
-	if r != nil && kind != bus.KindForeign && !bus.IsInbox(m.Reply) && m.Header.Get(headerInRegion) == "" {
+	if r != nil && kind != bus.KindForeign && !subjects.CanReply(m.Reply) && m.Header.Get(headerInRegion) == "" {
 		r.Relay(directTo(kind, tenant, name, m.Data), nil)
 	}
 	return true

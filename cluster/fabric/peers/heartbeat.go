@@ -95,6 +95,9 @@ type Heartbeat struct {
 	// Inherited is how long earlier processes had used that ID when this process started.
 	Origin    string        `json:"origin,omitempty"`
 	Inherited time.Duration `json:"inherited,omitempty"`
+	// PlainIDs is how long the sender still stores the Nats-Msg-Id of backends unchanged; see writes.PlainIDs. It is
+	// nil for a node of release 0.7.0, which always does.
+	PlainIDs *time.Duration `json:"plain_ids,omitempty"`
 	// Announcement is opaque to this package.
 	Announcement []byte `json:"announcement,omitempty"`
 }

@@ -29,6 +29,8 @@ type Config struct {
 	MaxWrites, MaxBytes int
 	// APIPrefix is the subject prefix of the JetStream API.
 	APIPrefix string
+	// PlainIDs is the period during which ScopeID does nothing.
+	PlainIDs *PlainIDs
 	// CheckDisk returns an error if a stream's disks cannot take more data of a tenant. It must not block.
 	CheckDisk func(stream, tenant string) *status.Error
 	// Explain may replace the error of a failed write with one that names its cause. It must not block.

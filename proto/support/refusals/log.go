@@ -2,7 +2,8 @@
 //
 // One rule applies to handshakes, logins and commands: the first refusal with a given cause is
 // logged, and then at most one per hour. The level is info, because a public port always has
-// visitors that must be refused. The package starts no goroutines and does not read the clock.
+// visitors that must be refused. [NewLogFor] applies the rule to other senders. The package starts no
+// goroutines and does not read the clock.
 package refusals
 
 import (
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	// Message is the message of every logged refusal.
+	// Message is the message of every logged refusal of a client.
 	Message = "client refused"
 	// Interval is how long further refusals with the same cause are omitted.
 	Interval = time.Hour
@@ -41,7 +42,9 @@ type Refusal struct {
 
 // Log applies the package's rule. It is safe for concurrent use.
 type Log struct {
-	out *slog.Logger // immutable
+	// Immutable.
+	write             func(message string, attrs ...any)
+	message, overflow string
 
 	mu    sync.Mutex
 	kinds map[kind]*recent // guarded by mu; at most maxKinds entries
@@ -61,7 +64,18 @@ type line struct {
 }
 
 // NewLog returns a Log that writes to out.
-func NewLog(out *slog.Logger) *Log { return &Log{out: out, kinds: make(map[kind]*recent)} }
+func NewLog(out *slog.Logger) *Log { return NewLogFor(Message, "clients are refused", out.Info) }
+
+// NewLogFor returns a Log that passes each refusal to write with the given message. The plural says the same of many
+// refusals, and begins the line about omitted causes.
+func NewLogFor(message, plural string, write func(message string, attrs ...any)) *Log {
+	return &Log{
+		write:    write,
+		message:  message,
+		overflow: plural + " with too many different causes; omitting further causes for up to an hour",
+		kinds:    make(map[kind]*recent),
+	}
+}
 
 // Record logs r unless its cause has been logged recently. Only then does it call details, which
 // returns further attributes as pairs of a name and a value. Empty values are omitted. Callers must
@@ -69,10 +83,10 @@ func NewLog(out *slog.Logger) *Log { return &Log{out: out, kinds: make(map[kind]
 func (l *Log) Record(now time.Time, r Refusal, details func() []string) {
 	switch isDue, overflows := l.admit(now, kind{r.Reason, r.Scope}, causeOf(r)); {
 	case overflows:
-		l.out.Info("clients are refused with too many different causes; omitting further causes for up to an hour",
-			"reason", r.Reason, "logged", MaxCauses)
+		l.write(l.overflow, "reason", r.Reason, "logged", MaxCauses)
 	case isDue:
-		l.out.Info(Message, attrsOf(append([]string{"reason", r.Reason, "err", r.Problem, "advice", r.Advice}, details()...))...)
+		pairs := append([]string{"reason", r.Reason, "err", r.Problem, "advice", r.Advice}, details()...)
+		l.write(l.message, attrsOf(pairs)...)
 	}
 }
 

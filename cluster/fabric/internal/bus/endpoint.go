@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/lateness"
+	"hawser/proto/support/refusals"
 	"hawser/proto/support/ticks"
 )
 
@@ -31,6 +32,7 @@ type Endpoint struct {
 	Start     time.Time
 	Subjects  Subjects
 	Log       *conditions.Log
+	Drops     *refusals.Log // see LogDrop
 	Control   *Link
 	Lanes     Lanes
 	Publisher *Publisher

@@ -131,7 +131,7 @@ func (n *Nodes) Subscribe(subject, queue string, fn func(*nats.Msg)) (stop func(
 }
 
 // reply sends the response to another node's Ask call. Only nodes should be able to publish
-// on internal subjects, but the reply subject is validated anyway. See IsInbox.
+// on internal subjects, but the reply subject is validated anyway. See Subjects.CanReply.
 func (n *Nodes) reply(reply string, answer []byte) {
 	if IsInbox(reply) {
 		_ = n.publisher.Push(Outgoing{Subject: reply, Data: answer})

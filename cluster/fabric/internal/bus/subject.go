@@ -2,6 +2,7 @@ package bus
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -191,14 +192,6 @@ func CheckUser(user string) *status.Error {
 	return nil
 }
 
-// IsInbox reports whether it is safe to send a response to subject. The publisher chooses
-// the reply subject, and this node has more permissions than the publisher. A reply to an
-// arbitrary subject could therefore reach another tenant's channels or the JetStream API.
-// NATS uses the prefix "_R_" for inboxes that cross accounts.
-func IsInbox(subject string) bool {
-	return strings.HasPrefix(subject, "_INBOX") || strings.HasPrefix(subject, "_R_.")
-}
-
 // CheckDirect returns an error if subject is a user or session subject that contains an
 // invalid name. It returns nil for all other subjects.
 func (s *Subjects) CheckDirect(subject string) error {
@@ -213,4 +206,22 @@ func (s *Subjects) CheckDirect(subject string) error {
 	}
 	tenant, name, _ := strings.Cut(rest, ".")
 	return cmp.Or(names.CheckTenant(tenant), check(name))
+}
+
+// Explain returns the reason why Parse does not accept the subject of a backend's message.
+func (s *Subjects) Explain(subject string) error {
+	err := s.CheckDirect(subject)
+	for _, prefix := range []string{s.Pub, s.Fire} {
+		if rest, ok := strings.CutPrefix(subject, prefix); ok {
+			_, _, err = CutChannel(rest)
+		}
+	}
+	return cmp.Or(err, errors.New("hawser has no such subject"))
+}
+
+// CutChannel parses the end of a subject, which consists of a tenant and a channel.
+func CutChannel(tokens string) (tenant, channel string, err error) {
+	tenant, tokens, _ = strings.Cut(tokens, ".")
+	channel, err = names.ParseSubject(tokens)
+	return tenant, channel, cmp.Or(names.CheckTenant(tenant), err)
 }

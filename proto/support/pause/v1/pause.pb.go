@@ -808,6 +808,8 @@ type Replay struct {
 	Sender *Sender `protobuf:"bytes,7,opt,name=sender,proto3" json:"sender,omitempty"`
 	// True if another node forwards the messages of backends during the pause, in place of this one.
 	HasSubstitute bool `protobuf:"varint,8,opt,name=has_substitute,json=hasSubstitute,proto3" json:"has_substitute,omitempty"`
+	// True if the old process applied the Nats-Msg-Id of a relayed publication to one channel only.
+	ScopesIds     bool `protobuf:"varint,9,opt,name=scopes_ids,json=scopesIds,proto3" json:"scopes_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -894,6 +896,13 @@ func (x *Replay) GetSender() *Sender {
 func (x *Replay) GetHasSubstitute() bool {
 	if x != nil {
 		return x.HasSubstitute
+	}
+	return false
+}
+
+func (x *Replay) GetScopesIds() bool {
+	if x != nil {
+		return x.ScopesIds
 	}
 	return false
 }
@@ -1354,7 +1363,7 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\x06config\x18\x01 \x01(\fR\x06config\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12\x1d\n" +
 	"\n" +
-	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\x9f\x02\n" +
+	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\xbe\x02\n" +
 	"\x06Replay\x12\x19\n" +
 	"\bstand_in\x18\x01 \x01(\tR\astandIn\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1c\n" +
@@ -1365,7 +1374,9 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"incomplete\x12.\n" +
 	"\x05lanes\x18\x06 \x03(\v2\x18.hawser.live.v1.ProgressR\x05lanes\x12/\n" +
 	"\x06sender\x18\a \x01(\v2\x17.hawser.pause.v1.SenderR\x06sender\x12%\n" +
-	"\x0ehas_substitute\x18\b \x01(\bR\rhasSubstitute\"\xf9\x01\n" +
+	"\x0ehas_substitute\x18\b \x01(\bR\rhasSubstitute\x12\x1d\n" +
+	"\n" +
+	"scopes_ids\x18\t \x01(\bR\tscopesIds\"\xf9\x01\n" +
 	"\x06Sender\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
