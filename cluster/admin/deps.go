@@ -207,6 +207,8 @@ type Deps struct {
 	// unsupported if the field is nil. Errors are of type *api.Error.
 	TakeOverOutbox  func(ctx context.Context, force bool) (*api.OutboxOwner, error)
 	LiftTokenDemand func(ctx context.Context, tenant, user string) (*api.LiftedTokenDemand, error)
+	// APIKeys lists the API keys with their last use. If it is nil, that operation is unsupported.
+	APIKeys func(ctx context.Context) *api.APIKeys
 	// Tenants provides this node's copy of the tenants. If it is nil, changes to tenants are
 	// committed without waiting for the nodes, and no usage is reported.
 	Tenants Tenants

@@ -106,6 +106,10 @@ func (g *rig) serve(id string, deps admin.Deps, change func(*admin.Config, *admi
 	deps.LiftTokenDemand = func(context.Context, string, string) (*api.LiftedTokenDemand, error) {
 		return &api.LiftedTokenDemand{Lifted: true}, nil
 	}
+	deps.APIKeys = func(context.Context) *api.APIKeys {
+		key := api.APIKey{Name: "shop", Tenant: "acme", Scopes: []string{"read"}, Source: "tenant"}
+		return &api.APIKeys{Keys: []api.APIKey{key}}
+	}
 	deps.Webhooks, deps.Backups = fakeWebhooks{}, fakeBackups{size: 1}
 	var err error
 	deps.Tickets, err = tickets.New(tickets.Deps{

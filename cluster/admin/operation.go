@@ -97,7 +97,7 @@ func operationTable() []operation {
 		clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, retiredOperations,
 		settingsOperations, tenantOperations, regionOperations, webhookOperations,
 		outboxOperations, rebalanceOperations, backupOperations, raftOperations, tokenOperations,
-		enrollOperations, otherOperations,
+		keyOperations, enrollOperations, otherOperations,
 	}
 	for _, part := range parts {
 		all = append(all, part...)

@@ -83,6 +83,7 @@ func TestEveryOperation(t *testing.T) {
 		{"GET", "/v1/forecast", nil},
 		{"GET", "/v1/topology", nil},
 		{"GET", "/v1/webhooks", nil},
+		{"GET", "/v1/api-keys", nil},
 		{"POST", "/v1/webhooks/app/replay", api.Note{Reason: "it is back"}},
 		{"POST", "/v1/sessions/acme/s1/kick", api.Note{Reason: "abuse"}},
 		{"POST", "/v1/token-demands/lift", api.LiftTokenDemand{Tenant: "acme", User: "ann"}},

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
 	"hawser/edge/node/adminserver"
+	"hawser/edge/node/appserver"
 	"hawser/edge/node/certs"
 	"hawser/edge/node/clustering"
 	"hawser/edge/node/directory"
@@ -47,6 +48,8 @@ type later struct {
 	replicas atomic.Pointer[messaging.Replicas]
 	// ACME needs the node's readiness, and a node is not ready without its certificate.
 	certificates atomic.Pointer[certs.Edge]
+	// The application API publishes through NATS, and the NATS port checks the API's keys.
+	app atomic.Pointer[appserver.Server]
 	// The client port is built from placement and the balancers, which read its sockets and relays.
 	edge atomic.Pointer[transport.Server]
 	// Control starts the heartbeats, which carry the reports of "tenants" and "certificates". Both read

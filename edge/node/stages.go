@@ -127,6 +127,7 @@ func (s *localStage) openCluster(ctx context.Context) (*clusterStage, error) {
 		Leader:        &s.leader,
 		Tenants:       &s.registered,
 		IsLoading:     s.later.isLoading,
+		Keys:          appserver.NATSKeys(s.later.app.Load),
 		Usage:         s.meter.Usage(),
 		Telemetry:     s.telemetry.Exporter(),
 		Hold:          &s.streamHold,
@@ -494,6 +495,7 @@ func (s *trackingStage) openPorts() (*portStage, error) {
 
 	app, err := appserver.New(s.env, appserver.Deps{
 		Listener:      s.listeners.App,
+		Member:        s.member,
 		Fabric:        s.nats,
 		Broker:        s.meter.ShareAppBroker(s.brokers.Channels),
 		States:        s.brokers.States,
@@ -512,6 +514,7 @@ func (s *trackingStage) openPorts() (*portStage, error) {
 		return nil, err
 	}
 	s.components.Add("app", app)
+	s.later.app.Store(app)
 
 	outbox := s.openOutbox(app, ready)
 	balancers := s.openBalancers(ready, disks, certificates)

@@ -156,6 +156,18 @@ var natsBackend = &backendProtocol{
 	open: openNATS,
 }
 
+var natsKeyBackend = &backendProtocol{
+	issue: issueKey,
+	refusals: map[refusal]string{
+		badCredential: natsBackend.refusals[badCredential],
+		wrongTenant:   natsBackend.refusals[wrongTenant],
+		denied:        `"code":403.*scope`,
+		overRate:      natsBackend.refusals[overRate],
+		suspended:     natsBackend.refusals[suspended],
+	},
+	open: openNATS,
+}
+
 func openNATS(c *cell, k credential) backend {
 	results := make(chan outcome, 64) // more than a check can cause
 	nc, err := nats.Connect("tls://"+c.east.nats, nats.RootCAs(filepath.Join(c.dir, "ca.crt")),

@@ -88,7 +88,8 @@ var (
 		tenant:  "events",
 		covers:  []string{"listener nats.listen"},
 	}
-	outbox = &entrance{name: "outbox", backend: outboxBackend, tenant: "linked"}
+	natsKey = &entrance{name: "NATS with a key", backend: natsKeyBackend, tenant: "keyed"}
+	outbox  = &entrance{name: "outbox", backend: outboxBackend, tenant: "linked"}
 
 	// The Pusher app of these entrances is a setting of their tenant.
 	tenantApp = &entrance{
@@ -107,7 +108,7 @@ var rounds = []struct {
 	entrances []*entrance
 }{
 	{"clients", of(webSocket, httpStream, eventSource, pusher, tenantApp, centrifugo, link, rawPath)},
-	{"backends", of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin, outbox)},
+	{"backends", of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin, natsKey, outbox)},
 	{"proxies", of(proxied)},
 	{"upgrade with proxies", of(upgradedProxied)},
 	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedTenantApp, upgradedCentrifugo, upgradedRaw)},
@@ -121,7 +122,7 @@ var (
 	localClients      = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(eventSource))
 	clients           = slices.Concat(localClients, of(link))
 	publishers        = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(link))
-	callers           = of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin)
+	callers           = of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin, natsKey)
 	backends          = slices.Concat(callers, of(outbox))
 )
 
@@ -230,7 +231,7 @@ var guards = []guard{
 		userlessBackend}},
 	{"token expiry", []string{"cause token_expired"}, []span{
 		run(checkExpiry, clients, rawClients),
-		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin, outbox)),
+		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin, natsKey, outbox)),
 		run(checkSignatureAge, of(pusherAPI, tenantAppAPI))}},
 	{"origins", []string{"tenant setting origins"}, []span{
 		run(checkOrigins, clients, rawClients),
@@ -246,7 +247,7 @@ var guards = []guard{
 			skip("a row has no key, and the database decides who may insert it", of(outbox))},
 	},
 	{"key scopes", nil, []span{
-		run(checkScopes, of(httpAPI, grpcAPI, centrifugoAPI)),
+		run(checkScopes, of(httpAPI, grpcAPI, centrifugoAPI, natsKey)),
 		skip("the credential has no scopes", of(pusherAPI, tenantAppAPI, natsLogin, outbox)),
 		skip("a client has grants instead of scopes", clients, rawClients)}},
 	{"revoked credentials", nil, []span{run(checkRevokedSecret, clients, rawClients), run(checkRevokedKey, backends)}},

@@ -1,10 +1,15 @@
 package embedded
 
 import (
+	"cmp"
 	"crypto/subtle"
+	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/gate"
+	"hawser/proto/support/conditions"
 )
 
 // systemUser is the only user in the NATS system account. That account is needed to remove
@@ -26,6 +31,7 @@ type authentication struct {
 	trustsPipes bool
 	intake      *intake
 	server      *server.Server
+	log         *conditions.Log
 }
 
 var _ server.Authentication = (*authentication)(nil)
@@ -34,7 +40,7 @@ var _ server.Authentication = (*authentication)(nil)
 // server, the caller must set authentication.server in the returned value.
 func (e *Server) installAuthentication(options *server.Options) *authentication {
 	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret, intake: &e.intake}
-	a.trustsPipes = e.cfg.TLS.RequireRoutes
+	a.trustsPipes, a.log = e.cfg.TLS.RequireRoutes, e.log
 	options.CustomClientAuthentication = a
 	if a.user == "" && a.token == "" { // otherwise the server would require credentials
 		options.NoAuthUser, options.Users = anonymous, []*server.User{{Username: anonymous}}
@@ -66,12 +72,21 @@ func (a *authentication) hasCredentials(c server.ClientAuthentication) bool {
 		return true
 	case a.trustsPipes && c.RemoteAddress().Network() == "pipe":
 		return true
+	case a.isKey(cmp.Or(asked.Password, asked.Token)):
+		a.log.Warn("rejected a NATS login with an API key, because keys require nats.tls to be accept or required")
+		return false
 	case a.token != "":
 		return secretsEqual(asked.Token, a.token)
 	case a.user != "":
 		return asked.Username == a.user && secretsEqual(asked.Password, a.password)
 	}
 	return true
+}
+
+// isKey reports whether a secret is an API key, which only the gate can check. A server without credentials
+// would otherwise accept the key, and give it access to everything.
+func (a *authentication) isKey(secret string) bool {
+	return strings.HasPrefix(secret, gate.KeyPrefix) && !secretsEqual(secret, cmp.Or(a.token, a.password))
 }
 
 func secretsEqual(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

@@ -39,6 +39,8 @@ type ClientConfig struct {
 	// IsLoading, if set, reports whether the node is still loading the tenants' credentials. A login
 	// that fails is then closed without an authorization error, so that the backend retries.
 	IsLoading func() bool
+	// Keys holds the API keys. If it is nil, no key can log in.
+	Keys Keys
 	// Admit is called for each message that a tenant publishes to its clients. If it returns an
 	// error, the message is refused with the text of that error. It must not block, and may be nil.
 	Admit func(tenant string) error
@@ -64,13 +66,14 @@ type Clients struct {
 type Stats struct {
 	// Number of connections to the embedded NATS server that do not use TLS. It is 0 if nats.tls is off.
 	Plaintext int `metric:"hawser_fabric_plaintext_backends"`
-	// Number of connections to the embedded NATS server that use a tenant's credentials. It is 0 if nats.tls is off.
+	// Number of connections to the embedded NATS server that use an API key or a tenant's password. It is 0 if
+	// nats.tls is off.
 	Tenant int `metric:"hawser_fabric_tenant_backends"`
-	// Number of connections to the embedded NATS server that were rejected because of TLS, a tenant's credentials or a
-	// connection limit. It is 0 if nats.tls is off.
+	// Number of connections to the embedded NATS server that were rejected because of TLS, an API key, a tenant's
+	// password or a connection limit. It is 0 if nats.tls is off.
 	RefusedLogins uint64 `metric:"hawser_fabric_backends_refused_total"`
-	// Number of NATS publications and subscriptions that were rejected because a tenant's credentials or limits do not
-	// allow them. It is 0 if nats.tls is off.
+	// Number of NATS publications and subscriptions that were rejected because an API key, a tenant's password or a
+	// tenant's limits do not allow them. It is 0 if nats.tls is off.
 	RefusedOperations uint64 `metric:"hawser_fabric_tenant_operations_refused_total"`
 }
 
@@ -91,6 +94,9 @@ func NewClients(socket net.Listener, cfg ClientConfig, log *conditions.Log) *Cli
 func (g *Clients) Serve(dial Dialer) {
 	g.cfg.Tenants.Watch(func(_, next *tenants.Set) { g.disconnectRevoked(next) })
 	g.serve(dial, g.handle)
+	if g.cfg.Keys != nil {
+		g.running.Go(g.keysLoop)
+	}
 }
 
 // Stats returns the gate's counters.
@@ -152,15 +158,26 @@ func (g *Clients) handle(raw net.Conn) {
 		return
 	}
 	g.endHandshake(raw)
-	login, isTenant := parseTenantLogin(first)
-	if !isTenant {
+	login := parseLogin(first)
+	var key Key
+	switch {
+	case strings.HasPrefix(login.Password, tenants.NATSPasswordPrefix):
+		g.awaitTenants()
+	case g.isKey(login.secret()):
+		var response []byte
+		if key, response, err = g.logInWithKey(login); err != nil {
+			g.recordRefusal(raw, err)
+			_, _ = timedWriter{client}.Write(response)
+			return
+		}
+		login.User = key.Tenant()
+	default:
 		if _, err := server.Write(first); err == nil {
 			passThrough(client, fromClient, server, fromServer)
 		}
 		return
 	}
-	g.awaitTenants()
-	c := newTenantConn(g, login, client, server, maxPayload)
+	c := newTenantConn(g, login, key, client, server, maxPayload)
 	if response, err := g.register(c); err != nil {
 		g.recordRefusal(raw, err, "tenant", names.Clip(login.User))
 		_, _ = timedWriter{client}.Write(response)
@@ -215,14 +232,14 @@ type connectOptions struct {
 	Token        string `json:"auth_token,omitempty"`
 }
 
-// parseTenantLogin reports whether line is a CONNECT with a tenant's password, valid or not.
-func parseTenantLogin(line []byte) (o connectOptions, ok bool) {
+// parseLogin returns the fields of a CONNECT line, or the zero value for any other line.
+func parseLogin(line []byte) (o connectOptions) {
 	const verb = "CONNECT"
 	if len(line) < len(verb) || !bytes.EqualFold(line[:len(verb)], []byte(verb)) ||
 		json.Unmarshal(line[len(verb):], &o) != nil {
-		return o, false
+		return connectOptions{}
 	}
-	return o, strings.HasPrefix(o.Password, tenants.NATSPasswordPrefix)
+	return o
 }
 
 const (
@@ -239,20 +256,15 @@ func (g *Clients) awaitTenants() {
 	_ = ticks.Await(ctx, tenantsPoll, func() bool { return g.cfg.Tenants.Current().Known() }) // register checks again
 }
 
-// register authenticates c and adds it to its tenant's connections. If it returns an error, it
-// also returns the response for the client.
+// register checks the password of c, if it has one, and adds c to its tenant's connections. If it
+// returns an error, it also returns the response for the client.
 func (g *Clients) register(c *tenantConn) (response []byte, err error) {
 	g.tenantsMu.Lock() // held while the set is read, so that disconnectRevoked cannot miss c
 	defer g.tenantsMu.Unlock()
-	isLoading := g.cfg.IsLoading != nil && g.cfg.IsLoading()
-	set := g.cfg.Tenants.Current()
-	t := set.Get(c.tenant)
-	switch err := checkAccess(t, c.hash); {
-	case err == nil:
-	case isLoading || !set.Known(): // client libraries stop reconnecting after an authorization error, so none is sent
-		return nil, errors.New("this node does not know the cluster's tenants yet")
-	default:
-		return errorLine("Authorization Violation"), err
+	if c.key == nil {
+		if response, err := g.checkPassword(c); err != nil {
+			return response, err
+		}
 	}
 	if len(g.byTenant[c.tenant]) >= MaxTenantConnections {
 		err := fmt.Errorf("a tenant can have at most %d NATS connections to each node", MaxTenantConnections)
@@ -261,12 +273,28 @@ func (g *Clients) register(c *tenantConn) (response []byte, err error) {
 	if g.byTenant[c.tenant] == nil {
 		g.byTenant[c.tenant] = make(map[*tenantConn]struct{})
 	}
-	c.created, c.pacer = t.Created, newPacer()
+	c.pacer, c.decoding = newPacer(), new(sync.Mutex)
 	for other := range g.byTenant[c.tenant] {
-		c.pacer = other.pacer
+		c.pacer, c.decoding = other.pacer, other.decoding
 	}
 	g.byTenant[c.tenant][c] = struct{}{}
 	return nil, nil
+}
+
+// checkPassword is the part of register that concerns a tenant's password.
+func (g *Clients) checkPassword(c *tenantConn) (response []byte, err error) {
+	isLoading := g.cfg.IsLoading != nil && g.cfg.IsLoading()
+	set := g.cfg.Tenants.Current()
+	t := set.Get(c.tenant)
+	switch err := checkAccess(t, c.hash); {
+	case err == nil:
+		c.created = t.Created
+		return nil, nil
+	case isLoading || !set.Known(): // client libraries stop reconnecting after an authorization error, so none is sent
+		return nil, errors.New("this node does not know the cluster's tenants yet")
+	default:
+		return errorLine(authorizationViolation), err
+	}
 }
 
 func (g *Clients) unregister(c *tenantConn) {
@@ -292,14 +320,23 @@ func checkAccess(t *tenants.Tenant, hash tenants.Secret) error {
 	return nil
 }
 
-// disconnectRevoked ends the connections that could not log in under the given set.
+// disconnectRevoked ends the connections whose passwords could not log in under the given set.
 func (g *Clients) disconnectRevoked(set *tenants.Set) {
+	g.disconnectIf(func(c *tenantConn) bool {
+		if c.key != nil {
+			return false
+		}
+		t := set.Get(c.tenant)
+		return checkAccess(t, c.hash) != nil || t.Created != c.created
+	})
+}
+
+func (g *Clients) disconnectIf(isRevoked func(*tenantConn) bool) {
 	g.tenantsMu.Lock()
 	defer g.tenantsMu.Unlock()
-	for name, conns := range g.byTenant {
-		t := set.Get(name)
+	for _, conns := range g.byTenant {
 		for c := range conns {
-			if checkAccess(t, c.hash) != nil || t.Created != c.created {
+			if isRevoked(c) {
 				c.revoke()
 			}
 		}
@@ -312,5 +349,10 @@ func (g *Clients) recordRefusal(conn net.Conn, err error, attrs ...any) {
 	g.log.Event(slog.LevelWarn, message, message, append(attrs, "remote", conn.RemoteAddr(), "err", err)...)
 }
 
-// errorLine returns the -ERR operation with the given text, which must be a single line.
-func errorLine(text string) []byte { return []byte("-ERR '" + text + "'\r\n") }
+// authorizationViolation is the error that client libraries recognize as a refused login.
+const authorizationViolation = "Authorization Violation"
+
+var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
+
+// errorLine returns the -ERR operation with the given text.
+func errorLine(text string) []byte { return []byte("-ERR '" + lineBreaks.Replace(text) + "'\r\n") }

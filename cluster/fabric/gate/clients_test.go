@@ -32,6 +32,7 @@ type fixture struct {
 	gate      *Clients
 	registry  *tenants.Registry
 	passwords map[string]string
+	keys      fakeKeys
 	secure    nats.Option
 	operator  *nats.Conn
 	overLimit atomic.Bool
@@ -67,6 +68,7 @@ func newFixture(t *testing.T, requireTLS bool) *fixture {
 		Prefix:     "hw",
 		Tenants:    f.registry,
 		IsLoading:  f.isLoading.Load,
+		Keys:       &f.keys,
 		User:       "operator",
 		Password:   "secret",
 		Admit: func(string) error {
@@ -100,11 +102,11 @@ type backend struct {
 	errs chan error
 }
 
-func (f *fixture) dial(user, password string) (backend, error) {
+func (f *fixture) dial(user, password string, more ...nats.Option) (backend, error) {
 	errs := make(chan error, 16)
-	nc, err := nats.Connect(f.gate.Addr().String(), f.secure, nats.UserInfo(user, password), nats.NoReconnect(),
-		nats.Timeout(testkit.Patience),
-		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { errs <- err }))
+	nc, err := nats.Connect(f.gate.Addr().String(), append(more, f.secure, nats.UserInfo(user, password),
+		nats.NoReconnect(), nats.Timeout(testkit.Patience),
+		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { errs <- err }))...)
 	if err == nil {
 		f.t.Cleanup(nc.Close)
 	}

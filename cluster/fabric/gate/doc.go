@@ -9,7 +9,7 @@
 //
 // # Clients
 //
-// [Clients] terminates TLS for backends and authenticates the credentials of tenants. A
+// [Clients] terminates TLS for backends, and authenticates API keys and the passwords of tenants. A
 // connection with any other credentials is passed on unchanged, and the server authenticates it.
 //
 // A node that runs no NATS server has this gate too, and passes the connections on to a core node.
@@ -22,16 +22,20 @@
 //   - The subject belongs to the tenant, to the connection's inbox, or to a request that the
 //     connection has received.
 //   - A reply subject is an inbox. Each connection has a private range of inboxes on the server,
-//     which the client sees as _INBOX.>.
+//     which the client does not see.
+//   - An API key has the scope of the API method that the operation amounts to (see kinds), and has
+//     not changed since the login. The gate decides this alone, so it holds whichever node or stream
+//     receives the message.
 //   - No header changes a stream or reveals anything about other subjects. Message IDs are
 //     prefixed with the tenant, because a stream can hold several tenants.
 //
-// The gate appends a signature to the reply subject of each message that it delivers. It can then
+// The gate appends a signature to the reply subject of each request that it delivers. It can then
 // recognize a response without remembering the request.
 //
 // # Goroutines
 //
-// Each gate runs one accept loop, and two goroutines for each connection. Close waits for them.
+// Each gate runs one accept loop, and two goroutines for each connection. [Clients] also runs keysLoop.
+// Close waits for them.
 //
 // # Limits
 //

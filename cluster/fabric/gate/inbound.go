@@ -11,11 +11,16 @@ import (
 	"strconv"
 
 	"hawser/proto/names"
+	"hawser/proto/support/status"
 )
 
 // maxLineBytes limits a client's protocol line. The server's limit is 4,096 bytes, and the gate
 // makes inboxes longer.
 const maxLineBytes = 4000
+
+// observerQueue precedes the queue groups of a key that cannot publish. Such a key could otherwise take
+// messages away from other backends and from the nodes, by joining their groups.
+const observerQueue = "~"
 
 // violation is a protocol error that ends the connection. Its text is the one that nats-server
 // uses.
@@ -31,7 +36,7 @@ const (
 
 var (
 	errForeignSubject = errors.New("the subject is not available to this tenant")
-	errForeignReply   = fmt.Errorf("the reply subject must start with %q", inboxPrefix)
+	errForeignReply   = fmt.Errorf("the reply subject must start with %q, or have a NUID after its prefix", inboxPrefix)
 	errHeadersTooLong = fmt.Errorf("the headers exceed %d bytes", maxHeaderBytes)
 )
 
@@ -123,23 +128,42 @@ func (in *inbound) publish(subjects [][]byte, headerField, totalField []byte) er
 	if why := in.buildPublication(subjects, payloadBytes); why != nil {
 		return in.refusePublication(subjects[0], payloadBytes, why)
 	}
-	if admit := in.gate.cfg.Admit; admit != nil && isOneOf(messageKinds, in.kindOf(subjects[0])) {
-		if why := admit(in.tenant); why != nil {
-			if len(subjects) == 1 {
-				return in.refusePublication(subjects[0], payloadBytes, why)
-			}
-			in.recordRefusal("Publish", subjects[0], why)
-			in.respondOverLimit(subjects[1], why)
-			return in.copyPayload(io.Discard, payloadBytes)
+	token, rest := in.split(subjects[0])
+	k := kinds[string(token)]
+	method := k.publish // empty for a response, which the subscription has authorized
+	if method == namedMethod {
+		method = string(rest)
+	}
+	var body []byte
+	if in.key != nil && method == batchMethod {
+		body = make([]byte, payloadBytes)
+		if _, err := io.ReadFull(in.from, body); err != nil {
+			return err
+		}
+		payloadBytes = 0
+	}
+	if err := in.verifyKey(); err != nil {
+		return err
+	}
+	if method != "" {
+		if why := in.authorize(body, method); why != nil {
+			refusal, _ := errors.AsType[status.Error](why)
+			return in.failRequest(subjects, payloadBytes, refusal.Code, why)
 		}
 	}
-	if string(in.kindOf(subjects[0])) == "pub" {
+	if admit := in.gate.cfg.Admit; admit != nil && k.isMessage {
+		if why := admit(in.tenant); why != nil {
+			return in.failRequest(subjects, payloadBytes, status.TooManyRequests, why)
+		}
+	}
+	if string(token) == "pub" {
 		if err := in.pace(total); err != nil {
 			return err
 		}
 	}
 	_, _ = in.to.Write(in.out) // the error is sticky
 	_, _ = in.to.Write(in.headers)
+	_, _ = in.to.Write(body)
 	if err := in.copyPayload(in.to, payloadBytes); err != nil {
 		return err
 	}
@@ -151,7 +175,7 @@ func (in *inbound) publish(subjects [][]byte, headerField, totalField []byte) er
 // reason for refusing the publication.
 func (in *inbound) buildPublication(subjects [][]byte, payloadBytes int) (err error) {
 	subject, ok := subjects[0], true
-	if kind := in.kindOf(subject); !isOneOf(messageKinds, kind) && !isOneOf(requestKinds, kind) {
+	if in.kindOf(subject).publish == "" {
 		if subject, ok = in.signer.verify(subject); !ok {
 			return errForeignSubject
 		}
@@ -199,14 +223,22 @@ func (in *inbound) refusePublication(subject []byte, remaining int, why error) e
 	return in.copyPayload(io.Discard, remaining)
 }
 
-// respondOverLimit sends an error in the format of a JetStream acknowledgement to the client's
-// inbox, so that the client's request fails at once instead of timing out. The client must not
-// also get -ERR, because nats.js would fail the request with that error, which looks permanent.
-func (in *inbound) respondOverLimit(reply []byte, why error) {
-	inbox, _ := in.appendInbox(nil, reply) // buildPublication has checked the subject
-	description, _ := json.Marshal(why.Error())
-	body := fmt.Sprintf(`{"error":{"code":429,"description":%s}}`, description)
+// failRequest is like refusePublication, but responds with an error if there is a reply subject, so that the
+// client's request fails at once instead of timing out. The client must then not also get -ERR,
+// because nats.js would fail the request with that error, which looks permanent.
+func (in *inbound) failRequest(subjects [][]byte, remaining int, code uint32, why error) error {
+	if len(subjects) == 1 || !in.hasEcho {
+		return in.refusePublication(subjects[0], remaining, why)
+	}
+	in.recordRefusal("Publish", subjects[0], why)
+	inbox, _ := in.appendInbox(nil, subjects[1]) // buildPublication has checked the subject
+	text, _ := json.Marshal(why.Error())
+	body := fmt.Sprintf(`{"error":%s,"code":%d}`, text, code)
+	if in.kindOf(subjects[0]).isMessage { // the format of a JetStream acknowledgement
+		body = fmt.Sprintf(`{"error":{"code":%d,"description":%s}}`, code, text)
+	}
 	_, _ = fmt.Fprintf(in.to, "PUB %s %d\r\n%s\r\n", inbox, len(body), body) // the error is sticky
+	return in.copyPayload(io.Discard, remaining)
 }
 
 // refuse reports a refused operation in the words of nats-server, which client libraries
@@ -223,10 +255,17 @@ func (in *inbound) recordRefusal(operation string, subject []byte, why error) {
 
 // subscribe handles SUB, whose arguments are a subject, an optional queue group and an ID.
 func (in *inbound) subscribe(args [][]byte) error {
+	if err := in.verifyKey(); err != nil {
+		return err
+	}
 	out, isInbox := in.appendInbox(append(in.out[:0], "SUB "...), args[0])
 	if !isInbox {
-		if !isOneOf(subscribeKinds, in.kindOf(args[0])) {
-			in.refuse("Subscription", args[0], errForeignSubject)
+		why := errForeignSubject
+		if methods := in.kindOf(args[0]).subscribe; methods != nil {
+			why = in.authorize(nil, methods...)
+		}
+		if why != nil {
+			in.refuse("Subscription", args[0], why)
 			return nil
 		}
 		out = append(out, args[0]...)
@@ -235,9 +274,14 @@ func (in *inbound) subscribe(args [][]byte) error {
 		in.refuse("Subscription", args[0], fmt.Errorf("a connection can have at most %d subscriptions", MaxSubscriptions))
 		return nil
 	}
-	for _, arg := range args[1:] {
-		out = append(append(out, ' '), arg...)
+	if len(args) == 3 {
+		out = append(out, ' ')
+		if in.authorize(nil, publishMethod) != nil {
+			out = append(out, observerQueue...)
+		}
+		out = append(out, args[1]...)
 	}
+	out = append(append(out, ' '), args[len(args)-1]...)
 	in.out = append(out, "\r\n"...)
 	_, err := in.to.Write(in.out)
 	return err

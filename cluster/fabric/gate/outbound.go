@@ -22,6 +22,9 @@ type outbound struct {
 func (out *outbound) loop() {
 	for {
 		line, err := out.from.ReadSlice('\n')
+		if err == nil && isMessage(line) {
+			err = out.verifyKey()
+		}
 		if out.revoked.Load() {
 			out.sendError("User Authentication Revoked")
 			return
@@ -32,11 +35,15 @@ func (out *outbound) loop() {
 	}
 }
 
+func hasHeaders(line []byte) bool { return bytes.HasPrefix(line, []byte("HMSG ")) }
+
+func isMessage(line []byte) bool { return hasHeaders(line) || bytes.HasPrefix(line, []byte("MSG ")) }
+
 // forwardOperation sends the operation that starts with line to the client.
 func (out *outbound) forwardOperation(line []byte) error {
 	payloadBytes := 0
-	if hasHeaders := bytes.HasPrefix(line, []byte("HMSG ")); hasHeaders || bytes.HasPrefix(line, []byte("MSG ")) {
-		size, ok := out.rewriteMessage(line, hasHeaders)
+	if isMessage(line) {
+		size, ok := out.rewriteMessage(line)
 		if !ok {
 			return errBadServerLine
 		}
@@ -55,9 +62,9 @@ func (out *outbound) forwardOperation(line []byte) error {
 
 // rewriteMessage fills out.line with the client's version of a MSG or HMSG line, and returns the
 // size of the message.
-func (out *outbound) rewriteMessage(line []byte, hasHeaders bool) (size int, ok bool) {
+func (out *outbound) rewriteMessage(line []byte) (size int, ok bool) {
 	sizeFields := 1
-	if hasHeaders {
+	if hasHeaders(line) {
 		sizeFields = 2
 	}
 	fields, ok := splitFields(out.fields[:0], line)
@@ -69,7 +76,8 @@ func (out *outbound) rewriteMessage(line []byte, hasHeaders bool) (size int, ok 
 	out.subs.countDelivery(id)
 	b := out.appendClientSubject(append(append(out.line[:0], verb...), ' '), subject)
 	b = append(append(b, ' '), id...)
-	if len(reply) == 1 && bytes.HasPrefix(reply[0], []byte("_INBOX")) { // a tenant cannot respond on any other subject
+	// A tenant cannot respond on any other subject, or forge the acknowledgement of a publication that it observes.
+	if len(reply) == 1 && bytes.HasPrefix(reply[0], []byte("_INBOX")) && out.kindOf(subject).isRequest {
 		b = out.signer.appendSigned(append(b, ' '), reply[0])
 	}
 	for _, field := range sizes {

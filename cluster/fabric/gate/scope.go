@@ -15,6 +15,9 @@ import (
 
 const (
 	inboxPrefix = "_INBOX."
+	// A NUID is the random token in an inbox.
+	nuidBytes  = 22
+	nuidDigits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 	// signatureBytes is the length of the truncated HMAC in a reply subject.
 	signatureBytes = 16
 	// maxHeaderBytes limits the headers of one message, which the gate holds in memory.
@@ -23,12 +26,36 @@ const (
 	messageID      = "Nats-Msg-Id"
 )
 
-// The second tokens of the subjects that a tenant can use.
-var (
-	messageKinds   = []string{"pub", "fire", "user", "session"} // publish; counted as messages
-	requestKinds   = []string{"presence", "app"}                // publish
-	subscribeKinds = []string{"in", "rpc", "event", "fire", "live"}
+// A kind describes the subjects of a tenant that share their second token. What an API key may do on
+// them follows from the methods of the application API that have the same effect.
+type kind struct {
+	publish   string   // the method that a publication amounts to; empty if a tenant cannot publish
+	subscribe []string // the methods that a subscription amounts to; nil if a tenant cannot subscribe
+	isMessage bool     // a publication counts toward the tenant's message rate
+	isRequest bool     // a subscriber can respond
+}
+
+const (
+	publishMethod = "publish"
+	batchMethod   = "batch"
+	// namedMethod stands for the method that the rest of the subject names.
+	namedMethod = "*"
 )
+
+// kinds is keyed by the second token. A subscriber of "in" and "rpc" both learns what clients send, and
+// decides what they receive.
+var kinds = map[string]kind{
+	"pub":      {publish: publishMethod, isMessage: true},
+	"fire":     {publish: publishMethod, isMessage: true, subscribe: []string{"history"}},
+	"user":     {publish: "send", isMessage: true},
+	"session":  {publish: "send", isMessage: true},
+	"presence": {publish: "presence"},
+	"app":      {publish: namedMethod},
+	"live":     {subscribe: []string{"history"}},
+	"event":    {subscribe: []string{"sessions"}},
+	"in":       {subscribe: []string{"history", publishMethod}, isRequest: true},
+	"rpc":      {subscribe: []string{"history", "send"}, isRequest: true},
+}
 
 // allowedNATSHeaders lists the headers starting with "Nats-" that a tenant can send. Their effect
 // is limited to the message and its subject.
@@ -40,8 +67,8 @@ var nodeHeaders = []string{"Hw-Purge", "Hw-Stamp", "Hw-Forwarded"}
 // scope holds the rules for one connection of a tenant. It is immutable.
 type scope struct {
 	prefix, tenant string
-	// inbox replaces inboxPrefix on the server. A node's inbox cannot start with it, because a
-	// node ID cannot contain a tilde.
+	// inbox precedes each of the client's inboxes on the server. A node's inbox cannot start with it,
+	// because a node ID cannot contain a tilde.
 	inbox string
 }
 
@@ -49,39 +76,60 @@ func newScope(prefix, tenant string) scope {
 	return scope{prefix: prefix, tenant: tenant, inbox: inboxPrefix + "~" + rand.Text() + "."}
 }
 
-// kindOf returns the second token of a subject of the form prefix.kind.tenant.rest. It returns
-// nil if the subject does not belong to the tenant.
-func (s scope) kindOf(subject []byte) []byte {
+// split returns the parts of a subject of the form prefix.token.tenant.rest. It returns nil if the
+// subject does not belong to the tenant.
+func (s scope) split(subject []byte) (token, rest []byte) {
 	dot := []byte{'.'}
 	prefix, rest, _ := bytes.Cut(subject, dot)
-	kind, rest, _ := bytes.Cut(rest, dot)
+	token, rest, _ = bytes.Cut(rest, dot)
 	tenant, rest, _ := bytes.Cut(rest, dot)
 	if string(prefix) != s.prefix || string(tenant) != s.tenant || len(rest) == 0 {
-		return nil
+		return nil, nil
 	}
-	return kind
+	return token, rest
+}
+
+// kindOf returns the zero value if the subject does not belong to the tenant.
+func (s scope) kindOf(subject []byte) kind {
+	token, _ := s.split(subject)
+	return kinds[string(token)]
 }
 
 func isOneOf(list []string, word []byte) bool {
 	return slices.ContainsFunc(list, func(s string) bool { return s == string(word) })
 }
 
+// isInbox reports whether a client uses a subject for responses. NATS clients add a NUID to a custom inbox
+// prefix. A wrong guess is harmless, because inboxes are private. However, if every subject counted
+// as an inbox, a subscription to a foreign subject would stay silent instead of being refused.
+func (s scope) isInbox(subject []byte) bool {
+	if rest, ok := bytes.CutPrefix(subject, []byte(inboxPrefix)); ok {
+		return len(rest) > 0
+	}
+	prefix, rest, _ := bytes.Cut(subject, []byte{'.'})
+	if string(prefix) == s.prefix {
+		return false
+	}
+	for token := range bytes.SplitSeq(rest, []byte{'.'}) {
+		if len(token) == nuidBytes && len(bytes.TrimLeft(token, nuidDigits)) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // appendInbox appends the server's name for one of the client's inboxes. It reports false if
 // subject is not an inbox.
 func (s scope) appendInbox(dst, subject []byte) ([]byte, bool) {
-	rest, ok := bytes.CutPrefix(subject, []byte(inboxPrefix))
-	if !ok || len(rest) == 0 {
+	if !s.isInbox(subject) {
 		return dst, false
 	}
-	return append(append(dst, s.inbox...), rest...), true
+	return append(append(dst, s.inbox...), subject...), true
 }
 
 // appendClientSubject appends the client's name for a subject on the server.
 func (s scope) appendClientSubject(dst, subject []byte) []byte {
-	if rest, ok := bytes.CutPrefix(subject, []byte(s.inbox)); ok {
-		return append(append(dst, inboxPrefix...), rest...)
-	}
-	return append(dst, subject...)
+	return append(dst, bytes.TrimPrefix(subject, []byte(s.inbox))...)
 }
 
 // appendHeaders checks a header block and appends it in canonical form, so that the server

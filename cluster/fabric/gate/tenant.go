@@ -13,18 +13,22 @@ import (
 	"hawser/cluster/tenants"
 )
 
-// tenantConn is a connection with a tenant's credentials. Its goroutines are those of inbound
-// and outbound.
+// tenantConn is a connection with an API key or a tenant's password. Its goroutines are those of
+// inbound and outbound.
 type tenantConn struct {
 	// Immutable after Clients.register.
 	scope
 	gate       *Clients
+	key        Key            // nil if the connection uses a tenant's password
 	hash       tenants.Secret // of the password
 	created    int64          // Tenant.Created at the time of the login
 	client     net.Conn
 	server     ServerConn
 	maxPayload int
+	hasEcho    bool // the client receives its own publications
 	pacer      pacer
+	// decoding is shared by the connections of a tenant. It limits the memory for authorizing their batches.
+	decoding *sync.Mutex
 
 	revoked atomic.Bool
 	subs    subscriptions
@@ -33,9 +37,25 @@ type tenantConn struct {
 	toClient *bufio.Writer // guarded by mu
 }
 
-func newTenantConn(g *Clients, login connectOptions, client net.Conn, server ServerConn, maxPayload int) *tenantConn {
-	return &tenantConn{scope: newScope(g.cfg.Prefix, login.User), gate: g, hash: tenants.HashNATSPassword(login.Password),
-		client: client, server: server, maxPayload: maxPayload, toClient: bufio.NewWriterSize(timedWriter{client}, bufferBytes)}
+func newTenantConn(
+	g *Clients,
+	login connectOptions,
+	key Key,
+	client net.Conn,
+	server ServerConn,
+	maxPayload int,
+) *tenantConn {
+	return &tenantConn{
+		scope:      newScope(g.cfg.Prefix, login.User),
+		gate:       g,
+		key:        key,
+		hash:       tenants.HashNATSPassword(login.Password),
+		client:     client,
+		server:     server,
+		maxPayload: maxPayload,
+		hasEcho:    login.Echo == nil || *login.Echo,
+		toClient:   bufio.NewWriterSize(timedWriter{client}, bufferBytes),
+	}
 }
 
 // run logs in to the server and then filters both directions until the connection ends.

@@ -9,6 +9,7 @@
 //     tenants, and it has scopes. The configuration contains only the SHA-256 hash of its
 //     bearer token.
 //   - A [Scope] is a group of methods: publish, read, users or purge.
+//   - A [Login] is the key of a connection to the embedded NATS server.
 //   - A method is an RPC in the schema. Server.startRequest starts a method and returns a function
 //     that waits for the result. This lets a batch start its commands in order without
 //     waiting for each result.

@@ -9,11 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/proto/codec"
+	"hawser/proto/names"
 	"hawser/proto/trace"
 )
 
 // ServeNATS handles an API request that arrived over NATS for the given tenant. Such
-// requests are authorized by NATS permissions instead of an API key. The carrier parameter
+// requests have already been authorized, by a Login or by NATS permissions. The carrier parameter
 // contains the request's trace context and may be empty. The reply callback is called
 // exactly once, on any goroutine.
 func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply func([]byte)) {
@@ -26,7 +27,7 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 	request, known := s.requests[method]
 	if !known {
 		c.method = unknownMethod
-		fail(newError(404, "unknown method "+method+didYouMean(method, Methods())))
+		fail(unknownMethodError(method))
 		return
 	}
 	slot, claim, err := s.admitNATS(c, len(data))
@@ -57,6 +58,11 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 		s.recorder.AppCallCompleted(method, http.StatusOK, time.Since(began), carrier)
 		reply(response)
 	})
+}
+
+func unknownMethodError(method string) error {
+	method = names.Clip(method)
+	return newError(404, "unknown method "+method+didYouMean(method, Methods()))
 }
 
 // admitNATS takes a slot and buffer space for a request of the given size. It does not block.

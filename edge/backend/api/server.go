@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -78,6 +79,8 @@ type Deps struct {
 	// AwaitKeys, if set, waits briefly while the node may have missed the revocation of a key. If it returns false,
 	// the call fails with status 503.
 	AwaitKeys func() bool
+	// RecordUse, if set, is called with the hash of each valid key that is used. It must be cheap.
+	RecordUse func(hash [sha256.Size]byte)
 	// Ready returns nil if the node should receive calls. Its result determines the gRPC
 	// health status.
 	Ready func() error
@@ -131,6 +134,7 @@ type Server struct {
 	ready         func() error
 	evacuating    func() bool                      // may be nil
 	admitMessages func(tenant string, n int) error // may be nil
+	recordUse     func(hash [sha256.Size]byte)     // may be nil
 	report        func(Failure, error)
 	observer      Observer                            // may be nil
 	routes        map[string]route                    // keyed by path
@@ -180,6 +184,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 		ready:         deps.Ready,
 		evacuating:    deps.Evacuating,
 		admitMessages: deps.AdmitMessages,
+		recordUse:     deps.RecordUse,
 		report:        deps.Report,
 		routes:        make(map[string]route),
 		requests:      make(map[string]protoreflect.MessageType),

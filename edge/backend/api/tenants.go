@@ -21,14 +21,22 @@ func (e tenantError) Unwrap() error { return e.error }
 // hash in a map. The time that this takes cannot reveal a key, because SHA-256 is one-way.
 func (s *Server) lookUpKey(bearer string) *Key { return s.findByHash(sha256.Sum256([]byte(bearer))) }
 
-func (s *Server) findByHash(hash [sha256.Size]byte) *Key {
+// findByHash is like lookUpKey. Both record the use of the key.
+func (s *Server) findByHash(hash [sha256.Size]byte) (k *Key) {
 	if s.tenants != nil {
-		if k := s.tenants.FindKey(hash); k != nil {
-			return k
-		}
+		k = s.tenants.FindKey(hash)
 	}
-	return findHash(s.access.Load().Keys, hash)
+	if k == nil {
+		k = findHash(s.access.Load().Keys, hash)
+	}
+	if k != nil && s.recordUse != nil {
+		s.recordUse(hash)
+	}
+	return k
 }
+
+// Keys returns the keys of the current Access. The caller must not modify them.
+func (s *Server) Keys() []Key { return s.access.Load().Keys }
 
 var errKeysLoading = tenantError{newError(503, "this node has not received the current API keys yet; retry, or send the call to another node")}
 

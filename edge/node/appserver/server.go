@@ -3,11 +3,14 @@ package appserver
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"hawser/cluster/fabric"
+	"hawser/cluster/keyuse"
+	"hawser/cluster/membership"
 	"hawser/cluster/tenants/usage"
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/certs"
@@ -23,6 +26,7 @@ import (
 type Deps struct {
 	Listener    net.Listener // nil if applications.listen is not set
 	Fabric      *fabric.Fabric
+	Member      *membership.Member
 	Broker      appapi.Broker
 	States      appapi.States
 	Cluster     appapi.Cluster
@@ -46,12 +50,14 @@ type Server struct {
 	deps     Deps
 	app      *appapi.Server
 	failures appFailures
+	uses     *keyuse.Tracker
 	keys     []appapi.Key  // changes only during a reload
 	arrivals atomic.Uint64 // connections from other machines
 }
 
 var (
 	_ component.Stager          = (*Server)(nil)
+	_ component.PeerListener    = (*Server)(nil)
 	_ component.Reloader        = (*Server)(nil)
 	_ component.TroubleReporter = (*Server)(nil)
 	_ component.LinkDescriber   = (*Server)(nil)
@@ -67,6 +73,7 @@ const callsTimeout = 250 * time.Millisecond
 // New reads the API keys and the certificate. The server accepts no calls until it is started.
 func New(env component.Env, deps Deps) (*Server, error) {
 	sv, cfg := &Server{env: env, deps: deps, failures: newAppFailures(env.Conditions, env.Node)}, env.Config()
+	sv.uses = keyuse.New(env.Node, deps.Fabric, sv.runningPeers)
 	var err error
 	if sv.keys, err = cfg.WithoutRevokedAPIKeys().Applications.ReadKeys(); err != nil {
 		return nil, err
@@ -96,6 +103,7 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		IsLoading:     deps.IsLoading,
 		IsCatchingUp:  env.IsCatchingUp,
 		AwaitKeys:     deps.Fabric.Absence().AwaitCommand,
+		RecordUse:     sv.uses.Record,
 		Recorder:      env.Metrics,
 		Logger:        env.Log,
 		Ready:         deps.Ready,
@@ -113,6 +121,7 @@ func (sv *Server) Start(ctx context.Context) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	sv.env.Life.Go(func() { sv.uses.Run(ctx) })
 	if l := sv.deps.Listener; l != nil {
 		sv.env.Log.Info("application API listening", "node", sv.env.Node, "app", l.Addr().String(), "keys", len(sv.keys))
 		if socket, ok := l.(*net.TCPListener); ok && !sv.env.IsSimulated {
@@ -127,7 +136,16 @@ func (sv *Server) Start(ctx context.Context) (stop func(), err error) {
 	return func() {
 		silence()
 		component.Close(sv.env.Log, "app", sv.finishCalls)
+		sv.uses.Announce()
 	}, nil
+}
+
+// ListenToPeers implements component.PeerListener.
+func (sv *Server) ListenToPeers() (stop func(), err error) { return sv.uses.Listen() }
+
+func (sv *Server) runningPeers() []string {
+	view := sv.deps.Member.View()
+	return slices.DeleteFunc(sv.deps.Member.Others(), func(id string) bool { return membership.HasGone(view.Node(id)) })
 }
 
 // serveNATS subscribes to the API's subjects. A node that is catching up subscribes later, because NATS

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/absence"
 	"hawser/cluster/fabric/diskprobe"
+	"hawser/cluster/fabric/gate"
 	"hawser/cluster/membership"
 	"hawser/cluster/optional/regions/homes"
 	"hawser/cluster/presence"
@@ -41,6 +42,7 @@ type Deps struct {
 	Leader    *membership.Leader
 	Tenants   *tenants.Registry
 	IsLoading func() bool // reports whether Tenants may be outdated
+	Keys      gate.Keys
 	Usage     *usage.Meter
 	Telemetry *otlp.Telemetry
 	Hold      *backup.Hold // active while a restore replaces the streams

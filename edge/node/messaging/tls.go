@@ -33,6 +33,7 @@ func (br *Broker) natsTLS(c config.Config) (t embedded.TLS, err error) {
 		Prefix:     c.NATS.Prefix,
 		Tenants:    br.deps.Tenants,
 		IsLoading:  br.deps.IsLoading,
+		Keys:       br.deps.Keys,
 		Admit:      br.deps.Usage.AdmitMessage,
 	}
 	if c.NATS.ClusterListen == "" {

@@ -38,10 +38,15 @@ func (p Ports) CheckNATS() error {
 
 // CheckAPI returns the reason why the API keys of a tenant have no effect, or nil.
 func (p Ports) CheckAPI(tenant string) error {
-	if slices.Contains(p.GatewayTenants, tenant) || p.mayHave((*clusterv1.BackendPorts).GetApi) {
+	if slices.Contains(p.GatewayTenants, tenant) || p.mayHave(checksKeys) {
 		return nil
 	}
-	return errors.New("no node serves the application API; set applications.listen and restart the nodes")
+	return errors.New("no node serves the application API; set applications.listen or nats.tls, and restart the nodes")
+}
+
+func checksKeys(n *clusterv1.BackendPorts) bool {
+	isOnNATS := n.GetNats() && n.GetNatsChecksTenants()
+	return n.GetApi() || isOnNATS
 }
 
 func (p Ports) mayHave(port func(*clusterv1.BackendPorts) bool) bool {

@@ -26,6 +26,7 @@ func TestCredentialsWithoutEffect(t *testing.T) {
 		"one node without TLS":  {Ports{Nodes: nodes{"a": checking, "b": open}}, withPassword, "nats.tls is off on b"},
 		"external NATS":         {Ports{Nodes: nodes{"a": external}}, withPassword, "external NATS"},
 		"API on one node":       {Ports{Nodes: nodes{"a": open, "b": external}}, withKey, ""},
+		"only NATS with TLS":    {Ports{Nodes: nodes{"a": checking}}, withKey, ""},
 		"no API":                {Ports{Nodes: nodes{"a": open}}, withKey, "applications.listen"},
 		"only Centrifugo's API": {Ports{Nodes: nodes{"a": open}, GatewayTenants: []string{"acme"}}, withKey, ""},
 		"an older node":         {Ports{Nodes: nodes{"a": open, "b": nil}}, withKey, ""},

@@ -219,6 +219,14 @@ func revokesSecret(before, after tenants.Auth) bool {
 // FindKey implements api.Tenants.
 func (s *Store) FindKey(hash [sha256.Size]byte) *api.Key { return s.current.Load().apiKeys[hash] }
 
+// APIKeys returns the API keys of all registered tenants, in no particular order.
+func (s *Store) APIKeys() (all []api.Key) {
+	for _, e := range s.current.Load().byName {
+		all = append(all, e.apiKeys...)
+	}
+	return all
+}
+
 // CheckTenant implements api.Tenants.
 func (s *Store) CheckTenant(tenant string) error {
 	set := s.current.Load().set

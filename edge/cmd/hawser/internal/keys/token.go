@@ -26,7 +26,8 @@ func newToken(p command.Process) *cobra.Command {
 		Use:   "token",
 		Short: "Create and inspect tokens, API keys and secrets",
 	}, newTokenGen(p), newTokenTenant(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p),
-		newTokenList(p), newTokenRevoke(p), newTokenLiftDemand(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
+		newTokenList(p), newTokenRevoke(p), newTokenLiftDemand(p), newTokenAdmin(), newTokenApp(),
+		newTokenKeys(p), newTokenWebhook())
 }
 
 // keySources returns the configuration sources for the "hawser token" commands. Unlike a

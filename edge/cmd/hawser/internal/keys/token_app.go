@@ -27,7 +27,7 @@ func newTokenApp() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "app NAME",
 		Short: "Generate an API key for a backend",
-		Long: "Print a new key for the HTTP and gRPC API, along with a configuration entry that contains the\n" +
+		Long: "Print a new key for HTTP, gRPC and NATS, along with a configuration entry that contains the\n" +
 			"key's SHA-256 hash. The key is shown only once. The command does not contact the cluster. The\n" +
 			"key becomes valid when you add the entry to applications.keys and run \"hawser config apply\".",
 		Example: "  hawser token app shop --tenant demo --scope publish,read",
