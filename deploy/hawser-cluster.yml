@@ -73,7 +73,7 @@ nats:
   # already running, first set this key to "accept" on every node (see manual/operate/nats.md).
   tls: required
   # Backends on other machines connect to this port. The user below can publish and subscribe
-  # in every tenant. "hawser tenant nats add" creates a password for a single tenant.
+  # in every tenant. Backends should log in with an API key instead (see manual/apps/nats.md).
   listen: :4222
   user: hawser
   password_file: /etc/hawser/secrets/nats.secret

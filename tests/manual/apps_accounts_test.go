@@ -30,7 +30,7 @@ func init() {
 			notExecutable("needs the Dart toolchain and a package from pub.dev", "```dart"),
 		},
 		"apps/nats.md": {runBy("tests/messaging.TestProtocolPermissions", "```conf"),
-			notExecutable("needs nats-py from PyPI, which the tests do not use", "```python")},
+			runBy("tests/operate.TestNATSGuide", "token app", "config apply", "```json", "package main", "token keys")},
 		"optional/outbox/README.md": {
 			runBy("TestAppOutboxSchema", "```sh"),
 			runBy("tests/outbox.TestManual", "```yaml", "GRANT USAGE", "BEGIN;", "outbox_failed"),

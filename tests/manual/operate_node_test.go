@@ -227,7 +227,7 @@ var tenantSteps = []operatorStep{
 	},
 	{page: "../reference/tenants", marker: "--pusher", want: "Pusher.*secret"},
 	{
-		page:   "tenants",
+		page:   "../reference/tenants",
 		marker: "nats add",
 		want:   "password.*shop",
 		check:  "hawser tenant nats ls acme >keys; ! grep shop keys",

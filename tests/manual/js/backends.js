@@ -110,16 +110,8 @@ page("apps/rpc.md", async (p) => {
   await assert.rejects(p.js("hw.rpc(", { hw: await p.connect() }), { code: 403 });
 });
 
-page("apps/nats.md", async (p) => {
+page("apps/rpc.md", async (p) => {
   await p.dev(p.code("billing", "optional/grpc-services/README.md"));
-  await p.follow("chat");
-  await p.shell('"$MANUAL_GO" publish');
-  await p.expect({ text: "hello" });
-  await p.js("```js");
-  await p.expect({ text: "hello from Node" });
-  await p.sh("```bash");
-  await p.expect("hello from a shell");
-
   await p.spawn('"$MANUAL_GO" respond').prints("ready");
   const ann = await p.connect("ann");
   assert.deepEqual(await ann.rpc("cart.add"), { added: 7 });
@@ -130,9 +122,10 @@ page("apps/nats.md", async (p) => {
 page("apps/nats.md", async (p) => {
   await p.shell(`hawser cert ca . && hawser cert node . node-1 --host ${HOST}`);
   await p.dev("node: {id: node-1}\nnats: {tls: required}\ncluster: {tls_ca_file: ca.crt, tls_cert_file: node-1.crt, tls_key_file: node-1.key}");
-  await p.shell("hawser tenant add acme");
-  p.env.NATS_PASSWORD = JSON.parse(await p.shell("hawser tenant nats add acme shop -o json")).password;
-  await until(async () => (await p.shell('"$MANUAL_GO" tls')).includes('"sessions"')); // the server loads the password in the background
+  Object.assign(p.placeholders, { "10.0.0.1": HOST, '"ca.crt"': JSON.stringify(`${p.dir}/ca.crt`) });
+  await p.follow("chat");
+  await p.js("```js\n", { process: { env: { HAWSER_API_KEY: "dev" } } });
+  await p.expect({ text: "hello" });
 });
 
 page("apps/webhooks.md", async (p) => {

@@ -14,10 +14,6 @@ page("apps/api.md", async (p) => {
   assert.match(await p.sh("grpcurl"), /rpc Publish/);
   await p.expect({ headline: "rain" });
   assert.match(await p.sh("nats request"), /"sessions":1/);
-
-  await p.follow("chat", ann);
-  await p.shell(p.code("nats pub", "apps/nats.md"));
-  await p.expect({ text: "hello from a terminal" });
 });
 
 page("start/tutorial-python.md", async (p) => {
