@@ -576,6 +576,13 @@ func (c *Client) DeleteToken(ctx context.Context, id string, opts ...Option) (*a
 	return call[api.Outcome](ctx, c, "DELETE", "/v1/tokens/"+url.PathEscape(id), nil, nil, opts)
 }
 
+// APIKeys calls GET /v1/api-keys.
+//
+// List the API keys of backends, and when each was last used.
+func (c *Client) APIKeys(ctx context.Context, opts ...Option) (*api.APIKeys, error) {
+	return call[api.APIKeys](ctx, c, "GET", "/v1/api-keys", nil, nil, opts)
+}
+
 // Enroll calls POST /v1/enroll.
 //
 // Get the certificate authority, the secrets and the configuration for a new node. Requires a join
