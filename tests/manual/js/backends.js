@@ -120,7 +120,7 @@ page("apps/rpc.md", async (p) => {
 });
 
 page("apps/nats.md", async (p) => {
-  await p.shell(`hawser cert ca . && hawser cert node . node-1 --host ${HOST}`);
+  await p.shell(`hawser cert ca . && hawser cert node . node-1 --host ${HOST} --host localhost`); // as after cluster init
   await p.dev("node: {id: node-1}\nnats: {tls: required}\ncluster: {tls_ca_file: ca.crt, tls_cert_file: node-1.crt, tls_key_file: node-1.key}");
   Object.assign(p.placeholders, { "10.0.0.1": HOST, '"ca.crt"': JSON.stringify(`${p.dir}/ca.crt`) });
   await p.follow("chat");
