@@ -17,17 +17,20 @@ import (
 const candidateAge = 3 * time.Second
 
 // wantedCores returns the IDs of the nodes that should be core nodes. It prefers the operator's choice,
-// then a zone with few core nodes, and then the nodes that already have the role.
+// then a zone with few core nodes, and then the nodes that already have the role. A client node that may not vote
+// is the last resort, because the voters could not follow it.
 func wantedCores(s *clusterv1.State, now time.Time) (wanted []string) {
 	candidates := slices.DeleteFunc(slices.Clone(s.GetNodes()), func(n *clusterv1.Node) bool {
 		return !mayBeCore(n, now)
 	})
 	inZone := map[string]int{}
 	isPreferred := func(n *clusterv1.Node) bool { return slices.Contains(s.GetCore().GetPreferred(), n.GetId()) }
+	isSuitable := func(n *clusterv1.Node) bool { return ring.IsCore(n) || n.GetVoterEligible() }
 	for len(wanted) < int(s.GetCore().GetSize()) && len(candidates) > 0 {
 		best := slices.MinFunc(candidates, func(a, b *clusterv1.Node) int {
 			return cmp.Or(
 				trueFirst(isPreferred(a), isPreferred(b)),
+				trueFirst(isSuitable(a), isSuitable(b)),
 				cmp.Compare(inZone[a.GetZone()], inZone[b.GetZone()]),
 				trueFirst(ring.IsCore(a), ring.IsCore(b)),
 				trueFirst(ring.IsUp(a), ring.IsUp(b)),
@@ -83,7 +86,22 @@ func nextRoleChange(s *clusterv1.State, now time.Time) *clusterv1.Node {
 	if len(wanted) < min(int(s.GetCore().GetSize()), ring.DefaultCoreSize) {
 		return nil
 	}
+	if surplus != nil && !HasGone(surplus) && !keepsQuorumWithout(s, surplus) {
+		return nil
+	}
 	return surplus
+}
+
+// keepsQuorumWithout reports whether the other core nodes are a majority of all of them. A demoted node stops its
+// server before it leaves JetStream, so it still counts toward the quorum for a moment.
+func keepsQuorumWithout(s *clusterv1.State, demoted *clusterv1.Node) bool {
+	cores, running := ring.CoreNodes(s), 0
+	for _, n := range cores {
+		if n != demoted && ring.IsUp(n) && !n.GetDrain().GetLeave() {
+			running++
+		}
+	}
+	return running > len(cores)/2
 }
 
 // rankCores returns the core nodes other than self, in the order in which self should use them. Every node

@@ -15,6 +15,7 @@ var planTime = time.Unix(1e9, 0)
 
 // stateOf returns the nodes n1, n2 and so on. Each word of the layout is a node's zone, which is in upper case for
 // a core node. A suffix of "?" marks a node that has just failed, and "!" one that is lost.
+// A running node with the suffix "-" may not vote.
 func stateOf(layout string, core *clusterv1.Core) *clusterv1.State {
 	s := &clusterv1.State{Core: core}
 	for i, word := range strings.Fields(layout) {
@@ -27,8 +28,9 @@ func stateOf(layout string, core *clusterv1.Core) *clusterv1.State {
 			State:          clusterv1.NodeState_NODE_STATE_ACTIVE,
 			HealthPermille: ring.HealthyPermille,
 			JoinedMs:       int64(i),
+			VoterEligible:  !strings.HasSuffix(word, "-"),
 		}
-		if len(word) > 1 {
+		if strings.ContainsAny(word, "?!") {
 			n.State = clusterv1.NodeState_NODE_STATE_DOWN
 		}
 		if strings.HasSuffix(word, "?") {
@@ -46,16 +48,21 @@ func TestRoleChanges(t *testing.T) {
 		core   *clusterv1.Core
 		want   string // a plus sign marks a promotion, and a minus sign a demotion
 	}{
-		"a full mesh stays":        {"A A A A A", nil, ""},
-		"a full mesh is converted": {"A A A B C", three, "-n2 -n3"},
-		"nothing to do":            {"A B C a b c", three, ""},
-		"a short failure":          {"A B? C a b c", three, ""},
-		"a lost core node":         {"A B! C a b c", three, "+n5 -n2"},
-		"no replacement":           {"A B! C", three, ""},
-		"a failed client":          {"A B! C b? c", three, "+n5 -n2"},
-		"a new zone":               {"A A A b c", three, "+n4 +n5 -n2 -n3"},
-		"five":                     {"A B C a a b", &clusterv1.Core{Size: 5}, "+n4 +n6"},
-		"five of four":             {"A B C a", &clusterv1.Core{Size: 5}, "+n4"},
+		"a full mesh stays":                     {"A A A A A", nil, ""},
+		"a full mesh is converted":              {"A A A B C", three, "-n2 -n3"},
+		"nothing to do":                         {"A B C a b c", three, ""},
+		"a short failure":                       {"A B? C a b c", three, ""},
+		"a lost core node":                      {"A B! C a b c", three, "+n5 -n2"},
+		"no replacement":                        {"A B! C", three, ""},
+		"a failed client":                       {"A B! C b? c", three, "+n5 -n2"},
+		"a new zone":                            {"A A A b c", three, "+n4 +n5 -n2 -n3"},
+		"five":                                  {"A B C a a b", &clusterv1.Core{Size: 5}, "+n4 +n6"},
+		"five of four":                          {"A B C a", &clusterv1.Core{Size: 5}, "+n4"},
+		"a client that may not vote comes last": {"A B! C b- c", three, "+n5 -n2"},
+		"it is better than no replacement":      {"A B! C b-", three, "+n4 -n2"},
+		"a core node that may not vote stays":   {"A B- C b", three, ""},
+		"a demotion waits for a failed core node": {"A B? C c",
+			&clusterv1.Core{Size: 3, Preferred: []string{"n1", "n2", "n4"}}, "+n4"},
 		"the operator's choice wins": {"A B C a a",
 			&clusterv1.Core{Size: 3, Preferred: []string{"n4", "n5"}}, "+n4 +n5 -n1 -n3"},
 	} {
