@@ -151,6 +151,17 @@ func (c *call) toOutcome(cmd *clusterv1.Command, r *clusterv1.Result) (*api.Outc
 	return c.result, nil
 }
 
+// okOutcome returns the outcome of a successful request that needs no command.
+func (c *call) okOutcome() *api.Outcome {
+	state := c.view.State
+	return &api.Outcome{
+		Outcome:     "ok",
+		ModifyIndex: state.GetModifyIndex(),
+		Version:     state.GetVersion(),
+		DryRun:      c.dryRun(),
+	}
+}
+
 // ifMatchFailed reports whether a conflict was caused by the command's modify_index
 // condition. It compares the expected index with the cluster state at two times: when the
 // request arrived and now. It returns true if either comparison fails.

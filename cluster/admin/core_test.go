@@ -37,7 +37,7 @@ func wantMesh(t *testing.T, g *rig) {
 func joinAs(id, role string) api.Join {
 	n := joinNode(id)
 	n.CommandSet, n.NATSRoute = ring.CommandSet, id+".invalid:6222"
-	return api.Join{Node: n, NATSRole: role}
+	return api.Join{Node: n, NATSRole: role, Voter: true}
 }
 
 func TestSetCore(t *testing.T) {
@@ -46,14 +46,19 @@ func TestSetCore(t *testing.T) {
 	index := g.cluster.View().State.GetModifyIndex()
 	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 4}), api.ReasonInvalid)
 	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3, Preferred: []string{"n9"}}), api.ReasonNotFound)
-	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3}, "If-Match", text(index-1)), api.ReasonPreconditionFailed)
+	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3, Convert: new(true)}, "If-Match", text(index-1)),
+		api.ReasonPreconditionFailed)
+	e := wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3}), api.ReasonInvalid)
+	if !strings.Contains(e.Message, `"convert"`) {
+		t.Errorf("got %q, want a request for a confirmation", e.Message)
+	}
 	o := into[api.Outcome](t, g.ask("n2", "PUT", path+"?dry_run=1", api.Core{Size: 3}))
 	if !o.DryRun || !strings.Contains(o.Message, "downgraded") {
 		t.Errorf("dry run: got %+v, want a warning about downgrades", o)
 	}
 	wantMesh(t, g)
 
-	core := api.Core{Size: 3, Preferred: []string{"n4"}}
+	core := api.Core{Size: 3, Preferred: []string{"n4"}, Convert: new(true)}
 	if o := into[api.Outcome](t,
 		g.ask("n2", "PUT", path, core, "If-Match", text(index))); !strings.Contains(o.Message, "downgraded") {
 		t.Errorf("got %+v, want a warning about downgrades", o)
@@ -61,7 +66,13 @@ func TestSetCore(t *testing.T) {
 	if o := into[api.Outcome](t, g.ask("n2", "PUT", path, core)); o.Outcome != "unchanged" {
 		t.Errorf("repeat: got %+v, want no change", o)
 	}
+	if s := into[api.CoreStatus](t, g.ask("n2", "GET", path, nil)); len(s.Nodes) != 4 || s.Pending == "" {
+		t.Errorf("got %+v, want four core nodes and a pending change", s)
+	}
 	g.cluster.Tick()
+	if s := into[api.CoreStatus](t, g.ask("n2", "GET", path, nil)); len(s.Nodes) != 3 || s.Pending != "" {
+		t.Errorf("got %+v, want three core nodes and no pending change", s)
+	}
 	c := into[api.Cluster](t, g.ask("n2", "GET", "/v1/cluster", nil))
 	if c.Core == nil || c.Core.Size != 3 || c.CommandSet != ring.CoreSet {
 		t.Errorf("got %+v, want three core nodes", c)
@@ -77,6 +88,24 @@ func TestSetCore(t *testing.T) {
 	}
 }
 
+func TestDefaultCoreSize(t *testing.T) {
+	g := newMeshRig(t, "n1", "n2", "n3", "n4")
+	for _, c := range []struct {
+		body string
+		want uint32
+	}{
+		{`{"preferred": ["n2", "n1", "n1", "n1"], "convert": true}`, 3},
+		{`{"preferred": ["n1", "n2", "n3", "n4"]}`, 5},
+		{`{"preferred": ["n1"]}`, 5},
+		{`{"size": 3}`, 3},
+	} {
+		into[api.Outcome](t, g.ask("n1", "PUT", "/v1/cluster/core", c.body))
+		if got := g.cluster.View().State.GetCore().GetSize(); got != c.want {
+			t.Errorf("%s: got the size %d, want %d", c.body, got, c.want)
+		}
+	}
+}
+
 func TestSetCoreIsRefused(t *testing.T) {
 	external := newRig(t, nil, "n1")
 	wantReason(t, external.ask("n1", "PUT", "/v1/cluster/core", api.Core{Size: 3}), api.ReasonConflict)
@@ -84,7 +113,7 @@ func TestSetCoreIsRefused(t *testing.T) {
 
 	mixed := newMeshRig(t, "n1", "n2")
 	mixed.reregister("n2", func(n *clusterv1.Node) { n.CommandSet = ring.CoreSet - 1 })
-	e := wantReason(t, mixed.ask("n1", "PUT", "/v1/cluster/core", api.Core{Size: 3}), api.ReasonUnsupported)
+	e := wantReason(t, mixed.ask("n1", "PUT", "/v1/cluster/core", api.Core{Convert: new(true)}), api.ReasonUnsupported)
 	if !strings.Contains(e.Message, "n2") {
 		t.Errorf("got %q, want the older node", e.Message)
 	}

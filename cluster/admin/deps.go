@@ -64,6 +64,8 @@ type RaftNode interface {
 	// Autopilot returns the leader's assessment of each member's health. The result is
 	// empty on other nodes.
 	Autopilot() placement.Autopilot
+	// Probe asks the given nodes for their status now, and returns the reason for each one that is unhealthy.
+	Probe(ctx context.Context, ids []string) (problems map[string]string)
 	// PendingVoterChange describes the leader's next change to the set of voters, or returns "".
 	PendingVoterChange() string
 	// TransferLeadership transfers leadership to the voter with the given ID. If the ID is

@@ -60,6 +60,7 @@
 //	write to a stream   10 s                       the caller is disconnected
 //	concurrent joins    64 (operators are exempt)  429 too_many_requests
 //	changes to tenants  1 at a time                others wait; 503 unavailable at Config.Timeout
+//	changes to members  1 at a time                others wait; 503 unavailable at Config.Timeout
 //	simulations         1 at a time                429 too_many_requests
 //	full journal scans  4 at a time                429 too_many_requests
 //	audited rejections  20/second, 1000/hour       the excess is counted in the "suppressed" field
@@ -71,6 +72,9 @@
 //     of the state.
 //   - A request is forwarded at most once. The server does not store any cluster state, so
 //     any node can accept any request.
+//   - Defaults and safety checks are here, not in the command line. Only a forced restart can take
+//     away a node or a vote that a quorum depends on; see quorum.go.
+//   - Messages name fields and parameters, never flags. The command line rewords them.
 //   - No change is made unless it was first written to the audit log.
 //   - A secret is returned only once. The secrets of tenants are returned only in exports
 //     and snapshots.

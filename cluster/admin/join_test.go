@@ -31,6 +31,27 @@ func TestJoin(t *testing.T) {
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n4"), Token: created.Secret}), api.ReasonUnauthorized)
 }
 
+func TestTokensAllowVotersByDefault(t *testing.T) {
+	g := newRig(t, nil, "n1")
+	for _, c := range []struct {
+		body any
+		want bool
+	}{
+		{nil, true}, {`{"uses": 2}`, true}, {`{"voter": null}`, true}, {api.CreateToken{}, true},
+		{`{"voter": false}`, false}, {api.CreateToken{NoVote: true}, false},
+	} {
+		if got := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", c.body)); got.Token.Voter != c.want {
+			t.Errorf("%+v: got %+v, want voter %v", c.body, got.Token, c.want)
+		}
+	}
+	used := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", nil))
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2"), Token: used.Secret}))
+	into[api.Outcome](t, g.ask("n1", "POST", "/v1/enroll/refund",
+		map[string]any{"token": used.Secret, "expires": used.Token.Expires}))
+	into[api.Joined](t,
+		g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n3"), Token: used.Secret, Voter: true}))
+}
+
 // TestJoinOtherCluster verifies that a node with a different cluster name cannot join. It
 // would otherwise be in the ring although all other nodes reject its connections.
 func TestJoinOtherCluster(t *testing.T) {
@@ -42,7 +63,7 @@ func TestJoinOtherCluster(t *testing.T) {
 
 func TestJoinRefused(t *testing.T) {
 	g := newRig(t, withTokens, "n1")
-	created := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", api.CreateToken{Uses: weight(0)}, bearer("admin")...))
+	created := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", api.CreateToken{Uses: weight(0), NoVote: true}, bearer("admin")...))
 	other := created.Secret[:len(created.Secret)-1] + "_"
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2")}), api.ReasonUnauthorized)
 	wantReason(t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2")}, bearer("viewer")...), api.ReasonUnauthorized)

@@ -30,9 +30,8 @@ type object = map[string]any
 // become the descriptions.
 type builder struct {
 	t       *testing.T
-	docs    map[string]string // comments, keyed by "Type" or "Type.Field"
+	docs    map[string]string // comments, keyed by "package.Type" or "package.Type.Field"
 	schemas object
-	prefix  string // added to the names of the types that readDocs finds
 }
 
 // settingsPrefix distinguishes the schemas of package tenants from those of package api.
@@ -44,7 +43,6 @@ func buildDocument(t *testing.T) []byte {
 	b := &builder{t: t, docs: map[string]string{}, schemas: object{}}
 	b.readDocs("api")
 	b.readDocs("../ring")
-	b.prefix = settingsPrefix
 	b.readDocs("../tenants")
 	document := object{
 		"openapi": "3.1.0",
@@ -117,7 +115,9 @@ func (b *builder) operation(o *operation) object {
 
 var pathParameterText = map[string]string{
 	"id":      "The ID of the node, session or join token, or the name of the webhook.",
-	"tenant":  "The tenant name.",
+	"tenant":  "The name of the tenant.",
+	"region":  "The name of the linked region.",
+	"stream":  "The name of the retired stream.",
 	"channel": `The channel name, percent-encoded. Write the names ".", ".." and "/" with a leading "*".`,
 }
 
@@ -263,19 +263,22 @@ func (b *builder) structure(t reflect.Type) object {
 	if b.schemas[id] != nil {
 		return ref
 	}
-	schema := object{"type": "object", "description": b.doc(id)}
+	schema := object{"type": "object", "description": b.doc(t.String())}
 	b.schemas[id] = schema
 	properties, required := object{}, []string{}
 	for i := range t.NumField() {
 		f := t.Field(i)
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name == "-" {
+			continue
+		}
 		property := b.schema(f.Type)
-		property["description"] = b.doc(id + "." + f.Name)
+		property["description"] = b.doc(t.String() + "." + f.Name)
 		if enum := f.Tag.Get("enum"); enum != "" {
 			property["enum"] = strings.Split(enum, ",")
 		}
 		properties[name] = property
-		if options == "" && !isSetting {
+		if options == "" && !isSetting && f.Tag.Get("optional") == "" {
 			required = append(required, name)
 		}
 	}
@@ -311,21 +314,21 @@ func (b *builder) readDocs(dir string) {
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			if d, ok := n.(*ast.GenDecl); ok && d.Tok == token.TYPE {
-				b.readTypes(d)
+				b.readTypes(file.Name.Name+".", d)
 			}
 			return true
 		})
 	}
 }
 
-func (b *builder) readTypes(d *ast.GenDecl) {
+func (b *builder) readTypes(prefix string, d *ast.GenDecl) {
 	for _, spec := range d.Specs {
 		t := spec.(*ast.TypeSpec)
 		structure, ok := t.Type.(*ast.StructType)
 		if !ok {
 			continue
 		}
-		b.docs[b.prefix+t.Name.Name] = oneLine(d.Doc.Text() + t.Doc.Text())
+		b.docs[prefix+t.Name.Name] = oneLine(d.Doc.Text() + t.Doc.Text())
 		previous := ""
 		for _, f := range structure.Fields.List {
 			for _, name := range f.Names {
@@ -334,10 +337,7 @@ func (b *builder) readTypes(d *ast.GenDecl) {
 					text = previous
 				}
 				previous = text
-				if text == "" {
-					text = name.Name + "."
-				}
-				b.docs[b.prefix+t.Name.Name+"."+name.Name] = text
+				b.docs[prefix+t.Name.Name+"."+name.Name] = text
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,49 @@ func TestOpenAPIRoutes(t *testing.T) {
 		if route := o.method + " " + o.path; !documented[route] {
 			t.Errorf("%s is served, and not documented", route)
 		}
+	}
+}
+
+// TestDescriptions verifies that the document describes every operation, parameter, type and field with a sentence
+// that makes sense without the command line.
+func TestDescriptions(t *testing.T) {
+	var root any
+	if err := json.Unmarshal(openapiDocument, &root); err != nil {
+		t.Fatal(err)
+	}
+	sentence, flagName := regexp.MustCompile(`^[A-Z]\S*( \S+){3,}\.$`), regexp.MustCompile(`(^|\W)--[a-z]`)
+	checked := 0
+	check := func(at string, text any) {
+		checked++
+		if s, _ := text.(string); !sentence.MatchString(s) || flagName.MatchString(s) {
+			t.Errorf("%s: got %q, want a sentence of at least four words that names no flag", at, s)
+		}
+	}
+	field := func(value any, names ...string) map[string]any {
+		for _, name := range names {
+			value = value.(map[string]any)[name]
+		}
+		return value.(map[string]any)
+	}
+	for name, schema := range field(root, "components", "schemas") {
+		check(name, field(schema)["description"])
+		for key, property := range field(schema, "properties") {
+			check(name+"."+key, field(property)["description"])
+		}
+	}
+	for path, methods := range field(root, "paths") {
+		for method, operation := range field(methods) {
+			if summary := field(operation)["summary"].(string); flagName.MatchString(summary) {
+				t.Errorf("%s %s: got %q, want no flag", method, path, summary)
+			}
+			parameters, _ := field(operation)["parameters"].([]any)
+			for _, p := range parameters {
+				check(fmt.Sprint(method, " ", path, " ", field(p)["name"]), field(p)["description"])
+			}
+		}
+	}
+	if checked < len(operationTable()) {
+		t.Errorf("found only %d descriptions", checked)
 	}
 }
 

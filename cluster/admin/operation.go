@@ -75,7 +75,7 @@ var (
 		required: true,
 		text:     "The tenant that the session belongs to.",
 	}
-	paramSession = parameter{name: "session", kind: "string", required: true, text: "The session ID."}
+	paramSession = parameter{name: "session", kind: "string", required: true, text: "The ID of the session."}
 )
 
 // allParameters returns all query parameters that o accepts.

@@ -168,6 +168,17 @@ var clusterOperations = []operation{
 		serve:   (*Server).setCommandSet,
 	},
 	{
+		id:      "getCore",
+		method:  http.MethodGet,
+		path:    "/v1/cluster/core",
+		role:    access.Viewer,
+		place:   reading,
+		tag:     "cluster",
+		summary: "Get the core nodes, and the next step of a change to them that is not complete.",
+		output:  api.CoreStatus{},
+		serve:   (*Server).getCore,
+	},
+	{
 		id:     "setCore",
 		method: http.MethodPut,
 		path:   "/v1/cluster/core",
@@ -175,7 +186,8 @@ var clusterOperations = []operation{
 		place:  onLeader,
 		tag:    "cluster",
 		summary: "Set the number of core nodes, and optionally choose them. " +
-			"A cluster in which every node runs a NATS server is converted, which cannot be undone.",
+			"A cluster in which every node runs a NATS server is converted if \"convert\" is true, " +
+			"which cannot be undone.",
 		input:   api.Core{},
 		output:  api.Outcome{},
 		command: true,
@@ -349,7 +361,7 @@ func setRingConfig(config api.RingConfig) *clusterv1.Command {
 }
 
 func (s *Server) setHealthPolicy(c *call) (any, error) {
-	var policy api.HealthPolicy
+	policy := api.HealthPolicy{Jitter: true}
 	if err := c.decode(&policy); err != nil {
 		return nil, err
 	}

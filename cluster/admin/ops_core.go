@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,12 +15,29 @@ import (
 
 const coreFeature = "core nodes"
 
+func (s *Server) getCore(c *call) (any, error) {
+	state, err := s.checkupState(c)
+	if err != nil {
+		return nil, err
+	}
+	out := api.CoreStatus{Requested: state.Cluster.Core, Pending: state.PendingCoreChange(), Source: c.source}
+	for _, n := range state.CoreNodes() {
+		out.Nodes = append(out.Nodes, n.ID)
+	}
+	return out, nil
+}
+
 func (s *Server) setCore(c *call) (any, error) {
 	var input api.Core
 	if err := c.decode(&input); err != nil {
 		return nil, err
 	}
-	cmd := setCoreCommand(input)
+	cmd := setCoreCommand(withCoreSize(input, c.view.State))
+	isConfirmed := c.dryRun() || input.Convert != nil && *input.Convert
+	if c.view.State.GetCore() == nil && !isConfirmed {
+		// The caller should learn of any other obstacle first.
+		return nil, cmp.Or(c.simulateWithCoreSet(cmd), errUnconfirmedConversion)
+	}
 	if c.view.State.GetCommandSet() >= ring.CoreSet {
 		return c.submitCommand(cmd)
 	}
@@ -43,12 +61,36 @@ func (s *Server) setCore(c *call) (any, error) {
 	return outcome, err
 }
 
+var errUnconfirmedConversion error = api.Errorf(api.ReasonInvalid, "the switch to core nodes cannot be undone, "+
+	`and prevents a rollback to releases without them; set "convert" to true to confirm it`)
+
+// withCoreSize completes a request without a size. The number of core nodes grows if more nodes are preferred.
+func withCoreSize(core api.Core, state *clusterv1.State) api.Core {
+	if core.Size != 0 {
+		return core
+	}
+	core.Size = max(state.GetCore().GetSize(), ring.DefaultCoreSize)
+	if len(slices.Compact(slices.Sorted(slices.Values(core.Preferred)))) > ring.DefaultCoreSize {
+		core.Size = ring.LargeCoreSize
+	}
+	return core
+}
+
 // enableCoreSet raises the command set for core nodes, unless one of the commands that follow would
 // fail even then. A refused request must not raise the command set, because that cannot be undone.
 func (c *call) enableCoreSet(following ...*clusterv1.Command) error {
+	if err := c.simulateWithCoreSet(following...); err != nil {
+		return err
+	}
+	_, err := c.raiseCommandSet(ring.CoreSet, coreFeature)
+	return err
+}
+
+// simulateWithCoreSet returns the error of the first command that would fail if core nodes were enabled.
+func (c *call) simulateWithCoreSet(commands ...*clusterv1.Command) error {
 	state := proto.CloneOf(c.view.State)
 	state.CommandSet = max(state.CommandSet, ring.CoreSet)
-	for _, cmd := range following {
+	for _, cmd := range commands {
 		next, result, err := c.applyToState(state, proto.CloneOf(cmd))
 		if err == nil {
 			_, err = c.toOutcome(cmd, result)
@@ -59,8 +101,7 @@ func (c *call) enableCoreSet(following ...*clusterv1.Command) error {
 		}
 		state = next
 	}
-	_, err := c.raiseCommandSet(ring.CoreSet, coreFeature)
-	return err
+	return nil
 }
 
 // enableCoreForJoin switches a cluster with three NATS servers to core nodes when a fourth node joins.

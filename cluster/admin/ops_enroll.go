@@ -97,13 +97,13 @@ func (s *Server) checkNewcomer(view *ring.View, input api.Enroll) error {
 			continue
 		}
 		if strings.EqualFold(n.GetId(), input.Node) { // names that differ only in case are easily confused
-			return api.Errorf(api.ReasonConflict, "the cluster already has a node named %s, at %s; choose another name with --name. If this machine replaces that node, first run hawser node remove %[1]s", n.GetId(), n.GetPeerAddr())
+			return api.Errorf(api.ReasonConflict, "the cluster already has a node named %s, at %s; choose another name in \"node\". If this machine replaces that node, first run hawser node remove %[1]s", n.GetId(), n.GetPeerAddr())
 		}
 		versions = append(versions, n.GetProgram())
 	}
 	if input.Program != "" && !slices.Contains(versions, input.Program) {
 		slices.Sort(versions)
-		return api.Errorf(api.ReasonConflict, "this machine has hawser version %s, but the cluster runs version %s; install the same version, or use --any-version",
+		return api.Errorf(api.ReasonConflict, "this machine has hawser version %s, but the cluster runs version %s; install the same version, or omit \"program\"",
 			access.Clip(input.Program), strings.Join(slices.Compact(versions), " and "))
 	}
 	return nil
@@ -153,7 +153,7 @@ func receivesGreeting(ctx context.Context, address, greeting string) bool {
 // refundToken stores a token again with one more use. The state machine cannot change a token, so
 // a token that still exists is deleted first.
 func (s *Server) refundToken(c *call) (any, error) {
-	var input api.RefundToken
+	input := api.RefundToken{Voter: true}
 	if err := c.decode(&input); err != nil {
 		return nil, err
 	}

@@ -32,15 +32,17 @@ var nodeOperations = []operation{
 		summary: "Evict a failed node without waiting for the failure detector. If the node is still running, it rejoins automatically.",
 		input:   api.Note{}, output: api.Outcome{}, command: true, serve: (*Server).setDown},
 	{id: "restartNode", method: http.MethodPost, path: "/v1/nodes/{id}/restart", role: access.Operator, place: here, tag: "nodes", audited: true, dry: true,
-		summary: "Drain and stop a node so that its supervisor restarts it. Fails if the node has no supervisor.",
-		input:   api.RestartNode{}, output: api.Outcome{}, serve: (*Server).restartNode},
+		summary: "Drain and stop a node so that its supervisor restarts it. Fails if the node has no supervisor. " +
+			"Unless \"force\" is true, it also fails if a quorum or the clients depend on the node.",
+		input: api.RestartNode{}, output: api.Outcome{}, serve: (*Server).restartNode},
+	prepareStopOperation,
 	{id: "upgradeNode", method: http.MethodPost, path: "/v1/nodes/{id}/upgrade", role: access.Admin, place: here, tag: "nodes", audited: true, dry: true, long: true,
 		summary: "Replace a node's running binary with the file at the path from which it was started, without closing its client connections. The response is sent when the new binary has passed its checks.",
 		input:   api.UpgradeNode{}, output: api.Upgrade{}, serve: (*Server).upgradeNode},
 	{id: "getUpgrade", method: http.MethodGet, path: "/v1/nodes/{id}/upgrade", role: access.Viewer, place: here, tag: "nodes",
 		summary: "Get a node's current or most recent in-place upgrade.", output: api.Upgrade{}, serve: (*Server).getUpgrade},
 	{id: "removeNode", method: http.MethodPost, path: "/v1/nodes/{id}/remove", role: access.Admin, place: onLeader, tag: "nodes",
-		summary: "Remove a node from the ring, the Raft group and JetStream. Sessions that were pinned (manually assigned) to the node are unpinned. To remove an active node, set \"force\" to true. The node needs a new join token to rejoin.",
+		summary: "Remove a node from the ring, the Raft group and JetStream. Sessions that were pinned (manually assigned) to the node are unpinned. To remove an active node, set \"force\" to true. A node that a quorum depends on is never removed. The node needs a new join token to rejoin.",
 		input:   api.RemoveNode{}, output: api.Outcome{}, command: true, serve: (*Server).removeNode},
 }
 

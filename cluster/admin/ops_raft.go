@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,7 +10,6 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/placement"
-	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -53,17 +51,18 @@ var raftOperations = []operation{
 		serve:   (*Server).getAutopilot,
 	},
 	{
-		id:      "removeRaftServer",
-		method:  http.MethodPost,
-		path:    "/v1/raft/remove",
-		role:    access.Admin,
-		place:   onLeader,
-		tag:     "raft",
-		summary: "Remove a member from the Raft group. To remove the leader, transfer leadership first.",
-		input:   api.RaftMember{},
-		output:  api.RaftDone{},
-		dry:     true,
-		serve:   (*Server).removeServer,
+		id:     "removeRaftServer",
+		method: http.MethodPost,
+		path:   "/v1/raft/remove",
+		role:   access.Admin,
+		place:  onLeader,
+		tag:    "raft",
+		summary: "Remove a member from the Raft group, unless the quorum depends on it. " +
+			"To remove the leader, transfer leadership first.",
+		input:  api.RaftMember{},
+		output: api.RaftDone{},
+		dry:    true,
+		serve:  (*Server).removeServer,
 	},
 	{
 		id:      "promoteRaftServer",
@@ -72,7 +71,7 @@ var raftOperations = []operation{
 		role:    access.Admin,
 		place:   onLeader,
 		tag:     "raft",
-		summary: "Promote a node to voter.",
+		summary: "Promote a node to voter. The node must be allowed to vote, and must be following the leader.",
 		input:   api.RaftMember{},
 		output:  api.RaftDone{},
 		dry:     true,
@@ -85,7 +84,7 @@ var raftOperations = []operation{
 		role:    access.Admin,
 		place:   onLeader,
 		tag:     "raft",
-		summary: "Demote a voter to non-voter.",
+		summary: "Demote a voter to non-voter, unless the quorum depends on it.",
 		input:   api.RaftMember{},
 		output:  api.RaftDone{},
 		dry:     true,
@@ -230,104 +229,11 @@ func (s *Server) getAutopilot(c *call) (any, error) {
 	return out, nil
 }
 
-// change is a function that applies one membership change to the Raft group.
-type change func(ctx context.Context, m Members, member api.RaftMember) error
-
-func (s *Server) removeServer(c *call) (any, error) {
-	return c.changeMember(false, func(ctx context.Context, m Members, member api.RaftMember) error {
-		return m.Remove(ctx, member.ID, member.Index)
-	})
-}
-
-func (s *Server) demoteServer(c *call) (any, error) {
-	return c.changeMember(false, func(ctx context.Context, m Members, member api.RaftMember) error {
-		return m.Demote(ctx, member.ID, member.Index)
-	})
-}
-
-func (s *Server) promoteServer(c *call) (any, error) {
-	return c.changeMember(true, func(ctx context.Context, m Members, member api.RaftMember) error {
-		return m.AddVoter(ctx, member.ID, c.view.Node(member.ID).GetPeerAddr(), member.Index)
-	})
-}
-
-// changeMember validates a membership change and then applies it. Validating first lets a
-// dry run report the same errors. Raft checks the configuration index again when it applies
-// the change.
-func (c *call) changeMember(voter bool, do change) (any, error) {
-	var member api.RaftMember
-	if err := c.decode(&member); err != nil {
-		return nil, err
-	}
-	v := c.s.voterIfLeader()
-	if v == nil {
-		return nil, errNotLeader
-	}
-	members, index, err := v.Members.Servers()
-	if err != nil {
-		return nil, err
-	}
-	if member.Index != 0 && member.Index != index {
-		return nil, api.Errorf(api.ReasonPreconditionFailed,
-			"the Raft configuration is at index %d, not %d; run hawser raft servers to review it before you retry",
-			index, member.Index)
-	}
-	unchanged, err := c.checkMember(members, member.ID, voter)
-	if err != nil {
-		return nil, err
-	}
-	if n := c.view.Node(member.ID); !voter {
-		err = checkQuorumWithout(members, v.RaftNode.Autopilot(), member.ID)
-	} else if !unchanged && n != nil && !ring.IsUp(n) {
-		err = api.Errorf(api.ReasonConflict,
-			"%s is not running, so its vote would lower the failure tolerance; start it first", member.ID)
-	}
-	if err != nil {
-		return nil, err
-	}
-	done := raftDone(unchanged, c.dryRun())
-	if c.op.id != "removeRaftServer" {
-		if done.Message, err = c.recordVoterChoice(member.ID, voter); err != nil {
-			return nil, err
-		}
-	}
-	if !unchanged && !c.dryRun() {
-		if err := do(c.r.Context(), v.Members, member); err != nil {
-			return nil, err
-		}
-	}
-	return done, nil
-}
-
 func raftDone(unchanged, dry bool) api.RaftDone {
 	if unchanged {
 		return api.RaftDone{Outcome: "unchanged", DryRun: dry}
 	}
 	return api.RaftDone{Outcome: "ok", DryRun: dry}
-}
-
-// checkMember returns an error if a membership change is not allowed. It also reports
-// whether the change would have no effect.
-func (c *call) checkMember(members []placement.Server, id string, voter bool) (unchanged bool, err error) {
-	i := slices.IndexFunc(members, func(m placement.Server) bool { return m.ID == id })
-	if i < 0 && !voter {
-		return false, api.Errorf(api.ReasonNotFound,
-			"%q is not a member of the Raft group; run hawser raft servers to list the members", access.Clip(id))
-	}
-	if i < 0 && c.view.Node(id) == nil {
-		return false, api.Errorf(api.ReasonNotFound, "node %q not found; it must join the cluster first",
-			access.Clip(id))
-	}
-	if !voter && id == c.s.cfg.NodeID {
-		return false, api.Errorf(api.ReasonConflict, "%s is the leader; run hawser raft transfer first, "+
-			"or use hawser node remove, which transfers leadership automatically", id)
-	}
-	demoted := c.op.id == "demoteRaftServer" && !members[max(i, 0)].Voter
-	promoted := voter && i >= 0 && members[i].Voter
-	if demoted || promoted {
-		return true, nil
-	}
-	return false, nil
 }
 
 func (s *Server) transferLeadership(c *call) (any, error) {
@@ -348,6 +254,11 @@ func (s *Server) transferLeadership(c *call) (any, error) {
 	}
 	if input.To == s.cfg.NodeID {
 		return raftDone(true, c.dryRun()), nil
+	}
+	if input.To != "" { // the leader accepts no changes while it waits for its successor
+		if err := c.checkHealthy(v, input.To); err != nil {
+			return nil, err
+		}
 	}
 	if c.dryRun() {
 		return raftDone(false, true), nil

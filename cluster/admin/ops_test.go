@@ -61,6 +61,8 @@ func TestEveryOperation(t *testing.T) {
 		{"POST", "/v1/nodes/n2/undrain", nil},
 		{"POST", "/v1/nodes/n3/upgrade", api.UpgradeNode{Reason: "new program"}},
 		{"GET", "/v1/nodes/n3/upgrade", nil},
+		{"POST", "/v1/nodes/n2/prepare-stop?dry_run=1", nil},
+		{"GET", "/v1/cluster/core", nil},
 		{"POST", "/v1/nodes/n2/restart", api.RestartNode{Reason: "new program"}},
 		{"GET", "/v1/sessions", nil},
 		{"GET", "/v1/sessions/acme/s1", nil},
@@ -142,7 +144,8 @@ func TestEveryOperation(t *testing.T) {
 	retired := into[api.RetiredStreams](t, g.ask(at, "GET", "/v1/retired-streams", nil))
 	into[api.DeletedStream](t, g.ask(at, "DELETE", "/v1/retired-streams/"+retired.Streams[0].Name, nil))
 	g.cluster.EmbedNATS()
-	into[api.Outcome](t, g.ask(at, "PUT", "/v1/cluster/core", api.Core{Size: 3, Preferred: []string{"n1"}}))
+	into[api.Outcome](t,
+		g.ask(at, "PUT", "/v1/cluster/core", api.Core{Size: 3, Preferred: []string{"n1"}, Convert: new(true)}))
 	for _, id := range []string{
 		"getEvents", "watchMessages", "trace", "listRegions", "inviteRegion", "linkRegion",
 		"unlinkRegion", "matchTenant",

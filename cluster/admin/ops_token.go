@@ -92,10 +92,11 @@ func tokenID(token string) string {
 }
 
 func (s *Server) createToken(c *call) (any, error) {
-	var input api.CreateToken
+	input := api.CreateToken{Voter: true}
 	if err := c.decode(&input); err != nil {
 		return nil, err
 	}
+	input.NoVote = !input.Voter // for the audit log and the idempotency key
 	ttl := time.Duration(input.TTLSeconds) * time.Second
 	if ttl == 0 {
 		ttl = defaultTokenTTL

@@ -36,6 +36,11 @@ func (s *Server) removeNode(c *call) (any, error) {
 	if err := c.decode(&input); err != nil {
 		return nil, err
 	}
+	v, unlock, err := c.lockMembers()
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	id := c.r.PathValue("id")
 	n := c.view.Node(id)
 	if n != nil && len(c.view.State.GetNodes()) == 1 {
@@ -47,19 +52,14 @@ func (s *Server) removeNode(c *call) (any, error) {
 		return s.finishNATSRemoval(c, id, input.Abandon), nil
 	}
 	if n == nil && c.isRepeatedRemoval(input) {
-		return &api.Outcome{
-			Outcome:     "ok",
-			ModifyIndex: c.view.State.GetModifyIndex(),
-			Version:     c.view.State.GetVersion(),
-			DryRun:      c.dryRun(),
-		}, nil
+		return c.okOutcome(), nil
 	}
 	cmd := &clusterv1.Command{
 		Body: &clusterv1.Command_RemoveNode{
 			RemoveNode: &clusterv1.RemoveNode{Id: id, Force: input.Force || s.isDrained(n)},
 		},
 	}
-	if err := s.checkRemoval(c, cmd, id); err != nil {
+	if err := s.checkRemoval(c, v, cmd, id); err != nil {
 		return nil, err
 	}
 	if id == s.cfg.NodeID {
@@ -72,7 +72,12 @@ func (s *Server) removeNode(c *call) (any, error) {
 	if err := s.evacuateNATS(c, id, input.Abandon, c.dryRun()); err != nil {
 		return nil, err
 	}
-	outcome, err := s.removeMember(c, cmd, n)
+	if !c.dryRun() { // another node may have failed while the replicas moved
+		if err := c.checkQuorumsWithout(v, id); err != nil {
+			return nil, err
+		}
+	}
+	outcome, err := s.removeMember(c, v, cmd, n)
 	if err != nil || outcome.DryRun {
 		return outcome, err
 	}
@@ -84,11 +89,7 @@ func (s *Server) removeNode(c *call) (any, error) {
 }
 
 // removeMember removes a node from the ring and from the Raft group. No node can register in between.
-func (s *Server) removeMember(c *call, cmd *clusterv1.Command, n *clusterv1.Node) (*api.Outcome, error) {
-	v := s.voterIfLeader()
-	if v == nil {
-		return nil, errNotLeader
-	}
+func (s *Server) removeMember(c *call, v *Voter, cmd *clusterv1.Command, n *clusterv1.Node) (*api.Outcome, error) {
 	end, err := v.Members.BeginRemoval(c.r.Context())
 	if err != nil {
 		return nil, err
@@ -175,9 +176,9 @@ func (s *Server) isDrained(n *clusterv1.Node) bool {
 	return n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING && isCurrent && isEmpty
 }
 
-// checkRemoval verifies that the ring's rules and the Raft quorum allow the removal. It
+// checkRemoval verifies that the ring's rules and the quorums allow the removal. It
 // does not change any state.
-func (s *Server) checkRemoval(c *call, cmd *clusterv1.Command, id string) error {
+func (s *Server) checkRemoval(c *call, v *Voter, cmd *clusterv1.Command, id string) error {
 	_, result, err := c.applyToState(c.view.State, proto.CloneOf(cmd))
 	if err == nil {
 		_, err = c.toOutcome(cmd, result)
@@ -186,47 +187,16 @@ func (s *Server) checkRemoval(c *call, cmd *clusterv1.Command, id string) error 
 	if err != nil {
 		return err
 	}
-	v := s.voterIfLeader()
-	if v == nil {
-		return errNotLeader
-	}
+	return c.checkQuorumsWithout(v, id)
+}
+
+// checkQuorumsWithout returns an error if a quorum would not survive the removal of a node.
+func (c *call) checkQuorumsWithout(v *Voter, id string) error {
 	members, _, err := v.Members.Servers()
 	if err != nil {
 		return err
 	}
-	return checkQuorumWithout(members, v.RaftNode.Autopilot(), id)
-}
-
-// checkQuorumWithout returns an error if removing the given node would leave the voters
-// without a healthy majority.
-func checkQuorumWithout(members []placement.Server, pilot placement.Autopilot, id string) error {
-	healthy := map[string]bool{}
-	for _, m := range pilot.Members {
-		healthy[m.ID] = m.Healthy
-	}
-	others, up, votes := 0, 0, false
-	for _, m := range members {
-		switch {
-		case !m.Voter:
-		case m.ID == id:
-			votes = true
-		default:
-			others++
-			if healthy[m.ID] {
-				up++
-			}
-		}
-	}
-	if votes && others == 0 { // removeLeader promotes another node first
-		return nil
-	}
-	if !votes || len(healthy) == 0 || up >= others/2+1 {
-		// Without health data, rely on Raft to reject a change that it cannot commit.
-		return nil
-	}
-	return api.Errorf(api.ReasonConflict, "removing the vote of %s would lose the quorum because only %d of the %d "+
-		"other voters are healthy; first start the failed voters, or remove any that are permanently gone",
-		id, up, others)
+	return c.checkQuorums(v, members, id, lossOfNode)
 }
 
 // removeVoter removes a node from the Raft group, so that it no longer counts toward the
@@ -276,12 +246,7 @@ func (s *Server) hasNATSServer(id string) bool {
 // finishNATSRemoval continues the removal of a node that has left the ring but whose NATS
 // server is still a member of JetStream.
 func (s *Server) finishNATSRemoval(c *call, id string, abandon bool) *api.Outcome {
-	outcome := &api.Outcome{
-		Outcome:     "ok",
-		ModifyIndex: c.view.State.GetModifyIndex(),
-		Version:     c.view.State.GetVersion(),
-		DryRun:      c.dryRun(),
-	}
+	outcome := c.okOutcome()
 	if outcome.DryRun {
 		return outcome
 	}

@@ -25,10 +25,17 @@ func (s *Server) restartNode(c *call) (any, error) {
 	if s.deps.Restart == nil {
 		return nil, api.Errorf(api.ReasonUnsupported, "%s cannot restart itself", n.GetId())
 	}
-	if err := s.deps.Restart(c.dryRun()); err != nil {
+	err = s.deps.Restart(true)
+	if err == nil && !input.Force {
+		err = c.askToStop()
+	}
+	if err == nil && !c.dryRun() {
+		err = s.deps.Restart(false)
+	}
+	if err != nil {
 		return nil, err
 	}
-	return api.Outcome{Outcome: "ok", DryRun: c.dryRun(), ModifyIndex: c.view.State.GetModifyIndex(), Version: c.view.State.GetVersion()}, nil
+	return c.okOutcome(), nil
 }
 
 // routeToNode decodes the request body into input and returns the record of the node specified in

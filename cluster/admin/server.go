@@ -39,6 +39,9 @@ type Server struct {
 
 	joins, simulations, journalReads gate
 	tenantLock                       chan struct{} // capacity 1; held while a request changes tenants
+
+	membersLock  chan struct{}          // capacity 1; see lockMembers
+	plannedStops map[string]plannedStop // by node ID; guarded by membersLock
 }
 
 var errClosing = errors.New("the admin API is shutting down")
@@ -61,6 +64,7 @@ func Open(_ context.Context, cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, deps: deps, log: deps.Logger, mux: http.NewServeMux(), document: openapiDocument,
 		audit: audit, watchDone: make(chan struct{}), tenantLock: make(chan struct{}, 1),
+		membersLock: make(chan struct{}, 1), plannedStops: map[string]plannedStop{},
 		joins:        gate{kind: "joins", limit: maxJoins},
 		simulations:  gate{kind: "simulations", limit: maxSimulations},
 		journalReads: gate{kind: "full journal scans", limit: maxJournalReads}}

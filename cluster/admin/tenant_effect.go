@@ -38,6 +38,8 @@ func describeEffect(outcome *api.TenantOutcome, name string, old *clusterv1.Tena
 	switch had, has := before.Auth.HasKeys(), after.Auth.HasKeys(); {
 	case had && !has:
 		warn("tenant %s no longer has signing keys; its tokens are rejected, and tokens that are signed with the node-wide keys are accepted instead", name)
+	case !has && !ring.IsRegistered(old):
+		warn("tenant %s has no signing keys, so it accepts the tokens that are signed with the node-wide keys", name)
 	case !had && has && !old.GetRemoved():
 		warn("any clients that are already connected to /ws/%s are disconnected, and need a token that is signed with the tenant's keys", name)
 	}

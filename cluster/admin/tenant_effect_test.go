@@ -19,6 +19,7 @@ func TestTenantEffect(t *testing.T) {
 		{"PATCH", "/acme", `{"pool":"glod"}`, "[pool] [] []", `no node in pool "glod"`},
 		{"POST", "/acme/suspend", `{}`, "[] [] []", ""},
 		{"POST", "", `{"name":"Acme"}`, "[] [] []", "case-sensitive"},
+		{"POST", "", `{"name":"keyless"}`, "[] [] []", "node-wide keys"},
 		{"DELETE", "/acme", `{}`, "[] [] [limits.connections pool]", ""},
 	} {
 		got := into[api.TenantOutcome](t, g.ask("n1", step.method, "/v1/tenants"+step.path, step.body))

@@ -62,7 +62,7 @@ func (r *restore) planConfiguration(ctx context.Context) error {
 	if saved == nil {
 		if isWanted {
 			return api.Errorf(api.ReasonConflict,
-				"the backup does not contain the shared settings, so restore it without --settings")
+				`the backup does not contain the shared settings, so restore it without "settings"`)
 		}
 		return nil
 	}
@@ -71,7 +71,7 @@ func (r *restore) planConfiguration(ctx context.Context) error {
 	if err != nil {
 		if isWanted || mustChoose {
 			return api.Errorf(api.ReasonConflict,
-				"cannot use the settings in the backup: %v; to restore only the data, add --settings keep", err)
+				`cannot use the settings in the backup: %v; to restore only the data, set "settings" to "keep"`, err)
 		}
 		r.warn("cannot compare the settings in the backup with those of the cluster: %v", err)
 		return nil
@@ -82,25 +82,25 @@ func (r *restore) planConfiguration(ctx context.Context) error {
 			"run hawser outbox take-over, " +
 			"and if it is only a copy, remove outbox.url")
 	}
-	const choices = "add --settings restore to use the settings and keys in the backup, " +
-		"or --settings keep to restore only the data"
+	const choices = `set "settings" to "restore" to use the settings and keys in the backup, ` +
+		`or set "settings" to "keep" to restore only the data`
 	isEitherStored := c.IsStored || saved.IsStored
 	wantsStoredSettings := isWanted && isEitherStored
 	switch {
 	case len(c.Differences) == 0 && !wantsStoredSettings:
 		return nil
 	case mustChoose && !r.request.DryRun:
-		return api.Errorf(api.ReasonConflict, "the backup has other values of %s, which --dry-run shows; %s",
+		return api.Errorf(api.ReasonConflict, `the backup has other values of %s, which "dry_run" shows; %s`,
 			summarizeKeys(c.Differences), choices)
 	case mustChoose:
 		r.warn("this dry run assumes that you restore the settings; %s", choices)
 	case !isWanted:
 		r.warn("the cluster keeps its settings, although the backup has other values of %s; "+
-			"to use those, add --settings restore", summarizeKeys(c.Differences))
+			`to use those, set "settings" to "restore"`, summarizeKeys(c.Differences))
 		return nil
 	case len(c.Missing) > 0:
 		return api.Errorf(api.ReasonConflict, "the backup has no secrets, and the cluster has no value for %s; "+
-			"run hawser backup verify --save-settings DIR, replace the placeholders, and run hawser config apply",
+			"extract the settings with hawser backup verify, replace the placeholders, and run hawser config apply",
 			summarize(c.Missing))
 	}
 	return r.planChange(ctx, c)
@@ -121,7 +121,7 @@ func (r *restore) planChange(ctx context.Context, c *Comparison) error {
 	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Reason == api.ReasonInvalid {
 		// The settings may depend on keys that only the nodes' files can set, such as region.name.
 		reasons := slices.Concat([]string{refused.Message}, c.Warnings, []string{
-			"to restore only the data, use --settings keep",
+			`to restore only the data, set "settings" to "keep"`,
 		})
 		return api.Errorf(api.ReasonInvalid, "%s", strings.Join(reasons, "; "))
 	}
@@ -137,8 +137,8 @@ func (r *restore) planChange(ctx context.Context, c *Comparison) error {
 	if !r.backup.configuration.HasSecrets {
 		r.warn("the backup has no node-wide secrets, so the cluster keeps its own secrets and API keys")
 	} else if len(c.Differences) > 0 {
-		r.warn("the keys in the backup replace those of the cluster, including keys that were removed without " +
-			"--revoke or in another cluster")
+		r.warn("the keys in the backup replace those of the cluster, including keys that were removed " +
+			`without "revoke" or in another cluster`)
 	}
 	return nil
 }

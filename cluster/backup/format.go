@@ -145,7 +145,7 @@ func (r *frameReader) readStart() error {
 	case string(start[:min(n, len(gzipMagic))]) == gzipMagic:
 		return invalid("the file is not a hawser backup, but a gzip file; decompress it first")
 	case string(start[:n]) == ageMagic || string(start[:n]) == armorMagic:
-		return invalid("the backup is encrypted; give its key with --passphrase-file or --identity-file")
+		return invalid("the backup is encrypted; decrypt it first")
 	case string(start[:seen]) != magic[:seen]:
 		return invalid("the file is not a hawser backup; decrypt or decompress it if necessary, " +
 			"or use hawser raft restore if hawser raft snapshot save wrote it")

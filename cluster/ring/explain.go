@@ -17,15 +17,21 @@ const MaxCandidates = 8
 // and `hawser explain session` prints it. 64-bit hashes are hexadecimal strings, because
 // many JSON parsers round integers above 2^53.
 type Explanation struct {
-	Tenant  string `json:"tenant"`
+	// Tenant is the tenant that the session belongs to.
+	Tenant string `json:"tenant"`
+	// Session is the ID of the session.
 	Session string `json:"session"`
 	Key     string `json:"key"`  // The placement key, in the form tenant/session.
 	Hash    string `json:"hash"` // The hash of the key.
 
-	Version     uint64 `json:"ring_version"`
+	// Version is the version of the ring that the explanation is based on.
+	Version uint64 `json:"ring_version"`
+	// ModifyIndex is the Raft index of the last change to the cluster state.
 	ModifyIndex uint64 `json:"modify_index"`
-	RingHash    string `json:"ring_hash"`
-	Frozen      bool   `json:"frozen"`
+	// RingHash is the hash of the ring's points.
+	RingHash string `json:"ring_hash"`
+	// Frozen is true while automatic ring changes are suspended.
+	Frozen bool `json:"frozen"`
 
 	Point string `json:"point"`          // The first ring point at or after the key's hash.
 	Owner string `json:"owner"`          // The node that owns the key on the ring, ignoring pins and load.
@@ -33,6 +39,7 @@ type Explanation struct {
 	Node  string `json:"node"`           // The node that would be chosen for the session now.
 	Home  string `json:"home,omitempty"` // The node that currently serves the session, if any.
 
+	// Reason is the machine-readable form of the explanation in "why".
 	Reason Reason `json:"reason"`
 	Why    string `json:"why"` // A human-readable explanation of the placement.
 
@@ -41,18 +48,26 @@ type Explanation struct {
 
 // Candidate describes one node that was considered for a session.
 type Candidate struct {
-	Node           string `json:"node"`
-	Zone           string `json:"zone,omitempty"`
-	State          string `json:"state"`
-	Weight         uint32 `json:"weight"`
+	// Node is the ID of the node.
+	Node string `json:"node"`
+	// Zone is the name of the node's failure domain.
+	Zone string `json:"zone,omitempty"`
+	// State is the node's lifecycle state, such as "active".
+	State string `json:"state"`
+	// Weight is the node's relative capacity. The nominal weight is 100.
+	Weight uint32 `json:"weight"`
+	// HealthPermille is the node's health level in thousandths, which scales its weight.
 	HealthPermille uint32 `json:"health_permille"`
-	Points         int    `json:"points"`
-	SharePPM       uint32 `json:"share_ppm"` // The node's share of the ring, in parts per million.
-	Sessions       int    `json:"sessions"`
-	Bound          uint64 `json:"bound,omitempty"`        // The session count at which the node is considered full; 0 if session counts are unknown.
-	MaxSessions    int    `json:"max_sessions,omitempty"` // The node's hard limit on sessions; 0 means no limit.
-	Chosen         bool   `json:"chosen"`
-	Verdict        string `json:"verdict"` // A human-readable explanation of why the node was or was not chosen.
+	// Points is the number of points that the node has on the ring.
+	Points   int    `json:"points"`
+	SharePPM uint32 `json:"share_ppm"` // The node's share of the ring, in parts per million.
+	// Sessions is the number of sessions on the node.
+	Sessions    int    `json:"sessions"`
+	Bound       uint64 `json:"bound,omitempty"`        // The session count at which the node is considered full; 0 if session counts are unknown.
+	MaxSessions int    `json:"max_sessions,omitempty"` // The node's hard limit on sessions; 0 means no limit.
+	// Chosen is true for the node that would get the session now.
+	Chosen  bool   `json:"chosen"`
+	Verdict string `json:"verdict"` // A human-readable explanation of why the node was or was not chosen.
 }
 
 // Explain describes which node a session belongs to in this view, and why. The "home"

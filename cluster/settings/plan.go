@@ -82,7 +82,7 @@ func (v Version) encode() ([]byte, error) {
 	encoded, err := json.Marshal(v)
 	if size := len(encoded) - len(settings); size > maxRevokedBytes {
 		return nil, fmt.Errorf("the list of revoked credentials would need %d bytes for %d entries, but the maximum "+
-			"is %d; to remove the credentials without revoking them, apply the settings without --revoke",
+			`is %d; to remove the credentials without revoking them, apply the settings without "revoke"`,
 			size, len(v.Revoked), maxRevokedBytes)
 	}
 	return encoded, err

@@ -95,7 +95,7 @@ func TestLongListOfRevocations(t *testing.T) {
 	if plan, err := add(longest, MaxTextBytes-100); err != nil || sizeOf(plan.Added()) > ring.MaxSettingsRecordBytes {
 		t.Errorf("got %v and a record of %d bytes", err, sizeOf(plan.Added()))
 	}
-	if _, err := add(longest+1, 1); !strings.Contains(fmt.Sprint(err), "without --revoke") {
+	if _, err := add(longest+1, 1); !strings.Contains(fmt.Sprint(err), `without "revoke"`) {
 		t.Errorf("got %v, want an error that names the list and the remedy", err)
 	}
 	if _, err := add(0, MaxTextBytes); !strings.Contains(fmt.Sprint(err), "the settings need") {

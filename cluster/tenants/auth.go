@@ -22,24 +22,33 @@ const (
 // node-wide keys are not valid for the tenant. The fields have the same meaning as the keys in the
 // auth section of the configuration.
 type Auth struct {
-	HMACSecret     Secret      `json:"hmac_secret,omitempty"`
-	HMACPrevious   Secret      `json:"hmac_previous,omitempty"`
-	PublicKeys     []PublicKey `json:"public_keys,omitempty"`
-	JWKSURL        string      `json:"jwks_url,omitempty"`
-	Issuer         []string    `json:"issuer,omitempty"`
-	Audience       []string    `json:"audience,omitempty"`
-	AllowAnonymous bool        `json:"allow_anonymous,omitempty"`
+	// HMACSecret is the secret with which the tenant's backend signs tokens.
+	HMACSecret Secret `json:"hmac_secret,omitempty"`
+	// HMACPrevious is the former signing secret, which stays valid during a rotation.
+	HMACPrevious Secret `json:"hmac_previous,omitempty"`
+	// PublicKeys lists the keys that verify tokens that were signed with a private key.
+	PublicKeys []PublicKey `json:"public_keys,omitempty"`
+	// JWKSURL is the URL of the signing keys of the tenant's identity provider. It requires an audience.
+	JWKSURL string `json:"jwks_url,omitempty"`
+	// Issuer lists the accepted values of a token's "iss" claim.
+	Issuer []string `json:"issuer,omitempty"`
+	// Audience lists the accepted values of a token's "aud" claim.
+	Audience []string `json:"audience,omitempty"`
+	// AllowAnonymous lets clients connect without a token.
+	AllowAnonymous bool `json:"allow_anonymous,omitempty"`
 }
 
 // PublicKey is a public key that verifies tokens.
 type PublicKey struct {
 	// ID is the key ID (kid) of the tokens. It may be empty.
-	ID  string `json:"id,omitempty"`
+	ID string `json:"id,omitempty"`
+	// PEM is the public key in PEM format.
 	PEM string `json:"pem"`
 }
 
 // APIKey is a key for the application API. Only the hash of the key is stored.
 type APIKey struct {
+	// Name identifies the key among those of the tenant.
 	Name string `json:"name"`
 	// Scopes lists the groups of methods that the key may use. An empty list allows all methods.
 	Scopes []string `json:"scopes,omitempty"`

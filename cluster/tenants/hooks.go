@@ -20,22 +20,33 @@ const (
 // called for the tenant. The fields have the same meaning as the keys in the hooks section of the
 // configuration.
 type Hooks struct {
-	URL     string   `json:"url,omitempty"`
-	Token   Secret   `json:"token,omitempty"`
-	Connect bool     `json:"connect,omitempty"`
+	// URL is the https, http, grpcs or grpc address to which hook requests are sent.
+	URL string `json:"url,omitempty"`
+	// Token is sent with each hook request as a bearer token.
+	Token Secret `json:"token,omitempty"`
+	// Connect lets the connect hook approve each connection.
+	Connect bool `json:"connect,omitempty"`
+	// Headers lists the headers of a client's handshake that are passed on to the connect hook.
 	Headers []string `json:"headers,omitempty"`
-	RPC     []string `json:"rpc,omitempty"`
+	// RPC lists the patterns of the RPC methods that the RPC hook handles.
+	RPC []string `json:"rpc,omitempty"`
 }
 
 // Webhook is a receiver of a tenant's events. The fields have the same meaning as the keys in the
 // webhooks section of the configuration.
 type Webhook struct {
-	Name     string   `json:"name"`
-	URL      string   `json:"url"`
-	Secrets  []Secret `json:"secrets,omitempty"`
-	Events   []string `json:"events,omitempty"`
+	// Name identifies the webhook among those of the tenant.
+	Name string `json:"name"`
+	// URL is the https or http address to which events are posted.
+	URL string `json:"url"`
+	// Secrets lists the one to five secrets with which each request is signed.
+	Secrets []Secret `json:"secrets,omitempty"`
+	// Events lists the event types to send. The default is all except member.joined, member.left and state.changed.
+	Events []string `json:"events,omitempty"`
+	// Channels lists the patterns of the channels that generate channel events and member events.
 	Channels []string `json:"channels,omitempty"`
-	Batch    int      `json:"batch,omitempty"`
+	// Batch is the maximum number of events in one request, from 1 to 100.
+	Batch int `json:"batch,omitempty"`
 }
 
 // validateHooks checks Hooks and Webhooks. The admin API also checks headers, secrets and event

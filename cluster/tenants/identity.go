@@ -118,7 +118,7 @@ func (r Remote) Explain(self, name string, own Registration) string {
 	}
 	switch {
 	case other.Removed:
-		return text + fmt.Sprintf("it is registered in %s but was removed in %s; run hawser tenant remove %s --yes in %[1]s, or, if %[1]s has a new tenant with that name, hawser tenant add %[3]s in %[2]s", ahead, behind, name)
+		return text + fmt.Sprintf("it is registered in %s but was removed in %s; run hawser tenant remove %s in %[1]s, or, if %[1]s has a new tenant with that name, hawser tenant add %[3]s in %[2]s", ahead, behind, name)
 	case !other.IsActive():
 		return text + fmt.Sprintf("it is registered in %s but not in %s; run hawser tenant add %s in %[2]s", ahead, behind, name)
 	}
@@ -168,7 +168,7 @@ func (r Remote) CheckPurge(name string, removed Registration) error {
 	case r.Knowledge == Unheard:
 		return fmt.Errorf("region %s has not reported whether it still has tenant %s; repair or remove the link first", r.Region, name)
 	case r.IsActive() && !r.succeeds(removed):
-		return fmt.Errorf("region %s still has tenant %s; run hawser tenant remove %[2]s --yes there first", r.Region, name)
+		return fmt.Errorf("region %s still has tenant %s; run hawser tenant remove %[2]s there first", r.Region, name)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func TestRegistrationsAgree(t *testing.T) {
 		"registered in both":                {first(5), first(6), true, ""},
 		"reused in both":                    {reused(10, 10), reused(12, 10), true, ""},
 		"missing":                           {first(5), Registration{}, false, "hawser tenant add acme in west"},
-		"removed in one":                    {removed, first(6), false, "hawser tenant remove acme --yes in west"},
+		"removed in one":                    {removed, first(6), false, "hawser tenant remove acme in west"},
 		"removed and never registered":      {removed, Registration{}, false, ""},
 		"reused in one":                     {reused(10, 10), first(6), false, "hawser tenant match acme west in east"},
 		"reused twice in one":               {reused(12, 10), reused(20, 20), false, "hawser tenant match acme east in west"},

@@ -29,8 +29,10 @@ type NATS struct {
 
 // NATSCredential is a password for the embedded NATS servers. Only its hash is stored.
 type NATSCredential struct {
+	// Name identifies the password among those of the tenant.
 	Name string `json:"name"`
-	Hash Secret `json:"hash"` // hex-encoded SHA-256
+	// Hash is the SHA-256 hash of the password, in lowercase hex.
+	Hash Secret `json:"hash"`
 }
 
 // NewNATSCredential generates a password. It returns the record to store and the password

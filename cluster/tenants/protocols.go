@@ -12,17 +12,26 @@ import (
 // PusherApp is a tenant's app for the Pusher Channels protocol. The fields have the same meaning as
 // the keys of pusher.apps in the configuration.
 type PusherApp struct {
-	ID     string `json:"id,omitempty"`
-	Key    string `json:"key,omitempty"`
+	// ID identifies the app in the requests of backends.
+	ID string `json:"id,omitempty"`
+	// Key identifies the app in the URL that clients connect to.
+	Key string `json:"key,omitempty"`
+	// Secret signs the requests of backends, the authorizations of clients and the webhook requests.
 	Secret Secret `json:"secret,omitempty"`
 	// PreviousSecret is also accepted in signatures, during a rotation.
-	PreviousSecret    Secret   `json:"previous_secret,omitempty"`
-	ClientEvents      bool     `json:"client_events,omitempty"`
-	PublicChannels    bool     `json:"public_channels,omitempty"`
-	MaxEventBytes     int64    `json:"max_event_bytes,omitempty"`
-	SubscriptionCount bool     `json:"subscription_count,omitempty"`
-	WebhookURL        string   `json:"webhook_url,omitempty"`
-	WebhookEvents     []string `json:"webhook_events,omitempty"`
+	PreviousSecret Secret `json:"previous_secret,omitempty"`
+	// ClientEvents lets clients send events to private and presence channels.
+	ClientEvents bool `json:"client_events,omitempty"`
+	// PublicChannels lets anyone subscribe to public channels even if the rule ">" requires a token.
+	PublicChannels bool `json:"public_channels,omitempty"`
+	// MaxEventBytes is the maximum size of an event's data. The default is 10 KiB.
+	MaxEventBytes int64 `json:"max_event_bytes,omitempty"`
+	// SubscriptionCount tells clients how many subscribers their channels have.
+	SubscriptionCount bool `json:"subscription_count,omitempty"`
+	// WebhookURL is the https or http address to which Pusher webhook events are posted.
+	WebhookURL string `json:"webhook_url,omitempty"`
+	// WebhookEvents lists the kinds of Pusher webhook events to send. An empty list selects all.
+	WebhookEvents []string `json:"webhook_events,omitempty"`
 }
 
 // NewPusherApp returns an app with random credentials. The ID is a number that fits in 31 bits,

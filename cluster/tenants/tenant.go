@@ -33,19 +33,28 @@ type Tenant struct {
 
 // Settings holds the properties of a tenant that an operator can change.
 type Settings struct {
+	// Suspended is true while the tenant's clients are disconnected and rejected. Its data is kept.
 	Suspended bool `json:"suspended,omitempty"`
 	// Reason explains a suspension.
 	Reason string `json:"reason,omitempty"`
 	// Pool is the pool of nodes that serves the tenant. It is empty for the default pool.
-	Pool     string    `json:"pool,omitempty"`
-	Auth     Auth      `json:"auth,omitzero"`
-	Origins  []string  `json:"origins,omitempty"`
-	APIKeys  []APIKey  `json:"api_keys,omitempty"`
-	NATS     NATS      `json:"nats,omitzero"`
-	Hooks    Hooks     `json:"hooks,omitzero"`
+	Pool string `json:"pool,omitempty"`
+	// Auth holds the keys that verify the tokens of the tenant's clients. Without keys, the node-wide keys apply.
+	Auth Auth `json:"auth,omitzero"`
+	// Origins lists the origins of the web pages that may connect. If it is empty, edge.origins applies.
+	Origins []string `json:"origins,omitempty"`
+	// APIKeys lists the keys with which the tenant's backends use the application API.
+	APIKeys []APIKey `json:"api_keys,omitempty"`
+	// NATS holds the passwords with which the tenant's backends connect to the embedded NATS servers.
+	NATS NATS `json:"nats,omitzero"`
+	// Hooks holds the endpoint of the tenant's backend, which replaces the node-wide hooks.
+	Hooks Hooks `json:"hooks,omitzero"`
+	// Webhooks lists up to four receivers of the tenant's events.
 	Webhooks []Webhook `json:"webhooks,omitempty"`
-	Pusher   PusherApp `json:"pusher,omitzero"`
-	Limits   Limits    `json:"limits,omitzero"`
+	// Pusher is the tenant's app for clients and backends that use the Pusher protocol.
+	Pusher PusherApp `json:"pusher,omitzero"`
+	// Limits caps the tenant's connections, messages and stored data in the whole cluster.
+	Limits Limits `json:"limits,omitzero"`
 	// Identity is set if the name has belonged to another tenant; see Registration. The cluster
 	// assigns it, and the admin API neither shows nor accepts it.
 	Identity int64 `json:"identity,omitempty"`

@@ -138,7 +138,7 @@ func TestConvertingAFullMesh(t *testing.T) {
 	}
 	stored := startStoredTraffic(c, n5)
 	there, back := converse(t, n4, n5), converse(t, n5, n4)
-	setCore(c, api.Core{Size: 3, Preferred: all[:3]})
+	setCore(c, api.Core{Size: 3, Preferred: all[:3], Convert: new(true)})
 	awaitCores(c, all[:3]...)
 	awaitVoters(c, all[:3]...)
 	there.checkLossless()

@@ -88,11 +88,18 @@ func (c *Client) SetCommandSet(ctx context.Context, set uint32, opts ...Option) 
 	return call[api.Outcome](ctx, c, "PUT", "/v1/cluster/command-set", nil, api.CommandSet{CommandSet: set}, opts)
 }
 
+// Core calls GET /v1/cluster/core.
+//
+// Get the core nodes, and the next step of a change to them that is not complete.
+func (c *Client) Core(ctx context.Context, opts ...Option) (*api.CoreStatus, error) {
+	return call[api.CoreStatus](ctx, c, "GET", "/v1/cluster/core", nil, nil, opts)
+}
+
 // SetCore calls PUT /v1/cluster/core.
 //
 // Set the number of core nodes, and optionally choose them. A cluster in which every node runs a
-// NATS server is converted, which cannot be undone. SetCore returns before the roles of the nodes
-// have changed.
+// NATS server is converted if "convert" is true, which cannot be undone. SetCore returns before
+// the roles of the nodes have changed.
 func (c *Client) SetCore(ctx context.Context, body api.Core, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, "PUT", "/v1/cluster/core", nil, body, opts)
 }
@@ -208,8 +215,17 @@ func (c *Client) SetDown(ctx context.Context, id string, reason string, opts ...
 // RestartNode calls POST /v1/nodes/{id}/restart.
 //
 // Drain and stop a node so that its supervisor restarts it. Fails if the node has no supervisor.
+// Unless "force" is true, it also fails if a quorum or the clients depend on the node.
 func (c *Client) RestartNode(ctx context.Context, id string, body api.RestartNode, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, "POST", "/v1/nodes/"+url.PathEscape(id)+"/restart", nil, body, opts)
+}
+
+// PrepareStop calls POST /v1/nodes/{id}/prepare-stop.
+//
+// Check that the cluster keeps working without a node that you are about to stop. For the next 30
+// seconds, other requests treat the node as stopped. A restart makes this request itself.
+func (c *Client) PrepareStop(ctx context.Context, id string, body api.Note, opts ...Option) (*api.Outcome, error) {
+	return call[api.Outcome](ctx, c, "POST", "/v1/nodes/"+url.PathEscape(id)+"/prepare-stop", nil, body, opts)
 }
 
 // UpgradeNode calls POST /v1/nodes/{id}/upgrade.
@@ -231,8 +247,8 @@ func (c *Client) LastUpgrade(ctx context.Context, id string, opts ...Option) (*a
 // ForgetNode calls POST /v1/nodes/{id}/remove.
 //
 // Remove a node from the ring, the Raft group and JetStream. Sessions that were pinned (manually
-// assigned) to the node are unpinned. To remove an active node, set "force" to true. The node
-// needs a new join token to rejoin.
+// assigned) to the node are unpinned. To remove an active node, set "force" to true. A node that a
+// quorum depends on is never removed. The node needs a new join token to rejoin.
 func (c *Client) ForgetNode(ctx context.Context, id string, body api.RemoveNode, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, "POST", "/v1/nodes/"+url.PathEscape(id)+"/remove", nil, body, opts)
 }
@@ -511,21 +527,22 @@ func (c *Client) RaftAutopilot(ctx context.Context, opts ...Option) (*api.RaftAu
 
 // RemoveRaftServer calls POST /v1/raft/remove.
 //
-// Remove a member from the Raft group. To remove the leader, transfer leadership first.
+// Remove a member from the Raft group, unless the quorum depends on it. To remove the leader,
+// transfer leadership first.
 func (c *Client) RemoveRaftServer(ctx context.Context, body api.RaftMember, opts ...Option) (*api.RaftDone, error) {
 	return call[api.RaftDone](ctx, c, "POST", "/v1/raft/remove", nil, body, opts)
 }
 
 // PromoteRaftServer calls POST /v1/raft/promote.
 //
-// Promote a node to voter.
+// Promote a node to voter. The node must be allowed to vote, and must be following the leader.
 func (c *Client) PromoteRaftServer(ctx context.Context, body api.RaftMember, opts ...Option) (*api.RaftDone, error) {
 	return call[api.RaftDone](ctx, c, "POST", "/v1/raft/promote", nil, body, opts)
 }
 
 // DemoteRaftServer calls POST /v1/raft/demote.
 //
-// Demote a voter to non-voter.
+// Demote a voter to non-voter, unless the quorum depends on it.
 func (c *Client) DemoteRaftServer(ctx context.Context, body api.RaftMember, opts ...Option) (*api.RaftDone, error) {
 	return call[api.RaftDone](ctx, c, "POST", "/v1/raft/demote", nil, body, opts)
 }

@@ -34,6 +34,7 @@ type Cluster struct {
 	settings     map[string]*clusterv1.Settings
 	jitter       map[string]string // each node's report of jitter caused by its software release
 	upgrades     map[string]upgrade
+	crashed      []string // the nodes whose failure nobody has noticed yet
 	now          func() time.Time
 	loseResponse bool // whether to apply the next command but discard its response
 
@@ -357,6 +358,26 @@ func (m *Member) Autopilot() placement.Autopilot {
 		pilot.Members = append(pilot.Members, placement.MemberHealth{ID: s.ID, Voter: s.Voter, Healthy: isHealthy})
 	}
 	return pilot
+}
+
+// Crash makes a node stop responding to probes. Its record and the report of autopilot do not change.
+func (c *Cluster) Crash(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.crashed = append(c.crashed, id)
+}
+
+// Probe implements admin.RaftNode.
+func (m *Member) Probe(_ context.Context, ids []string) map[string]string {
+	c, problems := m.cluster, map[string]string{}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, id := range ids {
+		if c.view.Node(id).GetState() == clusterv1.NodeState_NODE_STATE_DOWN || slices.Contains(c.crashed, id) {
+			problems[id] = "the node does not respond"
+		}
+	}
+	return problems
 }
 
 // TransferLeadership implements admin.RaftNode.

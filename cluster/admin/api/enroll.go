@@ -79,6 +79,6 @@ type RefundToken struct {
 	Token string `json:"token"`
 	// Expires is the token's original expiry time.
 	Expires time.Time `json:"expires"`
-	// Voter is true if the token allows nodes to join the Raft group.
-	Voter bool `json:"voter,omitempty"`
+	// Voter is true if the token allows nodes to join the Raft group. The default is true.
+	Voter bool `json:"voter" optional:"true"`
 }

@@ -27,7 +27,9 @@ type Published struct {
 
 // Purged confirms that the history or the state of a channel was deleted.
 type Purged struct {
-	Tenant  string `json:"tenant"`
+	// Tenant is the tenant that the channel belongs to.
+	Tenant string `json:"tenant"`
+	// Channel is the name of the channel.
 	Channel string `json:"channel"`
 }
 
@@ -56,5 +58,6 @@ type Message struct {
 // Messages holds the most recent publications in a channel's history, from oldest to
 // newest.
 type Messages struct {
+	// Messages lists the publications, from oldest to newest.
 	Messages []Message `json:"messages"`
 }

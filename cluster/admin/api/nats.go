@@ -74,9 +74,26 @@ const (
 // Core describes the core nodes that a cluster should have. Only core nodes run NATS servers and
 // store streams. The leader changes the roles of the nodes, one at a time, until they match.
 type Core struct {
-	// Size is the number of core nodes, which must be 3 or 5.
-	Size uint32 `json:"size"`
+	// Size is the number of core nodes, which must be 3 or 5. If it is 0 or absent, the number stays the
+	// same unless more nodes are preferred.
+	Size uint32 `json:"size" optional:"true"`
 	// Preferred lists the nodes that the operator has chosen for the role. The leader chooses the
 	// remaining core nodes, and spreads them over the zones.
 	Preferred []string `json:"preferred,omitempty"`
+	// Convert must be true to change a cluster in which every node runs a NATS server, because that
+	// cannot be undone. A dry run does not need it, and responses omit it.
+	Convert *bool `json:"convert,omitempty"`
+}
+
+// CoreStatus compares the core nodes with those that the cluster should have.
+type CoreStatus struct {
+	// Requested is absent if every node runs a NATS server, or if NATS is external.
+	Requested *Core `json:"requested,omitempty"`
+	// Nodes lists the IDs of the current core nodes, including those that are down.
+	Nodes []string `json:"nodes"`
+	// Pending describes what the cluster is waiting for. It is absent once the core nodes and the
+	// voters match the request, and the streams have all their replicas.
+	Pending string `json:"pending,omitempty"`
+	// Source identifies the responding node.
+	Source Source `json:"source"`
 }

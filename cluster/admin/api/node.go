@@ -225,13 +225,16 @@ type RestartNode struct {
 	// increases with each restart. The check prevents a repeated request from restarting
 	// the node twice.
 	Incarnation uint64 `json:"incarnation,omitempty"`
+	// Force restarts the node even if the cluster has no leader, a quorum depends on the node, or no
+	// other node can take over its sessions. The cluster may then be unavailable until the node is back.
+	Force bool `json:"force,omitempty"`
 	// Reason is a free-text explanation for the audit log.
 	Reason string `json:"reason,omitempty"`
 }
 
 // RemoveNode is a request to remove a node from the cluster.
 type RemoveNode struct {
-	// Force allows an active node to be removed.
+	// Force allows an active node to be removed. It does not allow a removal that would cost a quorum.
 	Force bool `json:"force,omitempty"`
 	// Abandon allows the node to be removed even if its NATS server stores the only copy of
 	// some JetStream data. That data may be a whole stream or only the stream's latest

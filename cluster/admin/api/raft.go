@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"encoding/json"
+	"time"
+)
 
 // RaftServer describes a member of the Raft group.
 type RaftServer struct {
@@ -180,8 +183,20 @@ type CreateToken struct {
 	// TTLSeconds is the token's lifetime in seconds. The default is one hour and the
 	// maximum is 30 days.
 	TTLSeconds uint32 `json:"ttl_seconds,omitempty"`
-	// Voter allows nodes that use the token to join the Raft group.
+	// Voter allows nodes that use the token to join the Raft group. The default is true. A node that
+	// joins without this right can never replace a voter.
 	Voter bool `json:"voter,omitempty"`
+	// NoVote sends false as the "voter" field. Otherwise, a Go client sends true, whatever Voter is.
+	NoVote bool `json:"-"`
+}
+
+// MarshalJSON implements json.Marshaler. It gives the zero value the defaults of the API.
+func (t CreateToken) MarshalJSON() ([]byte, error) {
+	type fields CreateToken
+	return json.Marshal(struct {
+		fields
+		Voter bool `json:"voter"`
+	}{fields(t), !t.NoVote})
 }
 
 // Token is a join token without its secret.

@@ -18,6 +18,7 @@ const (
 	ReasonMethodNotAllowed   Reason = "method_not_allowed"
 	ReasonNotAcceptable      Reason = "not_acceptable"
 	ReasonConflict           Reason = "conflict"
+	ReasonUnsafe             Reason = "unsafe"
 	ReasonPreconditionFailed Reason = "precondition_failed"
 	ReasonTooLarge           Reason = "too_large"
 	ReasonMediaType          Reason = "unsupported_media_type"
@@ -60,6 +61,7 @@ var Reasons = []ReasonInfo{
 	{ReasonMethodNotAllowed, 405, false, "The path does not support this method. Use a method from the Allow header."},
 	{ReasonNotAcceptable, 406, false, "The requested response format is not supported. Set the Accept header to application/json or the operation's documented media type."},
 	{ReasonConflict, 409, false, "The request conflicts with the current state, or another machine uses this node ID. Check the state before you retry."},
+	{ReasonUnsafe, 409, false, "The cluster would be unavailable while the node is stopped. The error message states what depends on the node."},
 	{ReasonPreconditionFailed, 412, false, "The resource has changed, so the index in the request is out of date. Read the resource again before you retry."},
 	{ReasonTooLarge, 413, false, "The request body is too large. The error message states the limit."},
 	{ReasonMediaType, 415, false, "The request body has the wrong media type. Send Content-Type: application/json or the operation's documented media type."},

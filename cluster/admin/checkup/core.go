@@ -40,6 +40,30 @@ func (s State) Server(id string) *api.NATSServer {
 	return nil
 }
 
+// PendingCoreChange returns "" if the roles match the request and the streams have all their replicas. Otherwise, it
+// describes what the cluster is waiting for.
+func (s State) PendingCoreChange() string {
+	switch pending := s.PendingRoleChange(); {
+	case s.Cluster.Core == nil:
+		return ""
+	case pending != "" && s.Cluster.Frozen:
+		return pending + ", and no role changes until the ring is unfrozen"
+	case pending != "":
+		return pending
+	case IsCatchingUp(s.Cluster.NATS):
+		return "stream replicas are catching up"
+	case s.Voters.Source.Consistency == "stale": // only a leader knows whether the voters will change
+		return "the cluster is electing a leader"
+	}
+	return ""
+}
+
+// IsCatchingUp reports whether a stream lacks replicas or a leader although no server is known to be down.
+func IsCatchingUp(nats *api.NATS) bool {
+	return nats != nil && !slices.ContainsFunc(nats.Servers, func(s api.NATSServer) bool { return !s.Up }) &&
+		slices.ContainsFunc(nats.Streams, func(s api.NATSStream) bool { return s.Missing > 0 || s.Reason != "" })
+}
+
 // PendingRoleChange describes the next difference between the requested and the actual core nodes, or the
 // next change of the voters that follow them. It returns "" if there is none.
 func (s State) PendingRoleChange() string {
@@ -145,10 +169,15 @@ func (s State) checkVoters(cores []api.Node, all *findings) {
 	}
 	// An even number of core nodes has one voter less.
 	if len(voters) < len(cores)-1 || slices.ContainsFunc(voters, s.isClientNode) {
+		cause := ""
+		if barred := filter(cores, func(n api.Node) bool { return !n.VoterEligible }); len(barred) > 0 {
+			cause = "; " + strings.Join(idsOf(barred), ", ") +
+				" may not vote, because of cluster.voter or the join token"
+		}
 		all.add(wholeCluster, CoreRunbook,
 			"the Raft voters (%s) differ from the core nodes (%s), so the cluster needs a majority of both sets, "+
-				"and cannot start with only one of them",
-			strings.Join(voters, ", "), strings.Join(ids, ", "))
+				"and cannot start with only one of them%s",
+			strings.Join(voters, ", "), strings.Join(ids, ", "), cause)
 	}
 }
 
@@ -165,7 +194,8 @@ func (s State) checkCoreZones(cores []api.Node, all *findings) {
 		}
 	}
 	for _, n := range s.Nodes.Nodes {
-		if n.NATSRole == api.RoleClient && isRunning(n) && n.Zone != "" && perZone[n.Zone]+1 < perZone[fullest] {
+		isCandidate := n.NATSRole == api.RoleClient && isRunning(n) && n.VoterEligible
+		if isCandidate && n.Zone != "" && perZone[n.Zone]+1 < perZone[fullest] {
 			all.add(wholeCluster, CoreRunbook,
 				"the core nodes are not spread over the zones: zone %s has %d, and zone %s has %d",
 				fullest, perZone[fullest], n.Zone, perZone[n.Zone])

@@ -23,6 +23,7 @@ func newCoreState(cores int) State {
 			Zone:           []string{"a", "b", "c"}[i%3],
 			NATSRole:       api.RoleClient,
 			HealthPermille: 1000,
+			VoterEligible:  true,
 			Status:         &api.NodeStatus{Ready: true, Reports: true},
 		}
 		if i < cores {

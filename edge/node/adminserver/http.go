@@ -58,7 +58,7 @@ func (sv *Server) adminServer(cfg config.Config) *http.Server {
 func refuseManagement(w http.ResponseWriter, _ *http.Request) {
 	refusal := api.Errorf(api.ReasonForbidden,
 		"the admin API is disabled, because admin.listen is not a loopback address and the node started without "+
-			"admin tokens; add the entry from \"hawser token admin NAME --role admin\" to admin.tokens "+
+			"admin tokens; add an entry with the admin role from \"hawser token admin\" to admin.tokens "+
 			"(HAWSER_ADMIN_TOKENS), or set admin.listen to a loopback address, and then restart the node")
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(refusal.Code)

@@ -147,7 +147,7 @@ func (ob *Outbox) takeOver(ctx context.Context, force bool) (*api.OutboxOwner, e
 	switch {
 	case errors.Is(err, pgoutbox.ErrInUse):
 		return nil, api.Errorf(api.ReasonConflict,
-			"%v; stop that cluster first, or confirm with --yes that it should lose the outbox", err)
+			`%v; stop that cluster first, or confirm with "force" that it should lose the outbox`, err)
 	case err != nil:
 		return nil, api.Errorf(api.ReasonUnavailable, "cannot take over the outbox: %v", err)
 	}

@@ -90,7 +90,7 @@ func (s backupSettings) compareLocal(saved *backup.Configuration) (warnings []st
 		if saved.LocalSecrets[key] != secrets[key] {
 			warnings = append(warnings,
 				fmt.Sprintf("%.64s on %s differs from the backup, and a restore cannot change it; "+
-					"to use the old secret, get it with hawser backup verify --save-settings DIR and set it "+
+					"to use the old secret, extract the settings with hawser backup verify and set it "+
 					"on each node",
 					key, s.env.Node))
 		}

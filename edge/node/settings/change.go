@@ -230,7 +230,7 @@ func (c *change) checkReleases() error {
 		if n.GetCommandSet() < c.commandSet() {
 			return api.Errorf(api.ReasonConflict,
 				"nothing was changed, because node %s runs an older release (%s) that cannot revoke credentials; "+
-					"apply the file without --revoke now, and again with --revoke after the upgrade",
+					`apply the settings without "revoke" now, and again with "revoke" after the upgrade`,
 				n.GetId(), n.GetProgram())
 		}
 	}

@@ -50,7 +50,7 @@ func (c *change) describe(ctx context.Context, text string) {
 	}
 	if !c.request.Revoke && slices.ContainsFunc(c.current.RemovedBy(next), config.AdmitsClients) {
 		c.warn("connections that logged in with a removed key stay open; if the key has leaked, " +
-			"apply the settings with --revoke")
+			`apply the settings with "revoke"`)
 	}
 }
 

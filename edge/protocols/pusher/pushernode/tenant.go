@@ -53,7 +53,7 @@ func decodeApp(t module.Tenant) *tenantApp {
 func (a *tenantApp) validate() error {
 	switch size := bytesize.Size(a.MaxEventBytes); {
 	case a.ID == "" || a.Key == "" || a.Secret == "":
-		return errors.New("pusher.id, pusher.key and pusher.secret are required; to generate the missing values, add --pusher to the command")
+		return errors.New("pusher.id, pusher.key and pusher.secret are required")
 	case !names.IsToken(a.ID) || !names.IsToken(a.Key) || max(len(a.ID), len(a.Key)) > maxNameBytes:
 		return fmt.Errorf("pusher.id and pusher.key must consist of 1 to %d letters, digits, underscores and hyphens", maxNameBytes)
 	case size != 0 && (size < minEventLimit || size > maxEventLimit):
@@ -103,8 +103,8 @@ func (c *catalog) Warnings(t module.Tenant, n module.Surroundings) (all []string
 	}
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	if slices.ContainsFunc(n.Rules, isTokenCatchAll) && !a.PublicChannels {
-		warn(`the rule ">" requires a token, so Pusher clients can subscribe only to public channels that an earlier rule allows; `+
-			"to open the other public channels, run hawser tenant set %s --set pusher.public_channels=true", t.Name)
+		warn(`the rule ">" requires a token, so Pusher clients can subscribe only to public channels that an earlier rule allows; ` +
+			"to open the other public channels, set pusher.public_channels to true")
 	}
 	if len(configured.uncached) > 0 {
 		warn(`Pusher cache channels store no events; if the app uses them, add channel rules with "class: history" for %s*`,
@@ -114,8 +114,8 @@ func (c *catalog) Warnings(t module.Tenant, n module.Surroundings) (all []string
 		warn("pusher.max_event_bytes: the embedded NATS server accepts messages up to %s, so larger events fail with status 413", n.MaxPayload)
 	}
 	if len(a.Secret) < minSecretBytes {
-		warn("pusher.secret is shorter than %d bytes, so a client could guess it from a signature; run hawser tenant rotate-secret %s --pusher",
-			minSecretBytes, t.Name)
+		warn("pusher.secret is shorter than %d bytes, so a client could guess it from a signature; replace it with a longer one",
+			minSecretBytes)
 	}
 	if slices.ContainsFunc(configured.apps, a.isSame) {
 		warn("the tenant's app replaces the app %s in pusher.apps, except for its webhook; remove that entry", a.ID)

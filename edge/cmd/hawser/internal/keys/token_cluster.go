@@ -44,7 +44,7 @@ func newTokenJoin(p command.Process) *cobra.Command {
 		if ttl < time.Second {
 			return nil, command.Usagef("--ttl %v: must be between 1s and 720h", ttl)
 		}
-		create.Uses, create.TTLSeconds = &uses, uint32(ttl/time.Second)
+		create.Uses, create.TTLSeconds, create.NoVote = &uses, uint32(ttl/time.Second), !create.Voter
 		return c.CreateToken(ctx, create, remote.DryRun(dryRun)...)
 	}, func(w io.Writer, t *api.CreatedToken) {
 		command.Row(w, "token", t.Secret)

@@ -221,7 +221,7 @@ func newBackupVerify() *cobra.Command {
 			err = extractSettings(*dir, settings)
 		}
 		if err != nil {
-			return err
+			return remote.ErrorWithFlags(err)
 		}
 		return out.Write(cmd.OutOrStdout(), b, func(w io.Writer) { backupTable(w, b) })
 	}

@@ -119,7 +119,7 @@ func newClusterInit(p command.Process) *cobra.Command {
 			ctx, stop := p.Interruptible(cmd.Context())
 			defer stop()
 			m.Site = site
-			r, err := setup.Init(ctx, m, api.CreateToken{Uses: &uses, TTLSeconds: uint32(ttl / time.Second), Voter: true})
+			r, err := setup.Init(ctx, m, api.CreateToken{Uses: &uses, TTLSeconds: uint32(ttl / time.Second)})
 			if err != nil {
 				return err
 			}
@@ -207,7 +207,7 @@ func newClusterJoin(p command.Process) *cobra.Command {
 			defer stop()
 			r, err := setup.Join(ctx, m, in)
 			if err != nil {
-				return err
+				return remote.ErrorWithFlags(err)
 			}
 			return s.out.Write(cmd.OutOrStdout(), r, func(w io.Writer) {
 				writeNodeState(w, r, "has joined the cluster and is ready")

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/admin/checkup"
-	"hawser/cluster/ring"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
 	"hawser/proto/support/ticks"
@@ -103,44 +101,24 @@ func (x *coreChange) fetchState(ctx context.Context, withProbes bool) (s checkup
 	return s, err
 }
 
-// request sends the change. An unconfirmed conversion is sent as a dry run, so that the user learns of
-// any other obstacle first.
+// request sends the change.
 func (x *coreChange) request(
 	ctx context.Context,
 	state checkup.State,
 	args []string,
 ) (outcome *api.Outcome, err error) {
-	core, err := parseCore(args, state.Cluster.Core)
-	if err != nil {
-		return nil, err
+	core := api.Core{Preferred: args}
+	if size, err := strconv.ParseUint(args[0], 10, 32); err == nil && size > 0 {
+		core = api.Core{Size: uint32(size), Preferred: args[1:]}
 	}
-	unconfirmed := state.Cluster.Core == nil && !x.yes && !x.when.DryRun
+	if state.Cluster.Core == nil && !x.when.DryRun {
+		core.Convert = &x.yes // also if it is false, so that an older leader refuses instead of converting unasked
+	}
 	err = x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
-		outcome, err = c.SetCore(ctx, core, append(x.when.Options(), remote.DryRun(unconfirmed)...)...)
+		outcome, err = c.SetCore(ctx, core, x.when.Options()...)
 		return err
 	})
-	if err == nil && unconfirmed {
-		return nil, command.Usagef("the switch to core nodes cannot be undone, " +
-			"and prevents a rollback to releases without them; add --yes to confirm it")
-	}
 	return outcome, err
-}
-
-// parseCore converts the arguments to a request. The current parameter is nil for a full mesh.
-func parseCore(args []string, current *api.Core) (api.Core, error) {
-	if size, err := strconv.Atoi(args[0]); err == nil {
-		if size != ring.DefaultCoreSize && size != ring.LargeCoreSize {
-			return api.Core{}, command.Usagef("the number of core nodes must be %d or %d, not %d",
-				ring.DefaultCoreSize, ring.LargeCoreSize, size)
-		}
-		return api.Core{Size: uint32(size), Preferred: args[1:]}, nil
-	}
-	core := api.Core{Size: ring.DefaultCoreSize, Preferred: slices.Compact(slices.Sorted(slices.Values(args)))}
-	isAlreadyLarge := current != nil && current.Size == ring.LargeCoreSize
-	if len(core.Preferred) > ring.DefaultCoreSize || isAlreadyLarge {
-		core.Size = ring.LargeCoreSize
-	}
-	return core, nil
 }
 
 // awaitRoles waits until the cluster has carried out the request with the given index.
@@ -157,7 +135,7 @@ func (x *coreChange) awaitRoles(ctx context.Context, index uint64) (checkup.Stat
 		if err == nil && state.Voters.Source.Consistency == "stale" {
 			pending = "the cluster is electing a leader"
 		} else if err == nil && state.Cluster.ModifyIndex >= index {
-			pending = describePendingChange(state)
+			pending = state.PendingCoreChange()
 		}
 		if pending == "" {
 			return state, nil
@@ -170,18 +148,6 @@ func (x *coreChange) awaitRoles(ctx context.Context, index uint64) (checkup.Stat
 				runbookLink(checkup.CoreRunbook)
 			return state, errors.Join(context.Cause(ctx), errors.New(advice))
 		}
-	}
-}
-
-// describePendingChange returns "" if the roles match the request and the streams have all their replicas.
-func describePendingChange(s checkup.State) string {
-	switch pending := s.PendingRoleChange(); {
-	case pending != "" && s.Cluster.Frozen:
-		return pending + ", and no role changes until the ring is unfrozen"
-	case pending == "" && s.Cluster.Core != nil && isCatchingUp(s.Cluster.NATS):
-		return "stream replicas are catching up"
-	default:
-		return pending
 	}
 }
 

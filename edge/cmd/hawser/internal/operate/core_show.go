@@ -32,7 +32,7 @@ type coreNode struct {
 }
 
 func newCoreReport(s checkup.State, outcome *api.Outcome) coreReport {
-	r := coreReport{Requested: s.Cluster.Core, Pending: describePendingChange(s), Outcome: outcome}
+	r := coreReport{Requested: s.Cluster.Core, Pending: s.PendingCoreChange(), Outcome: outcome}
 	knowsServers := s.Cluster.NATS != nil && len(s.Cluster.NATS.Servers) > 0
 	for _, n := range s.CoreNodes() {
 		node := coreNode{ID: n.ID, State: n.State, Zone: n.Zone, Weight: n.Weight, Unreachable: s.HasFailed(n)}

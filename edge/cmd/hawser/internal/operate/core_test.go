@@ -1,11 +1,9 @@
 package operate
 
 import (
-	"reflect"
 	"strings"
 	"testing"
 
-	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/commandtest"
 )
@@ -27,21 +25,4 @@ func TestClusterCoreWithExternalNATS(t *testing.T) {
 	f := hawser.Cluster(t, nil)
 	wantOutput(t, f, "cluster core", command.ExitOK, "NATS is external or standalone")
 	wantOutput(t, f, "cluster core 3", command.ExitFailed, "cannot have core nodes")
-}
-
-func TestParseCore(t *testing.T) {
-	for _, c := range []struct {
-		args    string
-		current *api.Core
-		want    api.Core
-	}{
-		{"5 7", nil, api.Core{Size: 5, Preferred: []string{"7"}}},
-		{"b a a a", nil, api.Core{Size: 3, Preferred: []string{"a", "b"}}},
-		{"a b c d", &api.Core{Size: 3}, api.Core{Size: 5, Preferred: []string{"a", "b", "c", "d"}}},
-		{"a", &api.Core{Size: 5}, api.Core{Size: 5, Preferred: []string{"a"}}},
-	} {
-		if got, err := parseCore(strings.Fields(c.args), c.current); err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%s: got %+v and %v, want %+v", c.args, got, err, c.want)
-		}
-	}
 }

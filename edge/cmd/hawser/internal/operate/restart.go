@@ -182,7 +182,7 @@ func (x *restart) skipDeparted(state *clusterReport, ids []string) []string {
 func (x *restart) fetchSettledReport(ctx context.Context) (*clusterReport, error) {
 	for deadline := time.Now().Add(min(catchUpWait, x.wait)); ; {
 		state, err := fetchClusterReport(ctx, x.remote)
-		if err != nil || x.force || !isCatchingUp(state.Cluster.NATS) || time.Now().After(deadline) {
+		if err != nil || x.force || !checkup.IsCatchingUp(state.Cluster.NATS) || time.Now().After(deadline) {
 			return state, err
 		}
 		if line := "waiting for stream replicas to catch up"; line != x.lastLine {
@@ -193,12 +193,6 @@ func (x *restart) fetchSettledReport(ctx context.Context) (*clusterReport, error
 			return nil, context.Cause(ctx)
 		}
 	}
-}
-
-// isCatchingUp reports whether a stream lacks replicas or a leader although no server is known to be down.
-func isCatchingUp(nats *api.NATS) bool {
-	return nats != nil && !slices.ContainsFunc(nats.Servers, func(s api.NATSServer) bool { return !s.Up }) &&
-		slices.ContainsFunc(nats.Streams, func(s api.NATSStream) bool { return s.Missing > 0 || s.Reason != "" })
 }
 
 // checkNode returns an error if a node can be neither upgraded in place nor restarted.
@@ -281,9 +275,14 @@ func selectNodes(nodes []api.Node, ids []string) (selected []string, err error) 
 // requestRestart asks a node to restart itself. With the dry-run option, it only checks
 // that the node is able to restart.
 func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminclient.Option) error {
+	var refused *api.Error
 	err := x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
-		_, err := c.RestartNode(ctx, n.ID, api.RestartNode{Incarnation: n.Incarnation, Reason: restartNote}, opts...)
-		var refused *api.Error
+		request := api.RestartNode{Incarnation: n.Incarnation, Force: x.force, Reason: restartNote}
+		_, err := c.RestartNode(ctx, n.ID, request, opts...)
+		if errors.As(err, &refused) && refused.Unknown == api.UnknownOption { // the previous release needs no force
+			request.Force = false
+			_, err = c.RestartNode(ctx, n.ID, request, opts...)
+		}
 		switch {
 		case !errors.As(err, &refused):
 		case refused.Reason == api.ReasonConflict:
@@ -294,8 +293,9 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 		}
 		return err
 	})
-	if err == nil {
-		return nil
+	isNeeded := refused != nil && (refused.Reason == api.ReasonUnsafe || refused.Reason == api.ReasonUnavailable)
+	if err == nil || isNeeded { // a manual restart would not be safe either
+		return err
 	}
 	if !strings.Contains(err.Error(), "cannot restart") { // avoid repeating the node's own message
 		err = fmt.Errorf("%s cannot restart itself: %w", n.ID, err)

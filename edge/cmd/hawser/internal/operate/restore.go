@@ -51,7 +51,7 @@ func newRestore(p command.Process) *cobra.Command {
 		if args[0] != pipe {
 			f, err := openVerified(args[0], key)
 			if err != nil {
-				return err
+				return remote.ErrorWithFlags(err)
 			}
 			defer f.Close()
 			in = f
@@ -132,7 +132,7 @@ func restoredTable(w io.Writer, r *api.Restored) {
 		command.Row(w, replaced, data)
 	}
 	for _, warning := range r.Warnings {
-		command.Row(w, "warning", warning)
+		command.Row(w, "warning", remote.WithFlags(warning))
 	}
 	backupTable(w, &r.Backup)
 	if len(r.Differences) > 0 {

@@ -154,7 +154,7 @@ func changeSettings(
 				return err
 			}
 			for _, text := range outcome.Warnings {
-				fmt.Fprintln(cmd.ErrOrStderr(), "hawser: warning:", command.Printable(text))
+				fmt.Fprintln(cmd.ErrOrStderr(), "hawser: warning:", command.Printable(remote.WithFlags(text)))
 			}
 			err = access.Out.Write(cmd.OutOrStdout(), outcome, func(w io.Writer) { printSettingsOutcome(w, outcome) })
 			return errors.Join(err, pendingError(outcome))

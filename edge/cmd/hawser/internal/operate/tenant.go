@@ -120,7 +120,7 @@ func tenantChangeTable(w io.Writer, summary string, c tenantChange) {
 		fmt.Fprintln(w, "\nStore these credentials now. They are not shown again.")
 	}
 	for _, warning := range c.Warnings {
-		fmt.Fprintf(w, "\n! %s\n", command.Printable(warning))
+		fmt.Fprintf(w, "\n! %s\n", command.Printable(remote.WithFlags(warning)))
 	}
 	if len(c.Pending) > 0 {
 		fmt.Fprintf(w, "\n! not yet in effect on %s; a node applies the change as soon as it can reach another node\n",

@@ -30,7 +30,7 @@ func errorWithAdvice(refused *api.Error) error {
 		return fmt.Errorf("%s: the node does not support this command, probably because it runs an older version; "+
 			"check the versions with hawser node ls, then upgrade the node or select another node with --admin", refused.Reason)
 	}
-	said := fmt.Errorf("%s: %s", refused.Reason, refused.Message)
+	said := fmt.Errorf("%s: %s", refused.Reason, WithFlags(refused.Message))
 	switch {
 	case refused.Reason == api.ReasonUnauthorized:
 		return fmt.Errorf("%w\npass a token with --token-file or %s, or a certificate with --cert and --key; to create a token, run hawser token admin", said, config.AdminTokenEnv)

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,6 +72,31 @@ func TestNoAdviceMentionsHeadersOrParameters(t *testing.T) {
 	for _, info := range api.Reasons {
 		if got := errorWithAdvice(api.Errorf(info.Reason, "failed")).Error(); strings.Contains(got, "Idempotency-Key") || strings.Contains(got, "consistency=") {
 			t.Errorf("%s: got %q", info.Reason, got)
+		}
+	}
+}
+
+// TestFlagWording fails if a node's message changes, so that the command line would no longer name its flag.
+func TestFlagWording(t *testing.T) {
+	var sources strings.Builder
+	for _, name := range []string{
+		"cluster/admin/ops_core.go", "cluster/admin/ops_enroll.go", "cluster/admin/stop.go",
+		"cluster/backup/configuration.go", "cluster/backup/format.go", "cluster/membership/natsgroup.go",
+		"edge/node/backends/outbox.go", "edge/node/settings/change.go", "edge/protocols/pusher/pushernode/tenant.go",
+	} {
+		text, err := os.ReadFile("../../../../../" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sources.WriteString(strings.ReplaceAll(string(text), `\"`, `"`))
+	}
+	for pair := range slices.Chunk(flagWording, 2) {
+		if !strings.Contains(sources.String(), pair[0]) {
+			t.Errorf("no message contains %s", pair[0])
+		}
+		got := errorWithAdvice(api.Errorf(api.ReasonConflict, "%s", pair[0])).Error()
+		if !strings.HasSuffix(got, pair[1]) || !strings.Contains(got, "--") {
+			t.Errorf("%s: got %q, want a flag", pair[0], got)
 		}
 	}
 }

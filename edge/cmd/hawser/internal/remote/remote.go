@@ -249,7 +249,7 @@ func (r *Access) Explain(err error) error {
 		}
 		return fmt.Errorf("cannot connect to a node at %s; start a node with hawser dev, or specify a different address with --admin or %s", strings.ReplaceAll(names.RedactURLs(strings.Join(r.Addresses(), ",")), ",", ", "), config.AdminEnv)
 	}
-	return withoutPath(err)
+	return ErrorWithFlags(withoutPath(err))
 }
 
 // View sets up cmd to send a request and print the response. The command warns if the
