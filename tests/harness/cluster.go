@@ -137,9 +137,16 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	return c
 }
 
-// Add starts n more nodes concurrently and waits until the placement ring on every node
-// contains the new nodes.
+// Add is like Join, but also promotes the voters without waiting for the autopilot.
 func (c *Cluster) Add(n int) {
+	c.T.Helper()
+	c.Join(n)
+	c.promote()
+}
+
+// Join starts n more nodes concurrently and waits until the placement ring on every node
+// contains the new nodes.
+func (c *Cluster) Join(n int) {
 	c.T.Helper()
 	var fresh []*Node
 	for range n {
@@ -156,7 +163,6 @@ func (c *Cluster) Add(n int) {
 		c.Serve(node)
 	}
 	c.AwaitRing()
-	c.promote()
 }
 
 // Launch starts a node's process without waiting for it.
