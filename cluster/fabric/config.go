@@ -278,7 +278,13 @@ func (c Config) isClustered() bool { return c.URL == "" && c.Embedded.Cluster.Na
 
 // busAccess returns the settings for connecting to NATS.
 func (f *Fabric) busAccess() bus.Access {
-	c := &f.cfg
+	access := f.cfg.access()
+	access.Failover, access.Server, access.IsLate = f.failover, f.role.Links(), f.role.IsLate
+	return access
+}
+
+// access returns the part of busAccess that does not need a running node.
+func (c *Config) access() bus.Access {
 	return bus.Access{
 		NodeID:          c.NodeID,
 		URL:             c.URL,
@@ -288,9 +294,6 @@ func (f *Fabric) busAccess() bus.Access {
 		Token:           c.Token,
 		TLS:             c.TLS,
 		Dialer:          c.Dialer,
-		Failover:        f.failover,
-		Server:          f.role.Links(),
-		IsLate:          f.role.IsLate,
 	}
 }
 

@@ -45,11 +45,14 @@ func Init(ctx context.Context, m *Machine, token api.CreateToken) (*Result, erro
 	} else {
 		c, hasData, err = m.prepareFirstNode(j)
 	}
+	if err == nil && !resumes {
+		err = m.checkExternalNATS(ctx, c)
+	}
 	if err == nil {
 		err = cmp.Or(context.Cause(ctx), j.commit())
 	}
 	if err != nil {
-		return nil, errors.Join(err, j.undo())
+		return nil, j.abandon(err)
 	}
 	service := m.Service
 	if service == nil {
@@ -109,9 +112,12 @@ func (m *Machine) startFirstNode(ctx context.Context, s Service, c config.Config
 
 // prepareFirstNode writes the files. It reports whether the machine has the data of a node.
 func (m *Machine) prepareFirstNode(j *journal) (c config.Config, hasData bool, err error) {
+	if m, err = m.importNATSFiles(j); err != nil {
+		return c, false, err
+	}
 	isNew := !exists(m.configFile())
 	if isNew {
-		if err = writeNewConfig(j, m.Site); err == nil {
+		if err = m.writeNewConfig(j); err == nil {
 			m.reportCertificate()
 		}
 	} else if m.Site.isSet() {
@@ -236,13 +242,13 @@ func (m *Machine) firstNodeSettings(j *journal, c config.Config, isNew bool, nam
 	if err := m.provideAdminToken(j, c.Admin.Tokens, settings); err != nil {
 		return nil, err
 	}
-	return settings, addClusterSettings(j, c, settings)
+	return settings, addClusterSettings(j, c, planned.NATS, settings)
 }
 
 // addClusterSettings adds what the configuration of a single node lacks for a cluster. Backends can
 // still connect to NATS in the same way as before.
-func addClusterSettings(j *journal, c config.Config, settings map[string]string) error {
-	if c.NATS.URL == "" && c.NATS.TLS != config.NATSTLSRequired {
+func addClusterSettings(j *journal, c config.Config, planned config.NATS, settings map[string]string) error {
+	if planned.URL == "" && c.NATS.TLS != config.NATSTLSRequired {
 		settings["nats.tls"] = config.NATSTLSRequired
 		if !config.IsLocal(c.NATS.Listen) {
 			settings["nats.plaintext_clients"] = "true"

@@ -91,7 +91,7 @@ func Join(ctx context.Context, m *Machine, in Invitation) (*Result, error) {
 		err = cmp.Or(context.Cause(ctx), j.commit())
 	}
 	if err != nil {
-		return nil, errors.Join(explainFailure(ctx, err), j.undo())
+		return nil, j.abandon(explainFailure(ctx, err))
 	}
 	if m.Service != nil {
 		m.report("Starting node %s.", run.cfg.Node.ID)
@@ -136,6 +136,9 @@ func (r *joining) prepare(ctx context.Context, j *journal) (err error) {
 		return err
 	}
 	if err := r.checkOwnAddress(address); err != nil {
+		return err
+	}
+	if err := r.checkExternalNATS(ctx, r.cfg); err != nil {
 		return err
 	}
 	return errors.Join(checkOutbound(ctx, r.enrollment.Members), r.explainRefusal(checkInbound(ctx, r.cluster.Client, r.Token.Secret, r.cfg)))

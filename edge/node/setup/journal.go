@@ -8,7 +8,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 
 	"hawser/proto/textfile"
@@ -24,6 +26,8 @@ type journal struct {
 	owner    *Account
 	madeDirs []string // dir and its parents, as far as they were created, outermost first
 	changes  []change
+	// originals has the source of each file from copyConfig, by the path of the copy.
+	originals map[string]string
 }
 
 // change describes the state of a path before the setup.
@@ -40,7 +44,7 @@ type change struct {
 // openJournal locks the configuration directory, which it creates if necessary. It undoes the
 // changes of an earlier run that was killed. The caller must call close.
 func (m *Machine) openJournal() (j *journal, err error) {
-	j = &journal{dir: m.ConfigDir, owner: m.Owner, madeDirs: missingDirs(m.ConfigDir)}
+	j = &journal{dir: m.ConfigDir, owner: m.Owner, madeDirs: missingDirs(m.ConfigDir), originals: map[string]string{}}
 	defer func() {
 		if errors.Is(err, fs.ErrPermission) {
 			err = fmt.Errorf("%w; run the command as root, or choose another directory with --dir", err)
@@ -120,6 +124,22 @@ func (j *journal) undo() error {
 	return j.commit()
 }
 
+// abandon undoes the changes after a failure. It returns the failure without references to the lines and the
+// copies that no longer exist afterward.
+func (j *journal) abandon(failure error) error {
+	text := failure.Error()
+	for _, c := range j.changes {
+		text = regexp.MustCompile(`(?m)^`+regexp.QuoteMeta(c.Path)+`:\d+: `).ReplaceAllString(text, "")
+		if original, isCopy := j.originals[c.Path]; isCopy && !strings.Contains(original, c.Path) {
+			text = strings.ReplaceAll(text, c.Path, original)
+		}
+	}
+	if text != failure.Error() {
+		failure = errors.New(text)
+	}
+	return errors.Join(failure, j.undo())
+}
+
 func (c change) undo() error {
 	switch {
 	case !c.Existed:
@@ -147,6 +167,12 @@ func (j *journal) createConfig(name string, text []byte) error {
 		return fmt.Errorf("%s already exists with other content; move the file away", path)
 	}
 	return j.replaceConfig(path, text)
+}
+
+// copyConfig is like createConfig for the text of a file that the operator has named.
+func (j *journal) copyConfig(name, original string, text []byte) error {
+	j.originals[filepath.Join(j.dir, name)] = original
+	return j.createConfig(name, text)
 }
 
 // replaceConfig writes a file that the node can read but not change.

@@ -29,15 +29,27 @@ const (
 	natsSecretFile   = "secrets/nats.secret"
 )
 
-var secretFiles = []string{hmacSecretFile, resumeSecretFile, natsSecretFile}
+// generatedSecrets returns the secrets of the template that the setup may create. The password for an
+// external NATS cluster must come from the operator.
+func generatedSecrets(natsURL string) []string {
+	if natsURL != "" {
+		return []string{hmacSecretFile, resumeSecretFile}
+	}
+	return []string{hmacSecretFile, resumeSecretFile, natsSecretFile}
+}
 
-// writeNewConfig writes hawser.yml and the secrets that it refers to.
-func writeNewConfig(j *journal, site Site) error {
-	text, err := site.addTo(j, template)
+// writeNewConfig writes hawser.yml and the secrets that it refers to. It moves the keys for an external
+// NATS cluster from m.Settings into that file.
+func (m *Machine) writeNewConfig(j *journal) error {
+	text, err := m.Site.addTo(j, template)
 	if err != nil {
 		return err
 	}
-	for _, name := range secretFiles {
+	natsURL := m.Settings["nats.url"]
+	if natsURL != "" {
+		text = strings.Replace(text, embeddedSection, takeNATSSection(m.Settings), 1)
+	}
+	for _, name := range generatedSecrets(natsURL) {
 		if err := writeSecret(j, name); err != nil {
 			return err
 		}
@@ -75,7 +87,11 @@ func (m *Machine) writeMissingSecrets(j *journal) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range secretFiles {
+	planned, err := m.preview(m.Settings)
+	if err != nil {
+		return err
+	}
+	for _, name := range generatedSecrets(planned.NATS.URL) {
 		if path := filepath.Join(j.dir, name); strings.Contains(text, "_file: "+name) && !exists(path) {
 			m.report("Creating a new secret in %s, because the file is missing.", path)
 			if err := writeSecret(j, name); err != nil {

@@ -34,7 +34,7 @@ func (s Site) addTo(j *journal, template string) (string, error) {
 		}
 		text, err := os.ReadFile(f.from)
 		if err == nil {
-			err = j.createConfig("secrets/"+f.to, text)
+			err = j.copyConfig("secrets/"+f.to, f.from, text)
 		}
 		if err != nil {
 			return "", err

@@ -2,10 +2,7 @@ package bus
 
 import (
 	"errors"
-	"fmt"
 	"sync"
-
-	"github.com/nats-io/nats.go"
 
 	"hawser/proto/support/conditions"
 )
@@ -35,8 +32,8 @@ func (o *Outage) markDown(link string, err error) {
 	switch {
 	case err == nil:
 		err = errors.New("connection closed")
-	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked):
-		err = conditions.Permanent(fmt.Errorf("%w: check that the credentials (nats.user and nats.password, nats.token or nats.credentials_file) match the NATS server's configuration", err))
+	case isLoginFailure(err):
+		err = conditions.Permanent(explainLogin(err))
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -105,7 +105,9 @@ func newClusterInit(p command.Process) *cobra.Command {
 			"Without systemd, or with --dir, print the command that starts the node instead of starting it.\n\n" +
 			"If hawser.yml already exists, it is kept, and the cluster's settings are added to node.env. Existing\n" +
 			"secrets, a saved certificate authority and the data of a single node are kept too. If the command is\n" +
-			"interrupted, run it again.",
+			"interrupted, run it again.\n\n" +
+			"To use an external NATS cluster, add --set nats.url=URL, and the keys for its credentials and its CA.\n" +
+			"The command copies their files to the secrets, and checks that it can log in.",
 		Example: "  sudo hawser cluster init\n  hawser cluster init --dir node-1 --name node-1 --address 127.0.0.1",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
