@@ -22,6 +22,9 @@ type RetiredStream struct {
 	Reserved uint64 `json:"reserved_bytes"`
 }
 
+// MayHaveData reports whether the stream has messages or does not respond.
+func (s RetiredStream) MayHaveData() bool { return s.Messages > 0 || s.Pattern == "" }
+
 // DeletedStream confirms that a retired stream was deleted.
 type DeletedStream struct {
 	// Name is the name of the stream.

@@ -72,7 +72,8 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 //
 // The stored messages remain until an operator deletes the stream. If the class is
 // restored, the stream is reused. It then gets a new epoch, because it has missed
-// publications in the meantime.
+// publications in the meantime. Even an empty stream remains, because JetStream cannot make a deletion depend on
+// the contents. A delayed request could delete what was stored after the class returned.
 func (r *Retirer) retireStreams(ctx context.Context, api jetstream.JetStream) error {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
@@ -119,9 +120,12 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
-	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; "+
-		"delete it with hawser channel retired delete",
-		"stream", name)
+	message := class.contents() + " stream retired because it is no longer used by any channel rule"
+	if have.CachedInfo().State.Msgs == 0 {
+		r.log.Info(message, "stream", name)
+	} else {
+		r.log.Warn(message+"; delete it with hawser channel retired delete", "stream", name)
+	}
 	r.shrinkOne(ctx, api, name)
 	return nil
 }

@@ -71,8 +71,8 @@ func newRetiredDelete(p command.Process) *cobra.Command {
 		})
 }
 
-// fetchRetiredAdvice reports the space of the retired streams. It returns nil if the cluster does not
-// list any in time, because other findings explain why NATS does not respond.
+// fetchRetiredAdvice reports the space of the retired streams that have data. It returns nil if the cluster does
+// not list any in time, because other findings explain why NATS does not respond.
 func fetchRetiredAdvice(ctx context.Context, r *remote.Access) []api.Finding {
 	ctx, cancel := context.WithTimeout(ctx, retiredPatience)
 	defer cancel()
@@ -83,7 +83,9 @@ func fetchRetiredAdvice(ctx context.Context, r *remote.Access) []api.Finding {
 			return err
 		}
 		for _, s := range all.Streams {
-			count, bytes, reserved = count+1, bytes+s.Bytes, reserved+s.Reserved
+			if s.MayHaveData() { // an empty one has released nearly all of its storage
+				count, bytes, reserved = count+1, bytes+s.Bytes, reserved+s.Reserved
+			}
 		}
 		return nil
 	})
