@@ -20,7 +20,7 @@ type fakeBackups struct {
 	err  error
 }
 
-func (f fakeBackups) Save(_ context.Context, to io.Writer, _ bool) error {
+func (f fakeBackups) Save(_ context.Context, to io.Writer, _ bool, _ func(string)) error {
 	_, err := to.Write(make([]byte, f.size))
 	return errors.Join(err, f.err)
 }

@@ -266,15 +266,15 @@ func (c *call) signForward(h http.Header) {
 // copiedHeaders lists the headers of the leader's response that are passed on to the
 // caller.
 var copiedHeaders = []string{
-	"Content-Type", "Content-Disposition", "Retry-After", "ETag", "WWW-Authenticate", "Content-Length",
+	"Content-Type", "Content-Disposition", "Retry-After", "ETag", "WWW-Authenticate", "Content-Length", headerWarning,
 }
 
 // copyResponse passes the leader's response on to the caller. If that response is an error,
 // copyResponse also returns the error so that it can be recorded in the audit log.
 func (c *call) copyResponse(response *http.Response) error {
 	for _, name := range copiedHeaders {
-		if value := response.Header.Get(name); value != "" {
-			c.w.Header().Set(name, value)
+		if values := response.Header.Values(name); len(values) > 0 {
+			c.w.Header()[http.CanonicalHeaderKey(name)] = values
 		}
 	}
 	c.wrote = true

@@ -15,8 +15,9 @@ import (
 // Backups writes and restores backups of the cluster's data. Its methods are called on the leader.
 // Any error other than an *api.Error is reported to the caller as an internal error.
 type Backups interface {
-	// Save writes a backup, with or without the node-wide secrets.
-	Save(ctx context.Context, to io.Writer, withSecrets bool) error
+	// Save writes a backup, with or without the node-wide secrets. Before it writes, it calls warn for
+	// each kind of stream that the backup omits.
+	Save(ctx context.Context, to io.Writer, withSecrets bool, warn func(string)) error
 	// Restore verifies a backup and restores it.
 	Restore(ctx context.Context, from io.Reader, r RestoreRequest) (*api.Restored, error)
 }
@@ -31,9 +32,10 @@ type RestoreRequest struct {
 
 var backupOperations = []operation{
 	{id: "createBackup", method: http.MethodPost, path: "/v1/backup", role: access.Admin, place: onLeader, tag: "backup", long: true,
-		summary: "Download a backup of history, state channels, the journal, blocks, tenants and cluster settings.",
-		query:   []parameter{{name: "secrets", kind: "boolean", text: "If 1, include the node-wide secrets. The caller must then encrypt the backup."}},
-		media:   mediaSnapshot, serve: (*Server).createBackup},
+		summary: "Download a backup of history, state channels, the journal, blocks, tenants and cluster settings. " +
+			"Hawser-Warning headers name the streams that it omits.",
+		query: []parameter{{name: "secrets", kind: "boolean", text: "If 1, include the node-wide secrets. The caller must then encrypt the backup."}},
+		media: mediaSnapshot, serve: (*Server).createBackup},
 	{id: "restoreBackup", method: http.MethodPost, path: "/v1/restore", role: access.Admin, place: onLeader, tag: "backup", long: true, dry: true, unlimited: true,
 		summary: "Verify a backup and restore it. Cluster membership does not change.",
 		query: []parameter{
@@ -49,6 +51,9 @@ var backupOperations = []operation{
 // other time limit.
 const transferPatience = 2 * time.Minute
 
+// headerWarning names streams that a backup omits, for callers that do not read the backup's manifest.
+const headerWarning = "Hawser-Warning"
+
 var errNoBackups = api.Errorf(api.ReasonUnsupported, "backups are not available on this node")
 
 func (s *Server) createBackup(c *call) (any, error) {
@@ -59,7 +64,7 @@ func (s *Server) createBackup(c *call) (any, error) {
 	defer t.end()
 	withSecrets, _ := strconv.ParseBool(c.param("secrets")) // checkQuery has validated the value
 	c.detail = map[string]any{"secrets": withSecrets}
-	err := s.deps.Backups.Save(c.r.Context(), t, withSecrets)
+	err := s.deps.Backups.Save(c.r.Context(), t, withSecrets, func(text string) { c.w.Header().Add(headerWarning, text) })
 	if err != nil && c.wrote {
 		c.finish(nil, err)
 		_ = t.control.Flush()       // the backup ends with the error message

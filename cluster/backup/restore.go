@@ -105,8 +105,9 @@ func (r *restore) closeStore() {
 	}
 }
 
-func summarize(items []string) string {
-	const shown = 5
+func summarize(items []string) string { return summarizeUpTo(5, items) }
+
+func summarizeUpTo(shown int, items []string) string {
 	if len(items) <= shown {
 		return strings.Join(items, ", ")
 	}

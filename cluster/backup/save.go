@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -19,8 +21,8 @@ import (
 
 // Save writes a backup to out. It must be called on the leader. If it fails after it has begun to
 // write, the output ends with the error and does not pass Verify. If withSecrets is true, the
-// caller must encrypt the output.
-func (s *Service) Save(ctx context.Context, out io.Writer, withSecrets bool) error {
+// caller must encrypt the output. Before Save writes, it calls warn for each kind of stream that it omits.
+func (s *Service) Save(ctx context.Context, out io.Writer, withSecrets bool, warn func(string)) error {
 	ctx, end, err := s.begin(ctx, "backup")
 	if err != nil {
 		return err
@@ -29,6 +31,10 @@ func (s *Service) Save(ctx context.Context, out io.Writer, withSecrets bool) err
 	c := &contents{
 		Manifest: Manifest{Created: time.Now().UTC(), Cluster: s.Cluster, Prefix: s.Prefix, Version: s.Version},
 	}
+	c.Warnings = slices.Concat(s.describeRetired(ctx), s.describeForeign(ctx))
+	for _, warning := range c.Warnings {
+		warn(warning)
+	}
 	if err := s.save(ctx, c, out, withSecrets); err != nil {
 		s.update(func() { s.stats.FailedBackups++ })
 		s.Log.Warn("backup failed", "err", err)
@@ -36,7 +42,8 @@ func (s *Service) Save(ctx context.Context, out io.Writer, withSecrets bool) err
 	}
 	s.recordBackup(c.Created)
 	s.Log.Info("backup written",
-		"streams", len(c.Streams), "bytes", c.size, "took", time.Since(c.Created).Round(time.Millisecond).String())
+		"streams", len(c.Streams), "bytes", c.size, "took", time.Since(c.Created).Round(time.Millisecond).String(),
+		"warnings", c.Warnings)
 	return nil
 }
 
@@ -53,7 +60,6 @@ func (s *Service) save(ctx context.Context, c *contents, out io.Writer, withSecr
 		}
 		c.NATSVersion = store.ServerVersion()
 	}
-	c.Warnings = append(c.Warnings, s.describeRetired(ctx)...)
 	// The marks are read before the journal, so that none of them is past its end.
 	if s.Marks != nil {
 		if c.marks, err = s.Marks.LoadAll(ctx); err != nil {
@@ -87,7 +93,7 @@ func (s *Service) describeRetired(ctx context.Context) []string {
 	}
 	var names []string
 	for _, stream := range retired {
-		if isUnavailable := stream.Pattern == ""; isUnavailable || stream.Messages > 0 {
+		if api.RetiredStream(stream).MayHaveData() {
 			names = append(names, stream.Name)
 		}
 	}
@@ -97,6 +103,26 @@ func (s *Service) describeRetired(ctx context.Context) []string {
 	return []string{
 		"the backup omits the retired streams, which hold the data of earlier channel rules: " + summarize(names),
 	}
+}
+
+// maxForeignNames limits the length of the warning, which is also sent in an HTTP header.
+const maxForeignNames = 25
+
+// describeForeign returns a warning if backends have their own streams on the embedded servers. A restore
+// could not replace those safely, because it cannot pause their publishers and consumers.
+func (s *Service) describeForeign(ctx context.Context) []string {
+	const omits, remedy = "the backup omits your own JetStream streams", `save each with "nats stream backup NAME DIR"`
+	names, err := s.Fabric.ForeignStreams(ctx)
+	switch {
+	case err != nil:
+		return []string{fmt.Sprintf("%s, which could not be listed (%v); %s", omits, err, remedy)}
+	case len(names) == 0:
+		return nil
+	}
+	for i, name := range names {
+		names[i] = strconv.QuoteToASCII(name)
+	}
+	return []string{fmt.Sprintf("%s: %s; %s", omits, summarizeUpTo(maxForeignNames, names), remedy)}
 }
 
 func (s *Service) usesJetStream() bool { return s.Journal != nil || s.Fabric.HasStreams() }

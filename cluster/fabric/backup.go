@@ -1,8 +1,11 @@
 package fabric
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 
@@ -55,6 +58,28 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 		s.Servers.IsUp, s.Servers.Tags = f.role.IsUp, func() []string { return f.role.Group(nil).TagsToAvoidFailed() }
 	}
 	return s, nil
+}
+
+// ForeignStreams returns the sorted names of the streams that backends have created on the embedded
+// servers. It returns none for external servers, whose other streams are not the cluster's data.
+func (f *Fabric) ForeignStreams(ctx context.Context) (names []string, err error) {
+	if f.IsExternal() || !f.cfg.Embedded.JetStream {
+		return nil, nil
+	}
+	api, err := streams.NewJetStream(f.endpoint.Control.Connection, "")
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
+	defer cancel()
+	list := api.StreamNames(ctx)
+	for name := range list.Name() {
+		if !strings.HasPrefix(name, streams.Prefix(f.cfg.Prefix)) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, streams.ExplainError(list.Err())
 }
 
 // reconcileStreams schedules a check of every stream, including the tenants' streams that this node

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -88,6 +89,36 @@ func TestBackup(t *testing.T) {
 			return
 		}
 	}
+}
+
+// TestBackupNamesOtherStreams sends the requests to a follower, which must pass on the leader's warning.
+func TestBackupNamesOtherStreams(t *testing.T) {
+	t.Parallel()
+	c := (&backupStory{config: backupRules}).startThree(t)
+	n, dir := harness.Without(c.Nodes, c.Leader())[0].Process, t.TempDir()
+	if report := runAdmin(t, n, "backup", filepath.Join(dir, "first")); strings.Contains(report, "omits") {
+		t.Errorf("a cluster with only its own streams got a warning:\n%s", report)
+	}
+	js, ctx := openJetStream(t, n), testkit.Context(t)
+	if _, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "ORDERS", Subjects: []string{"orders.>"}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "carts"}); err != nil {
+		t.Fatal(err)
+	}
+	const want = `omits your own JetStream streams: "KV_carts", "ORDERS"; save each with "nats stream backup NAME DIR"`
+	wantPhrases(t, runAdmin(t, n, "backup", filepath.Join(dir, "second")), want)
+	verified, _, _ := harness.Run(t, nil, "backup", "verify", filepath.Join(dir, "second"))
+	wantPhrases(t, verified, want)
+	response, err := harness.Web.Post("http://"+n.Admin+"/v1/backup", "application/json", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if _, err := io.Copy(io.Discard, response.Body); err != nil {
+		t.Fatal(err)
+	}
+	wantPhrases(t, response.Header.Get("Hawser-Warning"), want)
 }
 
 func (s *backupStory) startThree(t *testing.T) *harness.Cluster {
