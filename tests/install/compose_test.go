@@ -214,6 +214,10 @@ func TestCompose(t *testing.T) {
 				run(t, dir, environ(), "sh", "-ec", after)
 				deliverOverHTTP(t, filepath.Join(dir, "config"), c.address(test.last, ":8080"), c.address(test.first, ":8060"))
 			}
+			if len(p.Services) > 1 {
+				c.upgrade(dir)
+				deliverOverHTTP(t, filepath.Join(dir, "config"), c.address(test.last, ":8080"), c.address(test.first, ":8060"))
+			}
 			c.checkCredentials(test.first)
 			log, err := engine.command("logs", test.first).CombinedOutput()
 			if err != nil || strings.Contains(string(log), "readable by all users") {
@@ -221,6 +225,33 @@ func TestCompose(t *testing.T) {
 			}
 		})
 	}
+}
+
+// upgrade runs the manual's loop, in which Podman replaces the containers. The other nodes must be ready
+// whenever one stops.
+func (c *composition) upgrade(dir string) {
+	c.t.Helper()
+	podman, health := "podman "+strings.Join(c.engine.flags, " "), strings.Join(c.engine.health(), " ")
+	script := "replace() {\n"
+	for name, s := range c.Services {
+		out, err := c.engine.command("exec", name, "hawser", "cluster", "restart").CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "runs in the container of "+name) {
+			c.t.Errorf("hawser cluster restart in %s: got %v and %q, want a refusal", name, err, out)
+		}
+		script += fmt.Sprintf("%s exec %s %s || exit 1\n", podman, name, health)
+		defer func(before string) {
+			if c.podman("inspect", "--format={{.Id}}", name) == before {
+				c.t.Errorf("the container %s was not replaced", name)
+			}
+		}(c.podman("inspect", "--format={{.Id}}", name))
+		write(c.t, filepath.Join(dir, "run-"+name), podman+" '"+strings.Join(c.runCommand(name, s), "' '")+"'\n")
+	}
+	script += fmt.Sprintf("%[1]s stop --time=75 $1 && %[1]s rm $1 && sh run-$1 || exit 1\n"+
+		"until %[1]s exec $1 %[2]s; do sleep 1; done\n}\n", podman, health)
+	run(c.t, dir, environ(), "sh", "-ec", script+harness.Example(c.t, containersPage, "--force-recreate",
+		"docker compose exec -T", podman+" exec", "docker compose up -d --wait --force-recreate", "replace",
+		"sleep 35", "sleep 1"))
+	c.await("hawser-1", "hawser", "rebalance", "apply")
 }
 
 // checkCredentials verifies that the API, and the admin API if other containers can reach it, refuse anonymous requests.

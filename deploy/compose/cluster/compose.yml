@@ -8,8 +8,9 @@
 #   chmod 644 config/*
 #   docker compose up -d --wait
 #
-# Do not scale these services, because each node needs its own name and volume. The manual's page
-# operate/containers.md has the details.
+# Do not scale these services, because each node needs its own name and volume. After a change to
+# this file, "docker compose up" stops all nodes together, so replace one at a time. The manual's page
+# operate/containers.md has the commands.
 
 x-environment: &environment
   HAWSER_CONFIG: /etc/hawser/hawser.yml

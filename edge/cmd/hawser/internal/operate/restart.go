@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,7 @@ func newClusterRestart(p command.Process) *cobra.Command {
 			"With --upgrade, each node replaces its binary in place instead, so that its WebSocket connections\n" +
 			"stay open. \"hawser node upgrade --help\" lists the exceptions. A node that cannot be upgraded in\n" +
 			"place is drained and restarted, and the command says why.\n\n" +
+			"The command refuses to restart the node in whose container it runs, because it would be killed.\n\n" +
 			"See deploy/manual/operate/upgrade.md.",
 		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart --upgrade\n" +
 			"  hawser cluster restart node-2 node-3",
@@ -86,6 +88,7 @@ func newClusterRestart(p command.Process) *cobra.Command {
 		defer stop()
 		x.w = &sharedWriter{w: command.Lines(cmd.OutOrStdout())}
 		x.stderr = cmd.ErrOrStderr()
+		x.container = findContainerNode(firstProcess, p.Environ)
 		return x.run(ctx, args)
 	}
 	return cmd
@@ -99,6 +102,7 @@ type restart struct {
 	upgrade       bool
 	wait          time.Duration
 	limits        batchLimits
+	container     containerNode
 
 	announced   map[string]bool // the messages of canUpgrade that have been printed
 	drained     bool            // whether any node has been drained, so that the sessions must be rebalanced
@@ -206,7 +210,7 @@ func (x *restart) checkNode(ctx context.Context, state *clusterReport, n api.Nod
 	if x.inPlace, err = x.canUpgrade(ctx, n.ID); err != nil || x.inPlace {
 		return err
 	}
-	if err := x.checkSize(state, n.ID); err != nil {
+	if err := cmp.Or(x.container.checkRestart(state.Cluster.ClusterID, n.ID), x.checkSize(state, n.ID)); err != nil {
 		return err
 	}
 	return x.requestRestart(ctx, n, adminclient.DryRun())
