@@ -23,16 +23,18 @@ const variableName = `(?:[A-Z]{3,}\d{0,3}|[a-z]{3,}\d{0,3}|[A-Z][A-Z\d]*(?:_[A-Z
 
 // wholePlaceholder matches a value that consists of a placeholder.
 var wholePlaceholder = regexp.MustCompile(`^(?:` + strings.Join([]string{
-	`\$\$?(?:env:)?` + variableName,                      // shells
-	`\$\{[\w.:/ -]*\}|\$\{\w+\}.*\}|\$\{\w+:?[-?=+].*\}`, // shells, Compose, Terraform and Spring
-	`\$\([\w ./~<|"'$-]+\)|` + "`\\w+ .+`",               // commands and Kubernetes
-	`\$?\{\{.*\}\}|\{%.*%\}|<%.*%>`,                      // Helm, Ansible, GitHub Actions and ERB
-	`[#%]?\{(?:\$|env\.)?` + variableName + `\}#?`,       // Caddy, Ruby and format strings
-	`%` + variableName + `%|%env\(.+\)%`,                 // Windows and Symfony
-	`__` + variableName + `__|@` + variableName + `@`,    // tokens for sed and Maven
+	`\$\$?(?:env:)?` + variableName,                          // shells
+	`\$\{[\w.:/ -]*\}|\$\{\w+\}.*\}|\$\{\w+:?[-?=+].*\}`,     // shells, Compose, Terraform and Spring
+	`\$\([\w ./~<|"'$-]+\)|\$\([\w./-]+ .+\)|` + "`\\w+ .+`", // commands and Kubernetes
+	`\$?\{\{.*\}\}|\{%.*%\}|<%.*%>`,                          // Helm, Ansible, GitHub Actions and ERB
+	`[#%]?\{(?:\$|env\.)?` + variableName + `\}#?`,           // Caddy, Ruby and format strings
+	`%` + variableName + `%|%env\(.+\)%`,                     // Windows and Symfony
+	`__` + variableName + `__|@` + variableName + `@`,        // tokens for sed and Maven
 	`<(?:` + variableName + `|[A-Za-z]+(?:[ _-][A-Za-z]+)+|path:.+)>`,
 	`(?:env|getenv|os\.[Gg]etenv|os\.environ(?:\.get)?|ENV)[(\[].+[)\]]|process\.env\.\w+`, // source code
 	`(?:op|ref\+\w+)://.+|vault:.+#.+|arn:aws:(?:secretsmanager|ssm):.+|ENC\[.+\]`,         // secret stores
+	`@Microsoft\.(?:KeyVault|AppConfiguration)\(.+\)`,                                      // Azure passes on a reference that it cannot resolve
+	`your-super-secret-jwt-token-with-at-least-32-characters-long`,                         // Supabase
 	`(?i:(?:change|replace)[ _-]?(?:me|this|it)|your(?:[ _-][a-z\d]+)*[ _-](?:secret|key|token|password|here))`,
 	`(?i:[\w -]*change[ _-](?:me|this|it)[ _-]in[ _-]production)`,
 	`a-string-secret-at-least-256-bits-long|a[ -]long[ -]random[ -](?:key|secret|token)`, // jwt.io and the manual

@@ -21,6 +21,10 @@ func TestPlaceholders(t *testing.T) {
 		"Authorization: Bearer $TOKEN", "X-Key: <secret>", "postgres://app:$PASSWORD@db/app", "host=db password=$PW_1",
 		"your-256-bit-secret-change-this-in-production", "a-string-secret-at-least-256-bits-long", "a long random key",
 		"a-long-random-secret", "a-long-random-token",
+		"@Microsoft.KeyVault(SecretUri=https://shop.vault.azure.net/secrets/jwt)",
+		"@Microsoft.KeyVault(VaultName=shop;SecretName=jwt)",
+		"your-super-secret-jwt-token-with-at-least-32-characters-long",
+		`$(head -c 32 /dev/urandom | base64 | tr -d '\n=')`,
 	} {
 		if !IsPlaceholder(text) {
 			t.Errorf("%q is accepted", text)
