@@ -236,7 +236,7 @@ func readHead(nc net.Conn, buf []byte) (head, early []byte, refusal *admission.R
 		k, err := nc.Read(buf[n:])
 		from := max(n-3, 0)
 		n += k
-		if i := bytes.Index(buf[from:n], []byte("\r\n\r\n")); i >= 0 {
+		if i := admission.IndexHeadEnd(buf[:n], from); i >= 0 {
 			end := from + i + 4
 			return buf[:end], buf[end:n], nil
 		}

@@ -30,7 +30,7 @@ func (s *pollSocket) handleHead(b []byte) {
 		return
 	}
 	limit := s.loop.engine.config.headerLimit()
-	i := bytes.Index(head[from:], []byte("\r\n\r\n"))
+	i := admission.IndexHeadEnd(head, from)
 	if i < 0 && len(head) < limit {
 		if refusal := admission.CheckStart(head); refusal != nil {
 			s.refuse(nil, refusal)

@@ -54,6 +54,16 @@ func CheckStart(start []byte) *Refusal {
 	return nil
 }
 
+// IndexHeadEnd returns the index of the blank line that ends a request head, counted from the given offset,
+// or -1. A blank line at the very start ends no head, because a binary PROXY header begins with one.
+// CheckStart refuses such a connection.
+func IndexHeadEnd(received []byte, from int) int {
+	if i := bytes.Index(received[from:], []byte("\r\n\r\n")); i != 0 || from > 0 {
+		return i
+	}
+	return -1
+}
+
 // isProxyHeader recognizes both versions of the PROXY protocol by their first five bytes.
 func isProxyHeader(start []byte) bool {
 	return bytes.HasPrefix(start, []byte("PROXY")) || bytes.HasPrefix(start, []byte("\r\n\r\n\x00"))
