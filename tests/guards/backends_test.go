@@ -102,7 +102,7 @@ var centrifugoBackend = &backendProtocol{
 		badCredential: `status 401`,
 		wrongTenant:   `status 40[13]`,
 		denied:        `scope`,
-		overRate:      `"code":106.*messages_per_second`,
+		overRate:      `"code":111.*messages_per_second.*"temporary":true`,
 		suspended:     `suspended`,
 	},
 	open: func(c *cell, k credential) backend {

@@ -167,6 +167,12 @@ func (a serverAPI) checkRetention() {
 func (a serverAPI) checkLimits() {
 	const exceeded = `200 {"error":{"code":106}}`
 	a.want("400", "batch", batchOf(10_001, func(int) string { return "{}" }))
+	for _, paging := range []string{`"limit":10`, `"cursor":"a"`, `"ordered":true`} {
+		_, response := a.post("/api/presence", `{"channel":"live:a",`+paging+`}`)
+		if !strings.Contains(response, `"code":108`) || !strings.Contains(response, "does not support") {
+			a.t.Errorf("presence with %s: got %s, want the option to be refused", paging, response)
+		}
+	}
 	a.want(exceeded, "broadcast", `{"data":1,"channels":[`+strings.Repeat(`"live:a",`, 10_000)+`"live:a"]}`)
 	a.want(exceeded, "publish", `{"channel":"live:a","data":"`+strings.Repeat("x", 3<<19)+`"}`)
 

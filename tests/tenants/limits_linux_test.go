@@ -170,7 +170,7 @@ func (s limitSite) checkOtherProtocols(t *testing.T) {
 		return fetchText(t, "POST", "http://"+n.Edge+"/api/publish", `{"channel":"fire.a","data":{}}`, http.Header{
 			"X-Api-Key": {harness.Secret},
 		})
-	}), `"code":106`, "limit of 1 messages per second")
+	}), `"code":111`, `"temporary":true`, "limit of 1 messages per second")
 	wantParts(t, firstRefusal(t, func() string {
 		const body = `{"name":"a","channel":"news","data":"{}"}`
 		query := fmt.Sprintf("auth_key=shop&auth_timestamp=%d&auth_version=1.0&body_md5=%x",

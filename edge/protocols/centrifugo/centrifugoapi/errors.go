@@ -24,6 +24,7 @@ var (
 	limitExceeded         = errorKind{106, "limit exceeded", http.StatusBadRequest, 413}
 	badRequest            = errorKind{107, "bad request", http.StatusBadRequest, 400}
 	notAvailable          = errorKind{108, "not available", http.StatusBadRequest, 400}
+	tooManyRequests       = errorKind{111, "too many requests", http.StatusTooManyRequests, 429}
 	unrecoverablePosition = errorKind{112, "unrecoverable position", http.StatusRequestedRangeNotSatisfiable, 409}
 )
 
@@ -32,6 +33,8 @@ var (
 type commandError struct {
 	Code    uint32 `json:"code"`
 	Message string `json:"message"`
+	// Temporary is set for a rate limit. Centrifugo's server SDKs also retry internalError without it.
+	Temporary bool `json:"temporary,omitempty"`
 
 	kind errorKind
 }
@@ -40,17 +43,19 @@ func (e *commandError) Error() string { return e.Message }
 
 // Status lets package api count the error.
 func (e *commandError) Status() (code uint32, message string, temporary bool) {
-	return e.kind.status, e.Message, false
+	return e.kind.status, e.Message, e.Temporary
 }
 
 // errorf returns an error of kind k with an explanation.
 func (k errorKind) errorf(format string, args ...any) *commandError {
-	return &commandError{Code: k.code, Message: k.text + ": " + fmt.Sprintf(format, args...), kind: k}
+	e := k.plain()
+	e.Message += ": " + fmt.Sprintf(format, args...)
+	return e
 }
 
 // plain returns an error of kind k without an explanation.
 func (k errorKind) plain() *commandError {
-	return &commandError{Code: k.code, Message: k.text, kind: k}
+	return &commandError{Code: k.code, Message: k.text, Temporary: k == tooManyRequests, kind: k}
 }
 
 // translateError converts an error from package api.
@@ -68,6 +73,9 @@ func translateError(err error) *commandError {
 		return unknownChannel.plain()
 	case 413, 429:
 		kind = limitExceeded
+		if status.GetTemporary() {
+			kind = tooManyRequests
+		}
 	}
 	return kind.errorf("%s", status.GetMessage())
 }

@@ -1,6 +1,7 @@
 package centrifugoapi
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"google.golang.org/protobuf/proto"
@@ -56,9 +57,17 @@ func (x *execution) readPresence(channel string, read func(proto.Message) (proto
 
 type presenceCommand struct {
 	Channel string `json:"channel"`
+	// With any of these options, the caller reads another field of the result, and would see an empty channel.
+	Limit   int32  `json:"limit"`
+	Cursor  string `json:"cursor"`
+	Ordered bool   `json:"ordered"`
 }
 
 func (c *presenceCommand) start(x *execution) outcome {
+	if err := cmp.Or(refuseOption("limit", c.Limit != 0), refuseOption("cursor", c.Cursor != ""),
+		refuseOption("ordered", c.Ordered)); err != nil {
+		return completed(nil, err)
+	}
 	p, err := x.readPresence(c.Channel, x.call.Do)
 	if err != nil {
 		return completed(nil, err)

@@ -96,6 +96,22 @@ func TestVariables(t *testing.T) {
 			variables: "CLIENT_PROXY_CONNECT_ENDPOINT=http://a/c|VAR_A=1|HTTP_API_KEY=key",
 			want:      `["A: 1"]`,
 		},
+		"references in every string": {
+			file: `{"client":{"allowed_origins":["https://${CENTRIFUGO_VAR_SITE}"],"token":{"hmac_secret_key":"${CENTRIFUGO_VAR_KEY}"},` +
+				`"proxy":{"connect":{"enabled":true,"endpoint":"http://a/${CENTRIFUGO_VAR_PATH}"}}}}`,
+			variables: "VAR_SITE=a.org|VAR_KEY=hush|VAR_PATH=c|HTTP_API_KEY=key",
+			want:      `["https://a.org"]|token_secret: "hush"|"http://a/c"`,
+		},
+		"a reference that is not set": {
+			file:      `{"client":{"proxy":{"connect":{"enabled":true,"endpoint":"http://a/${CENTRIFUGO_VAR_PATH}"}}}}`,
+			variables: "HTTP_API_KEY=key",
+			note:      "client.proxy.connect.endpoint: ${CENTRIFUGO_VAR_PATH} is not set",
+		},
+		"an Ed25519 key": {
+			file:      `{"client":{"token":{"ed25519_public_key":"-----BEGIN PUBLIC KEY-----"}}}`,
+			variables: "HTTP_API_KEY=key",
+			want:      `token_public_key_file: "` + PublicKeyFile,
+		},
 		"a restriction closes": {
 			file:      file6,
 			variables: "CHANNEL_PRIVATE_PREFIX=hush",

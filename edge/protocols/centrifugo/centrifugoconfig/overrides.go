@@ -14,7 +14,7 @@ import (
 
 const (
 	variablePrefix = "CENTRIFUGO_"
-	customPrefix   = variablePrefix + "VAR_" // for references in the static headers of version 6
+	customPrefix   = variablePrefix + "VAR_" // for references in the values of version 6
 
 	unresolvedReference = `refers to a variable that is not set; define that variable in the environment file, ` +
 		`or write a literal "$" as "$$" in a Compose file and within single quotes in an environment file`
@@ -132,8 +132,7 @@ func (s *source) replaceItems(path string, items []map[string]any, inherits bool
 
 var customReference = regexp.MustCompile(`\$\{` + customPrefix + `[^}]+}`)
 
-// textMap returns a map of strings. Version 6 also accepts a list of keys and values, and expands
-// references to custom variables.
+// textMap returns a map of strings. Version 6 also accepts a list of keys and values.
 func (s *source) textMap(path string) map[string]string {
 	all := map[string]string{}
 	if text := s.takeJSON(path); text != "" {
@@ -149,22 +148,34 @@ func (s *source) textMap(path string) map[string]string {
 		}
 	}
 	for _, member := range s.under(path + ".") {
-		all[strings.TrimPrefix(member, path+".")], s.read[member] = fmt.Sprint(s.values[member]), true
+		all[strings.TrimPrefix(member, path+".")], s.read[member] = s.expand(path, fmt.Sprint(s.values[member])), true
 	}
 	for i := range s.counts[path] {
 		all[s.text(fmt.Sprintf("%s[%d].key", path, i))] = s.text(fmt.Sprintf("%s[%d].value", path, i))
 	}
-	for key, value := range all {
-		all[key] = customReference.ReplaceAllStringFunc(value, s.expandCustom)
-	}
 	return all
 }
 
-func (s *source) expandCustom(match string) string {
-	if v, found := s.unused[match[2:len(match)-1]]; found && s.isV6 && !v.isUnresolved {
-		return v.value
+// expand replaces the references to custom variables in a setting's value, as Centrifugo 6.11 does in
+// every string.
+func (s *source) expand(path, text string) string {
+	if !s.isV6 {
+		return text
 	}
-	return match
+	return customReference.ReplaceAllStringFunc(text, func(match string) string {
+		if v, found := s.unused[match[2:len(match)-1]]; found && !v.isUnresolved {
+			return v.value
+		}
+		s.undefined[path] = match
+		return match
+	})
+}
+
+// blockUndefined adds a note for each setting that still has a reference to a custom variable.
+func (t *translation) blockUndefined() {
+	for _, path := range slices.Sorted(maps.Keys(t.undefined)) {
+		t.block(path, escape(t.undefined[path])+" is not set; set that variable, and translate again")
+	}
 }
 
 // unusedVariables returns the sorted names of the variables that nothing has asked for.

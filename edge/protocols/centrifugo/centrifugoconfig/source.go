@@ -20,6 +20,7 @@ type source struct {
 	unused    variables         // the variables that no setting has taken yet
 	origins   map[string]string // the variable or the flag that has set a path
 	itemNames map[string]string // for example, "channel.namespaces.chat" for "channel.namespaces[0]."
+	undefined map[string]string // a reference to a custom variable that is not set, by the path of its setting
 	read      map[string]bool
 	isV6      bool
 	isYAML    bool
@@ -33,6 +34,7 @@ func newSource(in *input, isV6 bool) *source {
 		unused:    maps.Clone(in.variables),
 		origins:   map[string]string{},
 		itemNames: map[string]string{},
+		undefined: map[string]string{},
 		read:      map[string]bool{},
 		isV6:      isV6,
 		isYAML:    in.isYAML,
@@ -93,7 +95,7 @@ func (s *source) text(path string) string {
 	if _, isList := s.value(path).([]any); isList || s.counts[path] > 0 || len(s.under(path+".")) > 0 {
 		s.fail(path, "a single value")
 	} else if v := s.values[path]; v != nil {
-		return formatScalar(v)
+		return s.expand(path, formatScalar(v))
 	}
 	return ""
 }
@@ -154,7 +156,7 @@ func (s *source) list(path string) (all []string) {
 	}
 	s.read[path] = true
 	for _, item := range items {
-		all = append(all, fmt.Sprint(item))
+		all = append(all, s.expand(path, fmt.Sprint(item)))
 	}
 	return all
 }

@@ -66,6 +66,7 @@ func Translate(d Deployment) (Translation, error) {
 	t.reserveStorage()
 	t.translateRPC()
 	t.noteUnsupported()
+	t.blockUndefined()
 	for _, path := range slices.Concat(t.unread(), t.unusedVariables()) {
 		t.note(path, "not translated")
 	}
@@ -217,15 +218,20 @@ func (t *translation) translateTokens() {
 	if t.isV6 && secret != "" && !t.isSet(token+"hmac_previous_secret_key_valid_until") {
 		t.centrifugo.add("token_previous_secret", t.secret(token+"hmac_previous_secret_key"))
 	}
-	for _, path := range []string{token + "rsa_public_key", token + "ecdsa_public_key"} {
+	paths := []string{token + "rsa_public_key", token + "ecdsa_public_key"}
+	if t.isV6 {
+		paths = append(paths, token+"ed25519_public_key")
+	}
+	chosen := ""
+	for _, path := range paths {
 		key := t.secret(path)
 		switch {
 		case key == "":
 		case t.PublicKey != "":
-			t.block(path, "hawser accepts only one public key for these tokens, and uses the RSA key; "+
-				"sign all tokens with that key")
+			t.block(path, "hawser accepts only one public key for these tokens, and uses "+escape(t.nameOf(chosen))+
+				"; sign all tokens with that key")
 		default:
-			t.PublicKey = key
+			t.PublicKey, chosen = key, path
 			t.centrifugo.add("token_public_key_file", PublicKeyFile)
 		}
 	}

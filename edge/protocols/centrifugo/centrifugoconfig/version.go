@@ -86,6 +86,7 @@ func (in *input) isCompleteAsVersion6() bool {
 	logins := []string{
 		"client.token.rsa_public_key",
 		"client.token.ecdsa_public_key",
+		"client.token.ed25519_public_key",
 		"client.proxy.connect.enabled",
 		"client.allow_anonymous_connect_without_token",
 	}
