@@ -64,7 +64,8 @@ func (s *Server) createBackup(c *call) (any, error) {
 	defer t.end()
 	withSecrets, _ := strconv.ParseBool(c.param("secrets")) // checkQuery has validated the value
 	c.detail = map[string]any{"secrets": withSecrets}
-	err := s.deps.Backups.Save(c.r.Context(), t, withSecrets, func(text string) { c.w.Header().Add(headerWarning, text) })
+	warn := func(text string) { c.w.Header().Add(headerWarning, text) }
+	err := s.deps.Backups.Save(c.r.Context(), t, withSecrets, warn)
 	if err != nil && c.wrote {
 		c.finish(nil, err)
 		_ = t.control.Flush()       // the backup ends with the error message

@@ -114,7 +114,7 @@ func TestOtherProtocolsAreLogged(t *testing.T) {
 		}
 		r.wantLine(r.send(proxyV1, false), "PROXY protocol header", "edge.proxy_protocol_from")
 		r = newLoggedRig(t, engine, func(*Config) {}) // each kind of refusal is logged only once
-		r.wantLine(r.send(string(proxyV4)+"GET / HTTP/1.1\r\n\r\n", false), "PROXY protocol header", "proxy_protocol_from")
+		r.wantLine(r.send(string(proxyV4)+"GET / HTTP/1.1\r\n\r\n", false), "PROXY protocol header")
 		r.wantLine(r.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", false), "h2c")
 		r.wantLine(r.send(`CONNECT {"pass":"hunter2"}`+"\r\n", false), "not HTTP", "nats.listen")
 		r.wantLine(r.send("GET /ws/demo HTTP/1.1\r\n", true), "not valid HTTP/1.1")

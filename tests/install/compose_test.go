@@ -216,7 +216,8 @@ func TestCompose(t *testing.T) {
 			}
 			if len(p.Services) > 1 {
 				c.upgrade(dir)
-				deliverOverHTTP(t, filepath.Join(dir, "config"), c.address(test.last, ":8080"), c.address(test.first, ":8060"))
+				deliverOverHTTP(t, filepath.Join(dir, "config"), c.address(test.last, ":8080"),
+					c.address(test.first, ":8060"))
 			}
 			c.checkCredentials(test.first)
 			log, err := engine.command("logs", test.first).CombinedOutput()

@@ -100,7 +100,7 @@ func TestBackupNamesOtherStreams(t *testing.T) {
 		t.Errorf("a cluster with only its own streams got a warning:\n%s", report)
 	}
 	js, ctx := openJetStream(t, n), testkit.Context(t)
-	if _, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "ORDERS", Subjects: []string{"orders.>"}}); err != nil {
+	if _, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "ORDERS"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "carts"}); err != nil {

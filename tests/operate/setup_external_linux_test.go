@@ -239,8 +239,10 @@ func TestInitExplainsNATSMistakes(t *testing.T) {
 			flags = append(flags, "--timeout=1s")
 		}
 		_, stderr, code := m.setUp(t, "init", flags...)
-		if code == 0 || !strings.Contains(stderr, want) || strings.Contains(stderr, m.dir) || strings.Contains(stderr, "hush") {
-			t.Errorf("%s: got exit code %d and %q, want %q without a secret or a removed file", settings, code, stderr, want)
+		saysTooMuch := strings.Contains(stderr, m.dir) || strings.Contains(stderr, "hush")
+		if code == 0 || !strings.Contains(stderr, want) || saysTooMuch {
+			t.Errorf("%s: got exit code %d and %q, want %q without a secret or a removed file",
+				settings, code, stderr, want)
 		}
 		m.wantNoFiles(t)
 	}

@@ -92,7 +92,7 @@ func splitLogin(settings map[string]string) error {
 			return nil // loading the configuration reports the URL without its credentials
 		}
 		if login != nil && u.User != nil && login.String() != u.User.String() {
-			return errors.New("nats.url: the servers have different credentials, but a node logs in to all with the same")
+			return errors.New("nats.url: the servers have different credentials, but a node has only one login")
 		}
 		login, u.User = cmp.Or(u.User, login), nil
 		servers = append(servers, u.String())

@@ -43,7 +43,7 @@ func TestNATSSecretsAreKeptInFiles(t *testing.T) {
 			tree := readTree(t, m.ConfigDir)
 			text := tree["/hawser.yml"] + tree["/node.env"]
 			if strings.Contains(text, "hush") || strings.Contains(text, file) {
-				t.Errorf("%v: the configuration has the secret, or names a file that other machines lack:\n%s", settings, text)
+				t.Errorf("%v: the configuration has the secret or its original file:\n%s", settings, text)
 			}
 		}
 	}

@@ -33,7 +33,7 @@ var wholePlaceholder = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`<(?:` + variableName + `|[A-Za-z]+(?:[ _-][A-Za-z]+)+|path:.+)>`,
 	`(?:env|getenv|os\.[Gg]etenv|os\.environ(?:\.get)?|ENV)[(\[].+[)\]]|process\.env\.\w+`, // source code
 	`(?:op|ref\+\w+)://.+|vault:.+#.+|arn:aws:(?:secretsmanager|ssm):.+|ENC\[.+\]`,         // secret stores
-	`@Microsoft\.(?:KeyVault|AppConfiguration)\(.+\)`,                                      // Azure passes on a reference that it cannot resolve
+	`@Microsoft\.(?:KeyVault|AppConfiguration)\(.+\)`,                                      // Azure
 	`your-super-secret-jwt-token-with-at-least-32-characters-long`,                         // Supabase
 	`(?i:(?:change|replace)[ _-]?(?:me|this|it)|your(?:[ _-][a-z\d]+)*[ _-](?:secret|key|token|password|here))`,
 	`(?i:[\w -]*change[ _-](?:me|this|it)[ _-]in[ _-]production)`,

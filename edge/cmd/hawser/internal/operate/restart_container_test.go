@@ -19,7 +19,8 @@ func TestFindContainerNode(t *testing.T) {
 	file, other := filepath.Join(process, "hawser.yml"), filepath.Join(process, "other")
 	_, defaultErr := membership.NextIncarnation(filepath.Join(process, "cwd", "hawser-data"), "n1")
 	_, otherErr := membership.NextIncarnation(other, "n2")
-	if err := errors.Join(defaultErr, otherErr, os.WriteFile(file, []byte("node: {data_dir: "+other+"}"), 0o600)); err != nil {
+	fileErr := os.WriteFile(file, []byte("node: {data_dir: "+other+"}"), 0o600)
+	if err := errors.Join(defaultErr, otherErr, fileErr); err != nil {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
