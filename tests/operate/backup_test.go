@@ -94,7 +94,10 @@ func TestBackup(t *testing.T) {
 // TestBackupNamesOtherStreams sends the requests to a follower, which must pass on the leader's warning.
 func TestBackupNamesOtherStreams(t *testing.T) {
 	t.Parallel()
-	c := (&backupStory{config: backupRules}).startThree(t)
+	receiver := httptest.NewServer(new(sessionEvents)) // a webhook adds a stream for its progress
+	t.Cleanup(receiver.Close)
+	hook := fmt.Sprintf("webhooks: [{name: app, url: '%s', secrets: [%s]}]\n", receiver.URL, webhook.NewSecret())
+	c := (&backupStory{config: backupRules + hook}).startThree(t)
 	n, dir := harness.Without(c.Nodes, c.Leader())[0].Process, t.TempDir()
 	if report := runAdmin(t, n, "backup", filepath.Join(dir, "first")); strings.Contains(report, "omits") {
 		t.Errorf("a cluster with only its own streams got a warning:\n%s", report)

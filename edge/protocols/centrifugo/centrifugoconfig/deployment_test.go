@@ -107,11 +107,6 @@ func TestVariables(t *testing.T) {
 			variables: "HTTP_API_KEY=key",
 			note:      "client.proxy.connect.endpoint: ${CENTRIFUGO_VAR_PATH} is not set",
 		},
-		"an Ed25519 key": {
-			file:      `{"client":{"token":{"ed25519_public_key":"-----BEGIN PUBLIC KEY-----"}}}`,
-			variables: "HTTP_API_KEY=key",
-			want:      `token_public_key_file: "` + PublicKeyFile,
-		},
 		"a restriction closes": {
 			file:      file6,
 			variables: "CHANNEL_PRIVATE_PREFIX=hush",
@@ -138,6 +133,16 @@ func TestVariables(t *testing.T) {
 			wantNote(t, got, c.note)
 		})
 	}
+}
+
+func TestEd25519Key(t *testing.T) {
+	got, err := Translate(Deployment{File: writeFile(t, "config.json",
+		`{"client":{"token":{"ed25519_public_key":"the key"}},"http_api":{"key":"key"}}`)})
+	if err != nil || got.PublicKey != "the key" {
+		t.Fatalf("got the key %q and the error %v", got.PublicKey, err)
+	}
+	wantSettings(t, got, `token_public_key_file: "`+PublicKeyFile, "")
+	wantNote(t, got, "")
 }
 
 func TestVariableFile(t *testing.T) {
