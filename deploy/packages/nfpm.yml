@@ -22,6 +22,10 @@ contents:
   - {src: README.md, dst: /usr/share/hawser/README.md}
   - {src: CHANGELOG.md, dst: /usr/share/hawser/CHANGELOG.md}
   - {src: .github, dst: /usr/share/hawser/.github, type: tree}
+  - {src: actors, dst: /usr/share/hawser/actors, type: tree}
+  - {src: cluster, dst: /usr/share/hawser/cluster, type: tree}
+  - {src: sim, dst: /usr/share/hawser/sim, type: tree}
+  - {src: tests, dst: /usr/share/hawser/tests, type: tree}
   - {src: edge, dst: /usr/share/hawser/edge, type: tree}
   - {src: proto, dst: /usr/share/hawser/proto, type: tree}
   - {src: deploy, dst: /usr/share/hawser/deploy, type: tree}

@@ -179,7 +179,10 @@ func (b *build) files() ([]file, error) {
 		all = append(all, f)
 		return err
 	})
-	return all, err
+	if err != nil {
+		return nil, err
+	}
+	return b.resolveLinks(all)
 }
 
 // file reads a file from the repository. It normalizes the file mode, so that the result
