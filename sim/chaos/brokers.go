@@ -20,9 +20,8 @@ import (
 // brokerNames are the names of the external NATS servers.
 var brokerNames = []string{"nats1", "nats2", "nats3"}
 
-// NATS implements driver.Tier. The connection bypasses the proxies.
-func (w *world) NATS(_, name string) (*nats.Conn, error) {
-	var urls []string
+// natsURLs returns the addresses for backends, which bypass the proxies.
+func (w *world) natsURLs() (urls []string) {
 	for _, b := range w.cluster.NATS {
 		urls = append(urls, b.URL())
 	}
@@ -31,7 +30,12 @@ func (w *world) NATS(_, name string) (*nats.Conn, error) {
 			urls = append(urls, n.NATS)
 		}
 	}
-	return nats.Connect(strings.Join(urls, ","),
+	return urls
+}
+
+// NATS implements driver.Tier.
+func (w *world) NATS(_, name string) (*nats.Conn, error) {
+	return nats.Connect(strings.Join(w.natsURLs(), ","),
 		nats.Name(name),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default handler would print errors that are expected here
 		nats.RetryOnFailedConnect(true),

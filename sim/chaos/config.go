@@ -7,20 +7,25 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"hawser/edge/node/config"
+	"hawser/sim/clients"
 	"hawser/sim/driver"
 	"hawser/sim/testbed"
 )
 
-// baseConfig returns the configuration shared by all nodes. It sets the replica count
-// explicitly, because nodes connect through proxies and cannot count the NATS servers.
+// baseConfig returns the configuration shared by all nodes. The user's own channel rules follow those of
+// the simulated clients.
 func (w *world) baseConfig(user config.Config) (config.Config, error) {
 	servers := len(brokerNames)
 	if w.programs.Embedded {
-		servers = w.scenario.Nodes
+		servers = driver.CoreNodes(w.scenario)
 	}
-	return driver.BaseConfig(w.scenario, user, min(3, servers), func(c *config.Config) {
-		c.Node = user.Node
-		c.Node.LogFormat, c.Node.LogLevel = "json", "info"
+	return driver.BaseConfig(w.scenario, user, servers, func(c *config.Config) {
+		for _, rule := range user.Rules() {
+			c.Channels = append(c.Channels, clients.WithReplicas(rule, servers))
+		}
+		if w.front != nil {
+			w.front.admit(c)
+		}
 	})
 }
 
@@ -31,12 +36,17 @@ func settingsOf(c config.Config) (testbed.Settings, error) {
 	for _, k := range config.Keys(config.Default()) {
 		defaults[k.Path] = k.Default
 	}
-	secrets := map[string]config.Secret{"auth.resume_secret": c.Auth.ResumeSecret, "cluster.join_token": c.Cluster.JoinToken}
+	secrets := map[string]config.Secret{
+		"auth.hmac_secret":   c.Auth.HMACSecret,
+		"auth.resume_secret": c.Auth.ResumeSecret,
+		"cluster.join_token": c.Cluster.JoinToken,
+		"hooks.token":        c.Hooks.Token,
+	}
 	settings := testbed.Settings{}
 	for _, k := range config.Keys(c) {
-		secret, isSecret := secrets[k.Path]
+		secret, isSecret := secrets[strings.TrimSuffix(k.Path, "_file")]
 		switch {
-		case k.Default == defaults[k.Path] || strings.HasSuffix(k.Path, "_secret_file") || strings.HasSuffix(k.Path, "_token_file"):
+		case k.Default == defaults[k.Path] || isSecret && strings.HasSuffix(k.Path, "_file"):
 		case isSecret:
 			settings[k.Path] = secret.Reveal()
 		case !strings.Contains(k.Path, "."): // a top-level list, such as "channels"

@@ -7,6 +7,7 @@
 //   - Programs lists the binaries that a run starts.
 //   - A machine is a node of a testbed.Cluster, which assigns the addresses and starts the processes.
 //   - A broker is a NATS server that runs in its own process.
+//   - The front is the load balancer through which the user's own application reaches the nodes.
 //   - The Network, from package testbed/proxy, carries the traffic between all of these.
 //
 // # Proxied traffic
@@ -35,7 +36,8 @@
 //
 // # Goroutines
 //
-// Run waits for the goroutines of the packages driver, testbed and testbed/proxy.
+// Run waits for the goroutines of the packages driver, testbed and testbed/proxy, and for those of
+// the front, which has one for each listener and two for each connection.
 //
 // # Safety
 //

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"hawser/edge/node/config"
+	"hawser/sim"
 	"hawser/sim/driver"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
@@ -36,6 +37,9 @@ type Programs struct {
 	// caller closes the channel once it has verified that the cluster has recovered. If
 	// Settled is nil, the simulation waits for the full period.
 	Settled <-chan struct{}
+	// If Announce is set, the cluster is open to the user's own application. Announce is called
+	// once, when the scenario's time begins.
+	Announce func(sim.Access)
 }
 
 // Run calls Programs.Run with the default programs.
@@ -44,8 +48,8 @@ func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Conf
 }
 
 // Run executes a scenario in real time on loopback addresses and returns after all child
-// processes have exited. cfg is the node configuration. Its machine-specific settings and
-// its channel rules are overridden. The seed determines the targets and timing of faults,
+// processes have exited. cfg is the node configuration, without addresses, certificates
+// and secrets. The seed determines the targets and timing of faults,
 // but not the kernel's behavior.
 //
 // An error indicates that the simulation is invalid, not that the cluster violated a
@@ -64,6 +68,14 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 	}
 	defer w.network.Close()
 	defer w.web.CloseIdleConnections()
+	var announce, closeFront func()
+	if p.Announce != nil {
+		if w.front, err = newFront(w); err != nil {
+			return fmt.Errorf("chaos: %w", err)
+		}
+		defer w.front.close()
+		announce, closeFront = func() { p.Announce(w.front.open()) }, w.front.close
+	}
 	if err := w.newCluster(cfg); err != nil {
 		return fmt.Errorf("chaos: the cluster did not form: %w", err)
 	}
@@ -80,6 +92,8 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 		MetricsInterval: 5 * time.Second,
 		RestartAfter:    restartAfter,
 		Settled:         p.Settled,
+		BeforeFaults:    announce,
+		AfterRecovery:   closeFront, // the final counts must not include the application's connections
 	})
 	defer func() { err = errors.Join(err, w.driver.Close(nil)) }()
 	for _, l := range s.Links {
@@ -130,6 +144,7 @@ func (w *world) newCluster(user config.Config) error {
 		Settings:     settings,
 		Network:      w.network,
 		DirectRoutes: !w.scenario.Proxied,
+		CoreNodes:    !driver.IsFullMesh(w.scenario),
 		OnLog:        func(node string, line []byte) { w.driver.ReadLog(node, line) },
 	})
 	return err
@@ -142,22 +157,37 @@ func (w *world) startCluster() error {
 			return err
 		}
 	}
-	var numbers []int
-	for range w.scenario.Nodes {
-		numbers = append(numbers, w.driver.Number())
+	first := w.scenario.Nodes
+	if w.programs.Embedded {
+		first = driver.CoreNodes(w.scenario) // the order of joining determines the roles
 	}
-	nodes, err := w.configureNodes(numbers...)
+	nodes, err := w.configureNodes(first)
 	if err != nil {
 		return err
 	}
 	if err := w.driver.Open(); err != nil {
 		return err
 	}
-	if err := w.driver.Start(nodes...); err != nil {
-		for _, n := range nodes {
-			err = fmt.Errorf("%w\n%s: %s", err, n.ID, n.Machine.(*machine).node.Log.LastLine())
-		}
+	if err := w.startNodes(nodes); err != nil {
+		return err
+	}
+	if nodes, err = w.configureNodes(w.scenario.Nodes - first); err != nil {
+		return err
+	}
+	if err := w.startNodes(nodes); err != nil {
 		return err
 	}
 	return w.backUp()
+}
+
+// startNodes starts nodes and waits until they are ready. An error includes the end of their logs.
+func (w *world) startNodes(nodes []*driver.Node) error {
+	err := w.driver.Start(nodes...)
+	if err == nil {
+		return nil
+	}
+	for _, n := range nodes {
+		err = fmt.Errorf("%w\n%s: %s", err, n.ID, n.Machine.(*machine).node.Log.LastLine())
+	}
+	return err
 }

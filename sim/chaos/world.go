@@ -22,6 +22,7 @@ type world struct {
 	cluster  *testbed.Cluster
 	web      *http.Client // client for /readyz requests
 	driver   *driver.Driver
+	front    *front // nil unless Programs.Announce is set
 	binary   string // binary that new nodes run; set to Programs.Next once the cluster has formed
 }
 
@@ -100,9 +101,17 @@ func (w *world) Dial(ctx context.Context, client string, n *driver.Node) (net.Co
 	return w.network.Dial(ctx, client, n.ID, n.Edge)
 }
 
-// configureNodes configures the nodes with the given numbers. The lowest-numbered nodes
+// configureNodes configures a number of new nodes. The lowest-numbered nodes
 // bootstrap the cluster, and the others join through them.
-func (w *world) configureNodes(numbers ...int) (nodes []*driver.Node, err error) {
+func (w *world) configureNodes(count int) (nodes []*driver.Node, err error) {
+	var numbers []int
+	for range count {
+		numbers = append(numbers, w.driver.Number())
+	}
+	return w.configureNumbered(numbers...)
+}
+
+func (w *world) configureNumbered(numbers ...int) (nodes []*driver.Node, err error) {
 	var ids []string
 	for _, number := range numbers {
 		ids = append(ids, driver.NodeID(number))
@@ -113,6 +122,11 @@ func (w *world) configureNodes(numbers ...int) (nodes []*driver.Node, err error)
 	}
 	for i, node := range added {
 		node.Launch = testbed.Program(w.binary)
+		if w.front != nil {
+			if node.Settings["cluster.public_url"], err = w.front.listenFor(node); err != nil {
+				return nil, err
+			}
+		}
 		n, err := w.adapt(node)
 		if err != nil {
 			return nil, err
@@ -142,7 +156,7 @@ func (w *world) adapt(node *testbed.Node) (*driver.Node, error) {
 
 // Join implements driver.Tier.
 func (w *world) Join(_ context.Context, number int) (*driver.Node, error) {
-	nodes, err := w.configureNodes(number)
+	nodes, err := w.configureNumbered(number)
 	if err != nil {
 		return nil, err
 	}

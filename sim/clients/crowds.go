@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
-	"hawser/edge/node/config"
 	"hawser/sim/scenario"
 )
 
@@ -30,7 +28,7 @@ func groupIndex(s *scenario.Scenario, crowd *scenario.ClientGroup) int {
 func Channels(s *scenario.Scenario, crowd *scenario.ClientGroup) []string {
 	names := make([]string, max(crowd.Channels, 1))
 	for i := range names {
-		names[i] = fmt.Sprintf("%s.%d-%d", channelPrefix(crowd), groupIndex(s, crowd)/2, i)
+		names[i] = fmt.Sprintf("%s.%d-%d", rulePrefix(crowd, i%max(crowd.Rules, 1)), groupIndex(s, crowd)/2, i)
 	}
 	return names
 }
@@ -76,32 +74,12 @@ func channelPrefix(crowd *scenario.ClientGroup) string {
 	return prefix + ".history"
 }
 
-// Rules returns the channel rules that the client groups of s require. If a rule enables
-// history, it uses the given number of replicas and copies its other settings from the
-// first user-defined rule that enables history.
-func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []config.ChannelRule {
-	kept := config.ChannelRule{}
-	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.History }); i >= 0 {
-		kept = own[i]
+// rulePrefix returns the prefix of the channels that follow the group's rule with the given index.
+func rulePrefix(crowd *scenario.ClientGroup, index int) string {
+	if index == 0 {
+		return channelPrefix(crowd)
 	}
-	kept.Class, kept.Replicas = config.History, replicas
-	rules := []config.ChannelRule{ruleForGroup(kept, &scenario.ClientGroup{History: true}), ruleForGroup(config.ChannelRule{}, &scenario.ClientGroup{})}
-	for i := range s.Clients {
-		crowd := &s.Clients[i]
-		rule := ruleForGroup(config.ChannelRule{}, crowd)
-		if crowd.History {
-			rule = ruleForGroup(kept, crowd)
-			rule.HistoryMessages = cmp.Or(crowd.Keep, rule.HistoryMessages)
-		}
-		if !slices.ContainsFunc(rules, func(r config.ChannelRule) bool { return r.Pattern == rule.Pattern }) {
-			rules = append(rules, rule)
-		}
-	}
-	if len(stateTargets(s)) > 0 {
-		rules = append(rules, config.ChannelRule{Pattern: statePrefix + ">", Class: config.State, Replicas: replicas, StateLease: StateLease(own),
-			Subscribe: config.Allow, Publish: config.Allow, Home: stateHome(s)})
-	}
-	return rules
+	return fmt.Sprintf("%s-rule%d", channelPrefix(crowd), index+1)
 }
 
 // statePrefix starts the names of state channels. The groups of one tenant share them.
@@ -122,22 +100,4 @@ func stateTargets(s *scenario.Scenario) (all []Target) {
 		}
 	}
 	return all
-}
-
-// StateLease returns the lease of the simulated state channels. It is the lease of the first
-// user-defined state rule, or the default.
-func StateLease(own []config.ChannelRule) time.Duration {
-	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.State }); i >= 0 {
-		return cmp.Or(own[i].StateLease, config.ChannelRule{}.WithAllDefaults().StateLease)
-	}
-	return config.ChannelRule{}.WithAllDefaults().StateLease
-}
-
-// ruleForGroup returns a copy of r that matches a client group's channels and allows
-// subscribing and publishing.
-func ruleForGroup(r config.ChannelRule, crowd *scenario.ClientGroup) config.ChannelRule {
-	r.Pattern = channelPrefix(crowd) + ".>"
-	r.Subscribe, r.Publish, r.PublishTo = config.Allow, config.Allow, config.ToChannel
-	r.Home, r.HomeGeneration, r.Shared = crowd.Home, 0, crowd.Shared
-	return r
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
+// relayedSubjects matches the history streams to which the nodes pass publications on.
+const relayedSubjects = "_hw.store.>"
+
 // Histories returns the JetStream streams that store channel history, followed by the streams
 // that store state channels.
 func Histories(ctx context.Context, nc *nats.Conn) ([]jetstream.Stream, error) {
@@ -17,9 +20,14 @@ func Histories(ctx context.Context, nc *nats.Conn) ([]jetstream.Stream, error) {
 	}
 	var streams []jetstream.Stream
 	var errs []error
-	for _, subject := range []string{"hw.pub.>", stateSubjects} {
+	seen := make(map[string]bool)
+	for _, subject := range []string{"hw.pub.>", relayedSubjects, stateSubjects} {
 		names := js.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
 		for name := range names.Name() {
+			if seen[name] {
+				continue
+			}
+			seen[name] = true
 			stream, err := js.Stream(ctx, name)
 			streams, errs = append(streams, stream), append(errs, err)
 		}

@@ -16,27 +16,41 @@ func Founders(s *scenario.Scenario) int {
 	return n - (n+1)%2
 }
 
-// BaseConfig derives the configuration of simulated nodes from the user's configuration. It
-// omits names, addresses, certificates and keys. The "replicas" parameter is the replica
-// count for JetStream streams. The "adapt" callback makes the changes that a simulator tier
-// needs. It runs before the scenario's settings are applied.
-func BaseConfig(s *scenario.Scenario, user config.Config, replicas int, adapt func(*config.Config)) (config.Config, error) {
-	c := config.Default()
-	c.Edge = user.Edge
-	c.Edge.TLSCertFile, c.Edge.TLSKeyFile, c.Edge.Demo, c.Edge.ProxyProtocolFrom = "", "", false, nil
+// defaultCoreNodes is the number of core nodes that "hawser cluster join" forms.
+const defaultCoreNodes = 3
+
+// IsFullMesh reports whether every node runs a NATS server if NATS is embedded. That is so with more
+// voters than a cluster has core nodes by default.
+func IsFullMesh(s *scenario.Scenario) bool { return Founders(s) > defaultCoreNodes }
+
+// CoreNodes returns the initial number of core nodes if NATS is embedded.
+func CoreNodes(s *scenario.Scenario) int {
+	if IsFullMesh(s) {
+		return s.Nodes
+	}
+	return min(s.Nodes, defaultCoreNodes)
+}
+
+// BaseConfig completes the configuration of simulated nodes. The user's configuration must
+// have no addresses, certificates or keys. The "servers" parameter is the number of NATS
+// servers. The "adapt" callback makes the changes that a simulator tier needs. It runs before
+// the scenario's settings are applied.
+func BaseConfig(
+	s *scenario.Scenario,
+	user config.Config,
+	servers int,
+	adapt func(*config.Config),
+) (config.Config, error) {
+	c := user
 	c.Auth.AllowAnonymous, c.Auth.ResumeSecret = true, "a secret that all simulated nodes know"
-	c.Auth.ResumeWindow, c.Auth.MaxSessionsPerUser = user.Auth.ResumeWindow, user.Auth.MaxSessionsPerUser
-	c.Channels = clients.Rules(s, user.Channels, replicas)
-	c.NATS.RPCTimeout, c.NATS.InterestLinger, c.NATS.DataConnections = user.NATS.RPCTimeout, user.NATS.InterestLinger, user.NATS.DataConnections
-	c.Cluster.Placement, c.Cluster.MoveWithin, c.Cluster.Weight = user.Cluster.Placement, user.Cluster.MoveWithin, user.Cluster.Weight
-	c.Cluster.LeaderTimeout, c.Cluster.Voters = user.Cluster.LeaderTimeout, cmp.Or(s.Voters, user.Cluster.Voters)
-	c.Journal = user.Journal
-	c.Journal.Replicas = replicas
+	c.Channels = clients.Rules(s, user.Channels, servers)
+	c.Cluster.Voters = cmp.Or(s.Voters, user.Cluster.Voters)
+	c.Journal.Replicas = clients.Replicas(user.Journal.Replicas, servers)
 	if clients.NeedsAPI(s) {
 		c.Applications.Keys = []string{clients.APIKeyEntry()}
 	}
 	adapt(&c)
-	return config.Load(config.Sources{Base: c, Flags: s.Set})
+	return config.Load(config.Sources{Base: c, Flags: s.Set, WithoutStored: true})
 }
 
 // NodeID returns the ID of the node with the given number.

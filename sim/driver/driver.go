@@ -62,6 +62,9 @@ type Config struct {
 	// Settled lets the caller cut short the recovery period after the last fault, by
 	// closing the channel. If Settled is nil, the simulation waits for the full period.
 	Settled <-chan struct{}
+	// BeforeFaults is called when the clients and backends have started, and AfterRecovery before
+	// they stop. Both may be nil.
+	BeforeFaults, AfterRecovery func()
 }
 
 // Driver runs a cluster for one scenario. It implements fault.World. Its methods may be
@@ -242,6 +245,13 @@ func (d *Driver) All() []*Node {
 	return slices.Clone(d.nodes)
 }
 
+// ReadyNodes returns the nodes that passed the last readiness check.
+func (d *Driver) ReadyNodes() []*Node {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.ready)
+}
+
 // ClientNames returns the names of all clients, indexed by number.
 func (d *Driver) ClientNames() []string { return d.users.Names() }
 
@@ -268,8 +278,7 @@ func (d *Driver) Play() error {
 		err = d.users.Publish()
 	}
 	if err == nil {
-		d.start = time.Now()
-		err = fault.Drive(d.ctx, fault.NewSchedule(d.cfg.Scenario, d.cfg.Seed), d, d)
+		err = d.injectFaults()
 	}
 	leaving, cancel := context.WithTimeout(context.WithoutCancel(d.ctx), ReadyTimeout)
 	defer cancel()
@@ -278,6 +287,17 @@ func (d *Driver) Play() error {
 		d.recordFinalCounts()
 	}
 	return err
+}
+
+func (d *Driver) injectFaults() error {
+	if d.cfg.BeforeFaults != nil {
+		d.cfg.BeforeFaults()
+	}
+	if d.cfg.AfterRecovery != nil {
+		defer d.cfg.AfterRecovery()
+	}
+	d.start = time.Now()
+	return fault.Drive(d.ctx, fault.NewSchedule(d.cfg.Scenario, d.cfg.Seed), d, d)
 }
 
 // Now implements fault.World.
@@ -319,7 +339,9 @@ func (d *Driver) dial(ctx context.Context, client, address string) (conn net.Con
 	d.random.Shuffle(len(choice), func(i, j int) { choice[i], choice[j] = choice[j], choice[i] })
 	choice = slices.DeleteFunc(choice, func(n *Node) bool { return clients.Balancer(n.Region) != address })
 	if len(choice) == 0 {
-		choice = slices.DeleteFunc(slices.Clone(d.nodes), func(n *Node) bool { return n.Edge != address })
+		choice = slices.DeleteFunc(slices.Clone(d.nodes), func(n *Node) bool {
+			return n.Edge != address && n.Config.Cluster.PublicURL != "ws://"+address
+		})
 	}
 	d.mu.Unlock()
 	err = errors.New("driver: no node is ready")

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"hawser/edge/node/config"
-	"hawser/sim"
 	"hawser/sim/event"
 	"hawser/sim/report"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 	"hawser/tests/testkit"
 )
@@ -18,7 +18,7 @@ import (
 // parse parses a scenario for tier S0.
 func parse(t *testing.T, text string) *scenario.Scenario {
 	t.Helper()
-	s, err := sim.Rules(nil).Parse(t.Name(), []byte("scenario test\ntier S0\n"+text))
+	s, err := runner.Rules(nil).Parse(t.Name(), []byte("scenario test\ntier S0\n"+text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func rehearse(t *testing.T, s *scenario.Scenario, seed uint64, m mutant) *report
 	run := func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 		return runScenario(ctx, s, seed, cfg, log, m)
 	}
-	r := sim.Simulation{Run: run, Scenario: s, Seed: seed, Config: config.Default()}
+	r := runner.Simulation{Run: run, Scenario: s, Seed: seed, Config: config.Default()}
 	result := r.Do(t.Context()).Result
 	if result.Void != "" {
 		t.Fatalf("seed %d: void: %s", seed, result.Void)
@@ -63,7 +63,7 @@ func TestStateChannelsAreIgnored(t *testing.T) {
 	cfg := config.Default()
 	cfg.Channels = append(cfg.Channels, config.ChannelRule{Pattern: "boards.>", Class: config.State})
 	s := parse(t, "proves I1 I18 L7\nclients 3 history state=1 update=1/s\napp answers=1/s\nlength 5s\nsettle 10s\n")
-	r := (&sim.Simulation{Run: Run, Scenario: s, Seed: 1, Config: cfg}).Do(t.Context()).Result
+	r := (&runner.Simulation{Run: Run, Scenario: s, Seed: 1, Config: cfg}).Do(t.Context()).Result
 	if r.Exit() != report.ExitOK {
 		t.Errorf("got exit code %d (%q, %+v), want a successful run", r.Exit(), r.Void, r.Budgets)
 	}

@@ -20,9 +20,7 @@ const formTime = time.Minute
 // events to log. The same scenario, seed and configuration produce the same events on all
 // machines with the same architecture. An error indicates that the run is inconclusive.
 //
-// Run uses only the settings in cfg that affect clients and sessions: edge,
-// auth.resume_window, channels, nats.interest_linger, cluster.placement,
-// cluster.move_within and the drain limits.
+// Run uses only the settings in cfg that affect clients and sessions; see package runner.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
 	return runScenario(ctx, s, seed, cfg, log, mutant{})
 }

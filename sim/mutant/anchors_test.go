@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"hawser/sim"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 )
 
@@ -32,7 +33,7 @@ func TestAnchors(t *testing.T) {
 				continue
 			}
 			text, _ := sim.Builtin(try.scenario)
-			s, err := sim.Rules(nil).Parse(try.scenario, text)
+			s, err := runner.Rules(nil).Parse(try.scenario, text)
 			if err == nil {
 				_, err = s.On(scenario.Tier(try.tier))
 			}

@@ -42,6 +42,7 @@ type Collector struct {
 	red       time.Duration
 	online    float64 // connected time summed over all clients, in seconds
 
+	outages  outages
 	timeline timeline
 	tail     tail
 }
@@ -75,6 +76,7 @@ type round struct {
 // NewCollector returns a Collector for a run of s with the given tier and seed.
 func NewCollector(s *scenario.Scenario, tier scenario.Tier, seed uint64) *Collector {
 	return &Collector{scenario: s, tier: tier, seed: seed, state: event.NewState(), digest: newDigest(),
+		outages:    newOutages(),
 		lossy:      s.Lossy(),
 		subscribed: make(map[string]bool), closes: make(map[Close]uint64), faults: make(map[Injected]uint64), skipped: make(map[string]uint64)}
 }
@@ -107,6 +109,7 @@ func (c *Collector) Observe(e *event.Event) {
 		}
 	}
 	c.state.Observe(e)
+	c.outages.observe(e, c.state)
 	c.measureConvergence(e)
 	c.timeline.observe(e, c.state, c.scenario.RegionOf(e.Node))
 }
@@ -202,7 +205,8 @@ func (c *Collector) hasConverged(r round) bool {
 func (c *Collector) Result(checks []Check, virtual, real time.Duration) *Result {
 	c.advance(virtual - c.state.Now)
 	r := &Result{Schema: Schema, Scenario: c.scenario.Name, File: c.scenario.File, Tier: string(c.tier), Seed: c.seed, Replay: c.replayCommand(),
-		Virtual: virtual, Real: real, Events: c.events, Digest: c.digest.String(), Checks: checks}
+		Virtual: virtual, Real: real, Events: c.events, Digest: c.digest.String(), Checks: checks,
+		Proves: c.scenario.Proves}
 	for key, n := range c.closes {
 		key.Count = n
 		r.Closes = append(r.Closes, key)

@@ -55,6 +55,9 @@ func Diff(a, b []*Result) *Difference {
 	d.RunsA, d.RunsB = len(a), len(b)
 	paired := pairRuns(a, b)
 	for _, f := range Figures {
+		if hasFigure(a, f.Name) != hasFigure(b, f.Name) {
+			continue // the runs are from different versions of hawser
+		}
 		x, y := figureValues(a, f.Name), figureValues(b, f.Name)
 		if paired != nil {
 			y = figureValues(paired, f.Name)
@@ -122,6 +125,14 @@ func pairRuns(a, b []*Result) []*Result {
 		delete(partners, k)
 	}
 	return ordered
+}
+
+// hasFigure reports whether no run lacks a metric.
+func hasFigure(runs []*Result, figure string) bool {
+	return !slices.ContainsFunc(runs, func(r *Result) bool {
+		_, has := r.Figures[figure]
+		return !has
+	})
 }
 
 func figureValues(runs []*Result, figure string) (all []float64) {

@@ -21,6 +21,8 @@ const (
 // Figures describes every metric, in the order used in reports. The metric names must never
 // change, because saved results and the budgets in scenarios refer to them.
 var Figures = []Figure{
+	{"outage.publish", "s", Lower, "Longest time that all publications to a channel waited or failed."},
+	{"outage.ready", "s", Lower, "Longest time without a ready node."},
 	{"disconnect.rate", "%", Lower, "Number of unwanted disconnects in five minutes, as a percentage of the connected clients."},
 	{"disconnect.fabric", "%", Lower, "The portion of the disconnect rate that is caused by hawser, its machines or NATS."},
 	{"disconnect.operator", "%", Lower, "The portion of the disconnect rate that is caused by planned work."},

@@ -22,15 +22,21 @@ var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
 // as well as a timeline and the events around the first violation.
 func (r *Result) WriteHTML(w io.Writer) error {
 	id, first, broken := r.First()
+	relevant, others := r.relevantChecks()
 	return pageTemplate.Execute(w, struct {
 		*Result
-		Headline, Factor string
-		First            Broken
-		FirstID          string
-		IsBroken         bool
-		Drawing          drawing
-		Values           []value
-	}{r, r.headline(), r.formatSpeed(), first, id, broken, r.drawTimeline(), r.figureRows()})
+		Outages, Factor string
+		First           Broken
+		FirstID         string
+		IsBroken        bool
+		Drawing         drawing
+		Values          []value
+		Relevant        []Check
+		Others          int
+	}{
+		r, DescribeOutages(r.Figures), r.formatSpeed(), first, id, broken, r.drawTimeline(), r.figureRows(),
+		relevant, others,
+	})
 }
 
 // value is a metric formatted for the HTML report.

@@ -23,6 +23,7 @@ func (c *Collector) computeFigures(r *Result) map[string]float64 {
 		"published": c.count(event.Published), "acked": c.count(event.Acked), "delivered": c.count(event.Delivered),
 		"disconnects": 0, "gaps": c.count(event.Gap), "moves": c.count(event.Moved), "evictions": c.count(event.NodeEvicted),
 		"lost": r.violationCount("I1"), "duplicates": r.violationCount("I4"),
+		"outage.publish": c.outages.publish.Seconds(), "outage.ready": c.outages.ready.Seconds(),
 		"ring.converged": c.converged.Seconds(), "ready.red": c.red.Seconds(),
 		"online.mean": c.online / max(r.Virtual.Seconds(), 1e-9),
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,73 @@ func TestText(t *testing.T) {
 	}
 }
 
+// TestBeginning verifies the order of the first lines, and the choice of invariants.
+func TestBeginning(t *testing.T) {
+	r := run(t, 7, true)
+	r.Cluster, r.Replaced, r.Proves = "3 nodes", []string{"this, with that"}, []string{"L2"}
+	r.Figures["outage.publish"], r.Figures["offline.max"] = 21.5, 0
+	text := written(t, r.WriteText)
+	beginning := regexp.MustCompile(`^BROKEN I1: .*\n(  I\d+ at .*\n)+` +
+		`longest outage: 21.5 s without an acknowledged publication\ncluster: 3 nodes\nreplaced: this, with that\n`)
+	if !beginning.MatchString(text) {
+		t.Errorf("the report has the wrong beginning:\n%s", text)
+	}
+	page := written(t, r.WriteHTML)
+	for _, c := range r.Checks {
+		isRelevant := c.Count > 0 || c.ID == "L2"
+		if strings.Contains(text, c.Title) != isRelevant || strings.Contains(page, c.Title) != isRelevant {
+			t.Errorf("%s: want it listed: %v\n%s", c.ID, isRelevant, text)
+		}
+	}
+	if !strings.Contains(page, "Longest outage: 21.5 s") || !strings.Contains(page, "<li>this, with that</li>") {
+		t.Error("the page lacks the outage or what the run has replaced")
+	}
+}
+
+func TestOutages(t *testing.T) {
+	at := func(seconds time.Duration, kind event.Kind, id string) event.Event {
+		return event.Event{At: seconds * time.Second, Kind: kind, ID: id, Node: id, Channel: "acme/news"}
+	}
+	ready := func(seconds time.Duration, node string, is bool) event.Event {
+		return event.Event{At: seconds * time.Second, Kind: event.Ready, Node: node, OK: is}
+	}
+	const sent, acked, failed = event.Published, event.Acked, event.Unknown
+	for _, c := range []struct {
+		name           string
+		events         []event.Event
+		publish, ready float64
+	}{
+		{"a publication waits", []event.Event{at(5, sent, "a"), at(25, acked, "a")}, 20, 0},
+		{"nobody publishes", []event.Event{
+			at(5, sent, "a"), at(6, acked, "a"), at(50, sent, "b"), at(51, acked, "b"),
+		}, 1, 0},
+		{"publications fail", []event.Event{
+			at(5, sent, "a"), at(6, failed, "a"), at(14, sent, "b"), at(15, failed, "b"),
+			at(40, sent, "c"), at(41, acked, "c"),
+		}, 10, 0},
+		{"another publisher succeeds", []event.Event{
+			at(5, sent, "a"), at(12, sent, "b"), at(13, acked, "b"), at(15, failed, "a"),
+		}, 2, 0},
+		{"no node is ready", []event.Event{
+			at(5, event.NodeCrashed, "n1"), ready(8, "n2", false), at(20, event.NodeStarted, "n1"),
+			ready(21, "n2", false), ready(22, "n1", false), ready(24, "n2", true),
+		}, 0, 16},
+	} {
+		collector := report.NewCollector(&scenario.Scenario{}, scenario.S1, 1)
+		for _, e := range append([]event.Event{
+			at(0, event.NodeStarted, "n1"), at(0, event.NodeStarted, "n2"), ready(1, "n1", false),
+			ready(3, "n1", true), ready(3, "n2", true), {At: 4 * time.Second, Kind: event.Connected, Client: "c0"},
+		}, c.events...) {
+			collector.Observe(&e)
+		}
+		got := collector.Result(nil, time.Minute, time.Second).Figures
+		if got["outage.publish"] != c.publish || got["outage.ready"] != c.ready {
+			t.Errorf("%s: got %v s and %v s, want %v s and %v s", c.name, got["outage.publish"], got["outage.ready"],
+				c.publish, c.ready)
+		}
+	}
+}
+
 // written returns the output of the given write function.
 func written(t *testing.T, write func(io.Writer) error) string {
 	t.Helper()
@@ -77,7 +145,7 @@ func TestLength(t *testing.T) {
 		r.Figures[f.Name] = 1.5
 	}
 	text := written(t, r.WriteText)
-	most := 29 + (len(r.Checks)+1)/2 // each row of the table has two invariants
+	most := 30 + (len(r.Checks)+1)/2 // each row of the table has two invariants
 	if got := strings.Count(text, "\n"); got > most {
 		t.Errorf("got %d lines, want %d at most:\n%s", got, most, text)
 	}

@@ -15,6 +15,10 @@ type Result struct {
 	Version  string `json:"version"` // hawser version
 	Replay   string `json:"replay"`  // command that repeats the run
 
+	Cluster  string   `json:"cluster,omitempty"`  // the nodes and the NATS servers of the run
+	Replaced []string `json:"replaced,omitempty"` // how the run differs from the user's cluster
+	Proves   []string `json:"proves,omitempty"`   // IDs of the invariants that the scenario is about
+
 	Virtual time.Duration `json:"virtual_ns"` // simulated duration
 	Real    time.Duration `json:"real_ns"`    // wall-clock duration
 	Events  uint64        `json:"events"`

@@ -3,17 +3,23 @@ package report
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 )
 
-// WriteText writes a summary of at most 45 lines for display in a terminal.
+// WriteText writes a summary for display in a terminal. It begins with the outcome, the longest outage
+// and what the run has replaced.
 func (r *Result) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "%s: %s, tier %s, seed %d%s\n", r.headline(), r.Scenario, r.Tier, r.Seed, withPrefix(", ", r.Version))
-	fmt.Fprintf(t, "replay: %s\n", r.Replay)
+	fmt.Fprintf(t, "%s: %s, tier %s, seed %d%s\n", r.Headline(), r.Scenario, r.Tier, r.Seed, withPrefix(", ", r.Version))
 	r.writeProblems(t)
+	if r.Events == 0 { // the run has not started
+		fmt.Fprintf(t, "replay: %s\n", r.Replay)
+		return t.Flush()
+	}
+	fmt.Fprintf(t, "longest outage: %s\n%sreplay: %s\n", DescribeOutages(r.Figures), r.DescribeSetup(), r.Replay)
 	r.writeChecks(t)
 	r.writeCloses(t)
 	r.writeFigures(t)
@@ -23,8 +29,8 @@ func (r *Result) WriteText(w io.Writer) error {
 	return t.Flush()
 }
 
-// headline returns the outcome of the run in one or two words.
-func (r *Result) headline() string {
+// Headline returns the outcome of the run in one or two words.
+func (r *Result) Headline() string {
 	broken, missed := r.Verdict()
 	switch {
 	case r.Void != "":
@@ -36,6 +42,18 @@ func (r *Result) headline() string {
 		return "BUDGET MISSED"
 	}
 	return "ok"
+}
+
+// DescribeSetup returns lines that say what has run, and what it has replaced.
+func (r *Result) DescribeSetup() string {
+	var b strings.Builder
+	if r.Cluster != "" {
+		fmt.Fprintf(&b, "cluster: %s\n", r.Cluster)
+	}
+	for _, text := range r.Replaced {
+		fmt.Fprintf(&b, "replaced: %s\n", text)
+	}
+	return b.String()
 }
 
 // maxLines is the maximum number of entries in each of the text report's lists of
@@ -65,18 +83,39 @@ func (r *Result) writeProblems(w io.Writer) {
 	}
 }
 
-// writeChecks writes the invariant results in two columns.
+// relevantChecks returns the invariants that were violated or that the scenario is about. It also
+// counts the others that were checked.
+func (r *Result) relevantChecks() (relevant []Check, others int) {
+	for _, c := range r.Checks {
+		switch {
+		case c.Count > 0 || slices.Contains(r.Proves, c.ID):
+			relevant = append(relevant, c)
+		case c.Judged > 0:
+			others++
+		}
+	}
+	return relevant, others
+}
+
+// writeChecks writes the relevant invariants in two columns.
 func (r *Result) writeChecks(w io.Writer) {
-	fmt.Fprint(w, "\n\tinvariant\tchecks\tviolations\t\tinvariant\tchecks\tviolations\t\n")
-	half := (len(r.Checks) + 1) / 2
-	for i := range half {
-		for _, k := range []int{i, i + half} {
-			if k < len(r.Checks) {
-				c := r.Checks[k]
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", c.ID, c.Title, countOrDash(c.Judged), countOrDash(c.Count))
-			}
+	checks, others := r.relevantChecks()
+	if len(checks) == 0 {
+		fmt.Fprintf(w, "\ninvariants that held: %d\n", others)
+		return
+	}
+	const columns = 2
+	fmt.Fprintf(w, "\n%s\n", strings.Repeat("\tinvariant\tchecks\tviolations\t", min(len(checks), columns)))
+	rows := (len(checks) + columns - 1) / columns
+	for row := range rows {
+		for i := row; i < len(checks); i += rows {
+			c := checks[i]
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t", c.ID, c.Title, countOrDash(c.Judged), countOrDash(c.Count))
 		}
 		fmt.Fprintln(w)
+	}
+	if others > 0 {
+		fmt.Fprintf(w, "other invariants that held: %d\n", others)
 	}
 }
 
@@ -94,13 +133,15 @@ func (r *Result) writeCloses(w io.Writer) {
 	fmt.Fprintf(w, "\ndisconnects: %s\n", strings.Join(all, ", "))
 }
 
-// writeFigures writes the nonzero metrics in three columns.
+// writeFigures writes the nonzero metrics in three columns. It omits the disconnect rates of a run that is
+// shorter than their window, because they are extrapolated.
 func (r *Result) writeFigures(w io.Writer) {
 	const columns = 3
 	n := 0
 	for _, f := range Figures {
 		value, ok := r.Figures[f.Name]
-		if !ok || value == 0 {
+		isWritten := strings.HasPrefix(f.Name, "outage.") // at the beginning of the report
+		if !ok || value == 0 || isWritten || f.Unit == "%" && r.Virtual < window {
 			continue
 		}
 		if n%columns == 0 {

@@ -66,6 +66,10 @@ type ClientGroup struct {
 	Region string // the region that the clients prefer; see Scenario.RegionOf for the default
 	Home   string // the home region of the channels, if they are shared and have history
 	Shared bool   // whether the channels are shared and have no history
+
+	// Rules is the number of the user's channel rules over which the channels are spread; 0 means 1.
+	// It follows from the configuration, and is not part of the scenario's text.
+	Rules int
 }
 
 // StateWriters is the number of clients in a group that update state channels. It is

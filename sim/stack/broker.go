@@ -12,6 +12,9 @@ import (
 	"hawser/sim/stack/network"
 )
 
+// storeLimit is large, because each stream reserves its maximum size, which the user's rules determine.
+const storeLimit = 1 << 40
+
 // broker is a standalone NATS server with JetStream that runs on its own simulated host.
 // Routes between servers need a patched nats-server, so only package clustered and tier S3
 // test NATS clusters.
@@ -38,7 +41,7 @@ func (b *broker) url() string { return "nats://" + b.address() }
 func (b *broker) start() error {
 	var err error
 	b.server, err = server.NewServer(&server.Options{ServerName: "nats", DontListen: true, NoSigs: true, NoLog: true,
-		JetStream: true, StoreDir: b.dir, JetStreamMaxMemory: 1 << 30, JetStreamMaxStore: 1 << 30})
+		JetStream: true, StoreDir: b.dir, JetStreamMaxMemory: storeLimit, JetStreamMaxStore: storeLimit})
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,6 @@ const (
 // baseConfig returns the configuration shared by all nodes.
 func (w *world) baseConfig(user config.Config) (config.Config, error) {
 	return driver.BaseConfig(w.scenario, user, 1, func(c *config.Config) {
-		c.Node.DrainTimeout, c.Node.DrainRate = user.Node.DrainTimeout, user.Node.DrainRate
 		// The simulated network maps 127.0.0.1 to each host's own address.
 		c.Edge.Listen, c.Admin.Listen, c.Cluster.Listen = "127.0.0.1"+edgePort, "127.0.0.1"+adminPort, "127.0.0.1"+peerPort
 		if clients.NeedsAPI(w.scenario) {

@@ -7,6 +7,7 @@ import (
 
 	"hawser/edge/node/config"
 	"hawser/sim"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 	"hawser/tests/testkit"
 )
@@ -32,13 +33,13 @@ func playHere(name string) error {
 	if !known {
 		text = []byte(name)
 	}
-	s, err := sim.Rules(nil).Parse(name, text)
+	s, err := runner.Rules(nil).Parse(name, text)
 	if err != nil {
 		return err
 	}
 	if s, err = s.On(scenario.S1); err != nil {
 		return err
 	}
-	r := sim.Simulation{Run: Run, Scenario: s, Seed: 1, Config: config.Default()}
+	r := runner.Simulation{Run: Run, Scenario: s, Seed: 1, Config: config.Default()}
 	return r.Do(context.Background()).Result.WriteJSON(os.Stdout)
 }

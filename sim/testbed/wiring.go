@@ -38,7 +38,7 @@ func (c *Cluster) NewNodes(founders int, ids ...string) (added []*Node, err erro
 		admins = append(admins, "http://"+n.Admin)
 	}
 	for _, n := range added {
-		needsRoutes := !c.config.CoreNodes || slices.Contains(seeds, n)
+		needsRoutes := !c.config.CoreNodes || founders > 1 && slices.Contains(seeds, n)
 		if c.routes != nil && needsRoutes {
 			n.Settings["nats.routes"] = slices.Clip(c.routes)
 		}

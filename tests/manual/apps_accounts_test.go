@@ -35,6 +35,7 @@ func init() {
 			runBy("TestAppOutboxSchema", "```sh"),
 			runBy("tests/outbox.TestManual", "```yaml", "GRANT USAGE", "BEGIN;", "outbox_failed"),
 		},
+		"optional/simulator/README.md": {runBy("tests/simulator.TestOwnApplication", "```go")},
 		"apps/sdks.md": {runBy("tests/install.TestGoModule", "../hawser", "GOPRIVATE", "go get -tool"),
 			validatedBy("tests/install.TestNPM", "```dockerfile")},
 		"apps/state.md":    {runBy(python+"test_the_examples_of_the_manual_run", "```python").every()},

@@ -113,8 +113,17 @@ var soakSteps = []operatorStep{
 	},
 	{
 		page:   "../optional/simulator/README",
-		marker: "chaos",
+		marker: "--bin-new",
 		run:    "ln -s hawser-new hawser; ln -s hawser-new next; " + runOnce,
 		want:   "ok: deploy-under-load",
+	},
+	{run: `echo 'node: {drain_rate: 100}' >hawser.yml
+		printf '%s\n' 'scenario leader-dies' 'clients 6 history' 'app' \
+			'at 2s crash leader for 2s' 'length 5s' 'settle 15s' >leader-dies.sim`},
+	{
+		page:   "../optional/simulator/README",
+		marker: "chaos leader-dies",
+		run:    runOnce,
+		want:   `"key":.*ok: leader-dies.*3 core nodes`,
 	},
 }

@@ -61,7 +61,8 @@ func TestDeterminism(t *testing.T) {
 	for _, d := range deterministic {
 		checked := 0
 		for _, f := range sourceFiles(t) {
-			if !f.test && within(f.path, d.path) && !within(f.dir, exempt...) && !strings.HasSuffix(f.path, ".pb.go") {
+			isExempt := within(f.dir, exempt...) || f.dir == "sim" // the public package starts the hawser command
+			if !f.test && within(f.path, d.path) && !isExempt && !strings.HasSuffix(f.path, ".pb.go") {
 				checkDeterminism(t, f, d.pure)
 				checked++
 			}

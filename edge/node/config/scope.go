@@ -1,6 +1,7 @@
 package config
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -97,6 +98,17 @@ func (k Key) IsClusterWide() bool { return k.scope() >= clusterWide }
 // IsStored reports whether "hawser config apply" stores the key in the cluster. The directory of the
 // ACME server stays with the other keys of its section, which describe a machine.
 func (k Key) IsStored() bool { return k.IsClusterWide() && k.Live && k.Section() != "acme" }
+
+// WithKeysOf returns a copy of c in which the selected keys have the values of the other configuration.
+func (c Config) WithKeysOf(other Config, isSelected func(Key) bool) Config {
+	to, from := reflect.ValueOf(&c).Elem(), reflect.ValueOf(other)
+	for _, k := range Keys(c) {
+		if isSelected(k) {
+			to.FieldByIndex(k.index).Set(from.FieldByIndex(k.index))
+		}
+	}
+	return c
+}
 
 // joinKeys are the keys that only help a node to enter its cluster.
 var joinKeys = []string{"cluster.bootstrap_expect", "cluster.join", "cluster.join_token", "cluster.weight", "nats.routes", "nats.accept_fresh_store"}

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"encoding/json"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"hawser/sim"
 	"hawser/sim/chaos"
 	"hawser/sim/report"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 	"hawser/sim/testbed"
 )
@@ -28,18 +30,21 @@ type chaosFlags struct {
 }
 
 func newChaos(e engine) *cobra.Command {
-	f := &chaosFlags{engine: e, config: sourcesOf(e)}
+	f := &chaosFlags{engine: e, config: sourcesOf(e.Process)}
 	cmd := &cobra.Command{
 		Use:   "chaos SCENARIO",
 		Short: "Run a scenario with real processes on this machine",
-		Long: "Run a scenario in real time, like \"hawser sim run --tier S3\". The nodes run as separate processes\n" +
-			"on loopback addresses and use a three-server NATS cluster. The simulator injects faults by\n" +
-			"sending SIGKILL or SIGSTOP and by disrupting the network between the processes. Set --bin and\n" +
-			"--bin-new to see how an upgrade from one binary to the other affects clients.\n\n" +
+		Long: "Run a scenario in real time, like \"hawser sim run --tier S3\". The nodes are processes on loopback\n" +
+			"addresses, which the simulator kills, suspends and disconnects. With --config, they have your NATS\n" +
+			"setup, channel rules and replicas. The file's secrets are not needed. Set --bin and --bin-new to\n" +
+			"see how an upgrade from one binary to the other affects clients.\n\n" +
+			"Before the first fault, the command prints one line of JSON with the addresses and credentials for\n" +
+			"your own application. With -o json or -o html, that line goes to standard error.\n\n" +
 			"The exit codes are the same as for \"hawser sim run\".",
-		Example: "  hawser sim chaos rolling-deploy --bin ./hawser --bin-new ./next --for 60s",
-		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
+		Example: "  hawser sim chaos my.sim --config hawser.yml\n" +
+			"  hawser sim chaos rolling-deploy --bin ./hawser --bin-new ./next --for 60s",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
@@ -65,13 +70,18 @@ func (f *chaosFlags) run(cmd *cobra.Command, name string) error {
 	if err != nil {
 		return err
 	}
-	play := f.engine.tiers[scenario.S3]
-	if f.programs.Hawser+f.programs.Next != "" {
-		play = f.programs.Run
+	f.programs.Announce = func(access sim.Access) {
+		out := cmd.OutOrStdout()
+		if f.format != "text" {
+			out = cmd.ErrOrStderr() // standard output must be one document
+		}
+		_ = json.NewEncoder(out).Encode(access) // fails only if nobody reads the output
 	}
+	r := runner.Simulation{Run: f.engine.chaos(f.programs), Scenario: s, Seed: f.seed, Config: cfg}
+	r.IsConfigured = f.config.Path() != ""
 	ctx, cancel := f.engine.Interruptible(cmd.Context())
 	defer cancel()
-	one, err := playSeed(ctx, sim.Simulation{Run: play, Scenario: s, Seed: f.seed, Config: cfg}, batch{Replay: replay, Trace: f.trace})
+	one, err := playSeed(ctx, r, batch{Replay: replay, Trace: f.trace})
 	if err != nil {
 		return err
 	}

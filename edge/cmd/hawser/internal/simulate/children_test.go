@@ -8,8 +8,8 @@ import (
 
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node/config"
-	"hawser/sim"
 	"hawser/sim/event"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 )
 
@@ -22,7 +22,7 @@ func init() {
 		return
 	}
 	child := engine{Process: command.Process{Args: os.Args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr},
-		tiers: map[scenario.Tier]sim.Runner{scenario.S1: playBadly}}
+		tiers: map[scenario.Tier]runner.Runner{scenario.S1: playBadly}}
 	os.Exit(child.run())
 }
 

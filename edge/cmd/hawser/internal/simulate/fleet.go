@@ -46,7 +46,7 @@ type fleetFlags struct {
 }
 
 func newFleet(p command.Process) *cobra.Command {
-	f := &fleetFlags{sources: command.Sources{Base: config.Default(), Environ: p.Environ}}
+	f := &fleetFlags{sources: *sourcesOf(p)}
 	cmd := &cobra.Command{
 		Use:   "fleet",
 		Short: "Model a large cluster with millions of connections over several days",

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/sim"
 	"hawser/sim/report"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 	"hawser/sim/stack/det"
 )
@@ -41,7 +41,7 @@ type seedResult struct {
 }
 
 func newOne(e engine) *cobra.Command {
-	config := sourcesOf(e)
+	config := sourcesOf(e.Process)
 	cmd := &cobra.Command{
 		Use:    "one",
 		Short:  "Run a batch of seeds in this process (internal)",
@@ -81,7 +81,8 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 	})
 	answers := json.NewEncoder(out)
 	for _, seed := range b.Seeds {
-		r := sim.Simulation{Run: e.tiers[b.Tier], Scenario: s, Seed: seed, Config: cfg, FailFast: b.Hasty}
+		r := runner.Simulation{Run: e.tiers[b.Tier], Scenario: s, Seed: seed, Config: cfg, FailFast: b.Hasty}
+		r.IsConfigured = config.Path() != ""
 		answer, err := playSeed(ctx, r, b)
 		if err != nil {
 			return err // the reader goroutine exits with the process
@@ -97,7 +98,7 @@ func playBatch(ctx context.Context, e engine, config *command.Sources, in io.Rea
 	return nil
 }
 
-func playSeed(ctx context.Context, r sim.Simulation, b batch) (*seedResult, error) {
+func playSeed(ctx context.Context, r runner.Simulation, b batch) (*seedResult, error) {
 	if b.Trace != "" {
 		f, err := os.Create(b.Trace)
 		if err != nil {

@@ -17,9 +17,9 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/commandtest"
 	"hawser/edge/node/config"
-	"hawser/sim"
 	"hawser/sim/event"
 	"hawser/sim/fault"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 )
 
@@ -81,7 +81,7 @@ func sims(t *testing.T, files map[string]string, words ...string) commandtest.Re
 }
 
 func simsHere(words ...string) commandtest.Result {
-	return simsOf(engine{tiers: map[scenario.Tier]sim.Runner{scenario.S1: playToy, scenario.S0: playNeverTwice}},
+	return simsOf(engine{tiers: map[scenario.Tier]runner.Runner{scenario.S1: playToy, scenario.S0: playNeverTwice}},
 		words...)
 }
 
@@ -198,7 +198,7 @@ func TestSimInterrupted(t *testing.T) {
 				}
 				return playToy(ctx, s, seed, cfg, log)
 			}
-			got := simsOf(engine{tiers: map[scenario.Tier]sim.Runner{scenario.S1: play},
+			got := simsOf(engine{tiers: map[scenario.Tier]runner.Runner{scenario.S1: play},
 				Process: command.Process{Notify: func(c chan<- os.Signal, _ ...os.Signal) { signals <- c }}},
 				strings.Fields(test.words)...)
 			if got.Code != 2 || !strings.Contains(got.Stdout+got.Stderr, test.want) ||
@@ -216,7 +216,7 @@ func TestSimReplay(t *testing.T) {
 	_ = sims(t, files, "ls")
 	const line = `HAWSER_EDGE_ORIGINS='https://*.example' hawser sim run 'it'\''s calm.sim' --tier S1 --config 'my hawser.yml' --seed 3`
 	got := simsOf(engine{
-		tiers: map[scenario.Tier]sim.Runner{scenario.S1: playToy},
+		tiers: map[scenario.Tier]runner.Runner{scenario.S1: playToy},
 		Process: command.Process{Environ: []string{
 			"HOME=/",
 			"HAWSER_CONFIG=my hawser.yml",

@@ -133,7 +133,7 @@ type runFlags struct {
 }
 
 func newRun(e engine) *cobra.Command {
-	f := &runFlags{player: player{engine: e, config: sourcesOf(e)}}
+	f := &runFlags{player: player{engine: e, config: sourcesOf(e.Process)}}
 	cmd := &cobra.Command{
 		Use:   "run SCENARIO…",
 		Short: "Run scenarios and check that the guarantees hold",

@@ -14,6 +14,7 @@ import (
 	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 	"hawser/sim"
+	"hawser/sim/runner"
 	"hawser/sim/scenario"
 )
 
@@ -35,7 +36,7 @@ func readScenario(name string) (*scenario.Scenario, error) {
 }
 
 func parseScenario(name string, text []byte) (*scenario.Scenario, error) {
-	s, err := sim.Rules(checkSetting).Parse(name, text)
+	s, err := runner.Rules(checkSetting).Parse(name, text)
 	if err != nil {
 		return nil, command.Usage(err)
 	}

@@ -20,7 +20,7 @@ type shrinkFlags struct {
 }
 
 func newShrink(e engine) *cobra.Command {
-	f := &shrinkFlags{player: player{engine: e, config: sourcesOf(e)}}
+	f := &shrinkFlags{player: player{engine: e, config: sourcesOf(e.Process)}}
 	cmd := &cobra.Command{
 		Use:   "shrink SCENARIO",
 		Short: "Reduce a failing run to a minimal scenario",

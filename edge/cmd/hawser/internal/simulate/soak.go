@@ -24,7 +24,7 @@ type soakFlags struct {
 }
 
 func newSoak(e engine) *cobra.Command {
-	f := &soakFlags{player: player{engine: e, config: sourcesOf(e)}}
+	f := &soakFlags{player: player{engine: e, config: sourcesOf(e.Process)}}
 	cmd := &cobra.Command{
 		Use:   "soak [DIR]",
 		Short: "Run many scenarios with many seeds for a long time",

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"hawser/sim/report"
@@ -24,6 +25,9 @@ type summary struct {
 	differ        string   // description of a run that was not reproducible
 	skipped       uint64   // number of scenario steps that did not affect any client
 	unplayed      int      // number of seeds not run because of an interrupt
+
+	worst map[string]float64 // the highest value of each metric; nil until a run has started
+	setup string             // see report.Result.DescribeSetup
 }
 
 // maxReruns is the maximum number of seeds that are rerun to check determinism.
@@ -44,10 +48,22 @@ func (s *summary) add(one *seedResult) {
 	if exit != report.ExitOK {
 		s.failed[exit]++
 	}
+	if one.Result.Events > 0 {
+		s.addFigures(one.Result)
+	}
 	void := one.Result.Void != "" || one.Result.Events == 0
 	if !void && len(s.reruns) < maxReruns && (len(s.reruns) == 0 || exit == report.ExitBroken) {
 		s.reruns = append(s.reruns, one.Seed)
 		s.digests[one.Seed] = one.Result.Digest
+	}
+}
+
+func (s *summary) addFigures(r *report.Result) {
+	if s.worst == nil {
+		s.worst, s.setup = map[string]float64{}, r.DescribeSetup()
+	}
+	for name, value := range r.Figures {
+		s.worst[name] = max(s.worst[name], value)
 	}
 }
 
@@ -73,7 +89,8 @@ func (s *summary) exitCode() report.Exit {
 	return s.exit
 }
 
-// String returns a summary such as "ok: rolling-deploy, tier S1, 100 seeds".
+// String returns a summary such as "ok: rolling-deploy, tier S1, 100 seeds", followed by the longest
+// outage and by what the runs have replaced.
 func (s *summary) String() string {
 	word := map[report.Exit]string{report.ExitOK: "ok", report.ExitBroken: "BROKEN", report.ExitUsage: "VOID",
 		report.ExitMissed: "BUDGET MISSED", report.ExitIrreplicable: "NOT REPEATABLE"}[s.exitCode()]
@@ -92,11 +109,15 @@ func (s *summary) String() string {
 	if s.skipped > 0 {
 		text += fmt.Sprintf(", %d steps affected no client", s.skipped)
 	}
-	if s.real > 0 {
+	if s.virtual > 0 {
 		text += fmt.Sprintf("; simulated %v of virtual time at %.0f times real-time speed", s.virtual.Round(time.Second), s.virtual.Seconds()/s.real.Seconds())
 	}
 	if s.differ != "" {
 		text += "\n  " + s.differ
+	}
+	if s.worst != nil {
+		details := strings.TrimSpace("longest outage: " + report.DescribeOutages(s.worst) + "\n" + s.setup)
+		text += "\n  " + strings.ReplaceAll(details, "\n", "\n  ")
 	}
 	return text
 }

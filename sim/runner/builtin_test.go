@@ -1,9 +1,10 @@
-package sim
+package runner
 
 import (
 	"strings"
 	"testing"
 
+	"hawser/sim"
 	"hawser/sim/scenario"
 )
 
@@ -11,9 +12,9 @@ import (
 // guarantee, and can be printed and parsed again.
 func TestBuiltins(t *testing.T) {
 	promised := map[string]bool{}
-	for _, name := range Builtins() {
-		text, _ := Builtin(name)
-		s, err := Rules(nil).Parse(name+suffix, text)
+	for _, name := range sim.Builtins() {
+		text, _ := sim.Builtin(name)
+		s, err := Rules(nil).Parse(name+".sim", text)
 		if err != nil {
 			t.Error(err)
 			continue

@@ -1,4 +1,4 @@
-package sim
+package runner
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 )
 
 // A Runner runs a scenario on one simulator tier and adds the observed events to log. The
-// scenario's "set" statements override the node configuration in cfg. An error indicates
+// scenario's "set" statements override cfg, which has only settings that the tier uses. An error indicates
 // that the run is inconclusive, not that the cluster misbehaved.
 type Runner func(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error
 
@@ -27,6 +27,10 @@ type Simulation struct {
 	Scenario *scenario.Scenario // the first tier that it lists must be the tier that Simulation.Run implements
 	Seed     uint64
 	Config   config.Config
+	// IsConfigured states that Config describes the user's cluster. The run then has that cluster's
+	// NATS and channel rules, and is inconclusive if its tier cannot model them.
+	IsConfigured bool
+
 	Trace    *report.Trace // receives every event; may be nil
 	FailFast bool          // stop at the first invariant violation
 }
@@ -45,10 +49,11 @@ type Outcome struct {
 func (r *Simulation) Do(ctx context.Context) Outcome {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s := withConfiguredVoters(r.Scenario, r.Config)
+	p, err := newPlan(r.Scenario, r.Config, r.IsConfigured)
+	s := p.scenario
 	var last time.Duration // guarded by the log's mutex, like the state of every event sink
 	var began []event.Event
-	judges := check.Of(s, timesOf(r.Config))
+	judges := check.Of(s, timesOf(p.config))
 	collector := report.NewCollector(withSupportedProofs(s), s.Tiers[0], r.Seed)
 	collector.Around(judges.Broken)
 	log := event.NewLog(func() time.Duration { return last }, judges.Observe, collector.Observe, func(e *event.Event) {
@@ -63,10 +68,12 @@ func (r *Simulation) Do(ctx context.Context) Outcome {
 			cancel()
 		}
 	})
-	err := r.Run(ctx, s, r.Seed, r.Config, log)
+	if err == nil {
+		err = r.Run(ctx, s, r.Seed, p.config, log)
+	}
 
 	result := collector.Result(judges.Finish(last), last, 0)
-	result.Version = node.Version()
+	result.Version, result.Cluster, result.Replaced = node.Version(), p.describeCluster(), p.replaced
 	frozen, freezing := fault.Freeze(s, began)
 	broken, _ := result.Verdict()
 	switch {
