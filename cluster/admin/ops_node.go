@@ -94,6 +94,16 @@ func (s *Server) startDrain(c *call) (any, error) {
 		return nil, err
 	}
 	id := c.r.PathValue("id")
+	if input.Leave != nil && *input.Leave { // the node is stopped afterward
+		v, unlock, err := c.lockMembers()
+		if err != nil {
+			return nil, err
+		}
+		defer unlock()
+		if err := c.checkQuorumsWithout(v, id); err != nil {
+			return nil, err
+		}
+	}
 	cmd := &clusterv1.Command{}
 	drain := &clusterv1.Drain{Id: "d" + s.randomID(6)}
 	if n := c.view.Node(id); n.GetDrain() != nil {

@@ -37,6 +37,7 @@ func TestQuorumAfterUnnoticedCrash(t *testing.T) {
 		{"/v1/raft/transfer-leadership", `{"to": "n3"}`, api.ReasonUnavailable},
 		{"/v1/nodes/n1/remove", `{"force": true}`, api.ReasonConflict},
 		{"/v1/nodes/n2/remove", `{"force": true, "abandon": true}`, api.ReasonConflict},
+		{"/v1/nodes/n2/drain", `{"leave": true}`, api.ReasonConflict},
 		{"/v1/nodes/n1/restart", `{}`, api.ReasonUnsafe},
 		{"/v1/nodes/n2/restart", `{}`, api.ReasonUnsafe},
 		{"/v1/nodes/n2/prepare-stop", `{}`, api.ReasonUnsafe},
