@@ -194,3 +194,11 @@ func TestDriveVoid(t *testing.T) {
 		}
 	}
 }
+
+// TestDriveUnknownClients verifies that a run does not pass without the fault of a mistyped step.
+func TestDriveUnknownClients(t *testing.T) {
+	_, err := drive(t, &toy{}, 1, "at 10s drop-clients c5000-c6000", "length 1m")
+	if err == nil || !strings.Contains(err.Error(), "c5000-c6000 matches none of the") {
+		t.Errorf("got %v, want an error that names the clients", err)
+	}
+}

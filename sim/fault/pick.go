@@ -185,6 +185,9 @@ func pickClients(words []string, count int, r *rand.Rand) ([]int, error) {
 			}
 		case strings.HasPrefix(word, "c"):
 			first, last := clientRange(word)
+			if first >= count {
+				return nil, fmt.Errorf("%s matches none of the %d clients", word, count)
+			}
 			for i := first; i <= min(last, count-1); i++ {
 				chosen[i] = true
 			}
