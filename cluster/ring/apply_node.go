@@ -222,7 +222,8 @@ func (ch *change) removeNode(b *clusterv1.RemoveNode) outcome {
 	}
 	serving := n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 	if serving && !b.GetForce() {
-		return conflictOutcome("node %s still has sessions; drain it first, or set \"force\" to true", n.GetId())
+		return conflictOutcome("node %s can still have sessions; drain it, wait until it counts as failed, "+
+			"or set \"force\" to true", n.GetId())
 	}
 	if o := ch.releaseCore(n); !o.ok() {
 		return o

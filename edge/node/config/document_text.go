@@ -114,7 +114,8 @@ func (c *Config) decodeShared(n *yaml.Node, prefix string) error {
 		case seen[path]:
 			return fmt.Errorf("duplicate key %q", path)
 		case i < 0:
-			return fmt.Errorf("%.100q is not a key that this release stores in the cluster", path)
+			return fmt.Errorf("%.100q is not a key that this release stores in the cluster; "+
+				"edit the exported settings, which omit each node's own keys", path)
 		case storedKeys()[i].Path != path:
 			if err := c.decodeShared(pair[1], path+"."); err != nil {
 				return err
