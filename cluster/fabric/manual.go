@@ -138,7 +138,7 @@ func (m *Manual) publish(o *bus.Outgoing) {
 		m.wire.Publish(o.Subject, o.Data, func(ok bool) {
 			answer := new(nats.Msg)
 			if ok {
-				answer.Data = []byte(`{"stream":"yes"}`)
+				answer.Data = []byte(`{"stream":"` + m.fabric.endpoint.Subjects.Stream + `simulated"}`)
 			}
 			o.Requests.Finish(o.Request, answer)
 		})

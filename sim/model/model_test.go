@@ -57,6 +57,17 @@ clients 6 channels=2
 app rate=5/s
 `
 
+// TestClientsAreAcknowledged verifies that a run without faults has no outage.
+func TestClientsAreAcknowledged(t *testing.T) {
+	r := rehearse(t, parse(t, "clients 4 channels=1 history publish=1/s\nlength 20s\nsettle 5s"), 1, mutant{})
+	clean(t, r)
+	const inFlight = 4 // at the end of the run
+	if f := r.Figures; f["acked"] < f["published"]-inFlight || r.LongestOutage().Seconds() > 1 {
+		t.Errorf("%v of %v publications were acknowledged, with an outage of %v", f["acked"], f["published"],
+			r.LongestOutage())
+	}
+}
+
 // TestStateChannelsAreIgnored runs a scenario and a configuration that both have state
 // channels, which the model lacks.
 func TestStateChannelsAreIgnored(t *testing.T) {
