@@ -42,7 +42,8 @@ func (c *accounts) Observe(e *event.Event) {
 			c.recordViolation("%s recorded generation %d of session %s as closed twice (second cause: %s)", e.Node, e.N, e.Session, e.Cause)
 		case c.journal.double && !c.hadJournalFault: // after a network fault, the JournalOpened event may have been lost
 			record := c.recordViolation
-			if e.Cause == cause.NodeLost.String() { // the node may have died before publishing the JournalOpened event
+			// The JournalOpened event may have been lost with its node, or with an embedded server that it passed.
+			if e.Cause == cause.NodeLost.String() || c.scenario.Embedded {
 				record = c.recordSuspicion
 			}
 			record("%s closed generation %d of session %s, which was not open", e.Node, e.N, e.Session)

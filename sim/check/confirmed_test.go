@@ -130,3 +130,26 @@ func TestOrderAfterPublisherMoves(t *testing.T) {
 		}
 	}
 }
+
+// TestOpeningLostWithEmbeddedServer verifies that the journal's audit decides about a missing event if an embedded
+// NATS server may have lost it.
+func TestOpeningLostWithEmbeddedServer(t *testing.T) {
+	crash := story{fault(3, "F20", "n3", "crash n3"), node(3, event.NodeCrashed, "n3")}
+	end, audit := story{closed(4, "n1", "sc0", 2, "replaced")}, story{exact(101)}
+	for name, c := range map[string]struct {
+		embedded bool
+		events   story
+		want     uint64
+	}{
+		"the journal is whole": {true, slices.Concat(crash, end, audit), 0},
+		"no audit":             {true, slices.Concat(crash, end), 1},
+		"external NATS":        {false, slices.Concat(crash, end, audit), 1},
+	} {
+		checks := judge(&scenario.Scenario{Name: "story", Embedded: c.embedded}, calm(), c.events)
+		for _, v := range checks {
+			if v.ID == "I7" && v.Count != c.want {
+				t.Errorf("%s: got %d violations, want %d: %v", name, v.Count, c.want, v.Broken)
+			}
+		}
+	}
+}
