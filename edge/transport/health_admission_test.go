@@ -18,6 +18,7 @@ func TestAdmissionHealth(t *testing.T) {
 		}
 	}
 	r.until("a node with capacity passes", responds(http.StatusOK))
+	r.until("the check's socket no longer counts", func() bool { return r.server.Sockets() == 0 })
 	r.connected(t)
 	r.connected(t)
 	r.until("a full node fails", responds(http.StatusServiceUnavailable))
