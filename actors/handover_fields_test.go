@@ -54,7 +54,7 @@ func TestHandoverFields(t *testing.T) {
 		reflect.TypeFor[stateCursor](): {carried: "topic at started", rebuilt: "serial behind missed resumes"},
 		reflect.TypeFor[directory](): {
 			carried: "blocked absent departures",
-			rebuilt: "mu sessions users perTenant reserved superseded",
+			rebuilt: "mu sessions ordered users perTenant reserved superseded",
 		},
 		out: {carried: "sealed held queue", rebuilt: "mu bytes", dropped: "abandoned"},
 		fieldType(out, "queue"): {

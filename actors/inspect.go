@@ -2,6 +2,7 @@ package actors
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 
@@ -105,21 +106,38 @@ type ChannelCount struct {
 
 // Channels lists the tenant's channels that match pattern and have local subscribers,
 // sorted by name. It returns up to limit entries, starting after the given name. The
-// boolean result reports whether the list was truncated. Each call scans every channel on
-// the node, which takes about 10 ms per 100,000 channels.
+// boolean result reports whether the list was truncated.
 func (s *System) Channels(tenant, pattern, after string, limit int) (found []ChannelCount, more bool) {
 	s.topics.mu.RLock()
-	for key, t := range s.topics.byKey.all {
-		if key.tenant != tenant || key.channel <= after || !names.Match(pattern, key.channel) {
+	defer s.topics.mu.RUnlock()
+	return listChannels(s.topics.byKey.from, tenant, pattern, after, limit)
+}
+
+// listChannels implements Channels. It visits only the topics from the start of the page to its end.
+func listChannels(
+	from func(channelKey) iter.Seq[*topic],
+	tenant, pattern, after string,
+	limit int,
+) (found []ChannelCount, more bool) {
+	prefix := pattern
+	if i := strings.IndexAny(pattern, "*>{"); i >= 0 { // a wildcard or names.UserPlaceholder
+		prefix = pattern[:i]
+	}
+	for t := range from(channelKey{tenant, max(after, prefix)}) {
+		channel := t.key.channel
+		if t.key.tenant != tenant || !strings.HasPrefix(channel, prefix) {
+			break
+		}
+		n := t.subscriberCount()
+		if n == 0 || channel == after || !names.Match(pattern, channel) {
 			continue
 		}
-		if n := t.subscriberCount(); n > 0 {
-			found = append(found, ChannelCount{key.channel, n})
+		if len(found) == limit {
+			return found, true
 		}
+		found = append(found, ChannelCount{channel, n})
 	}
-	s.topics.mu.RUnlock()
-	slices.SortFunc(found, func(a, b ChannelCount) int { return strings.Compare(a.Channel, b.Channel) })
-	return found[:min(len(found), limit)], len(found) > limit
+	return found, false
 }
 
 // subscriberCount returns the number of subscribed connections, including those that are

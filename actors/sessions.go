@@ -31,22 +31,47 @@ type SessionInfo struct {
 
 // Sessions returns the matching sessions on this node, sorted by key, and reports whether
 // the result was truncated. A query that specifies a tenant and either a user or a session
-// is a direct lookup. Any other query scans every connection, which takes about half a
-// second per million connections.
+// is a direct lookup. Any other query visits the sessions from the start of the page to its end.
 func (s *System) Sessions(q SessionQuery) (found []SessionInfo, more bool) {
-	for _, c := range s.candidateConns(q) {
-		info, ok := s.describeSession(c, q)
-		if !ok {
-			continue
-		}
-		if found = append(found, info); len(found) > 4*q.Limit {
-			found, more = firstSessions(found, q.Limit), true
+	if q.Tenant == "" || q.User+q.Session == "" {
+		return s.listSessions(s.directory.connsAfter, q)
+	}
+	conns := s.directory.connsOf(ports.TraceTarget{Tenant: q.Tenant, User: q.User, Session: q.Session})
+	if q.ForRemoval {
+		conns = append(conns, s.directory.supersededConns(q.Tenant, q.User, q.Session)...)
+	}
+	for _, c := range conns {
+		if info, ok := s.describeSession(c, q); ok {
+			found = append(found, info)
 		}
 	}
-	if len(found) > q.Limit {
-		more = true
+	return firstSessions(found, q.Limit), len(found) > q.Limit
+}
+
+// listingStep is the number of connections that a listing takes from the directory while it holds the lock.
+const listingStep = 128
+
+// listSessions returns a page of the sessions that match q. The first argument is directory.connsAfter.
+func (s *System) listSessions(after func(key string, n int) []*Conn, q SessionQuery) (found []SessionInfo, more bool) {
+	cursor := q.After
+	if q.Tenant != "" {
+		cursor = max(cursor, q.Tenant+"/")
 	}
-	return firstSessions(found, q.Limit), more
+	for conns := after(cursor, listingStep); len(conns) > 0; conns = after(cursor, listingStep) {
+		for _, c := range conns {
+			if q.Tenant != "" && c.tenant != q.Tenant {
+				return found, false
+			}
+			switch info, ok := s.describeSession(c, q); {
+			case ok && len(found) == q.Limit:
+				return found, true
+			case ok:
+				found = append(found, info)
+			}
+		}
+		cursor = conns[len(conns)-1].listingKey()
+	}
+	return found, false
 }
 
 // AbsentSessions returns the tenant, id and user of each session that disconnected from
@@ -61,18 +86,6 @@ func (s *System) AbsentSessions() (all []ports.SessionRef) {
 		}
 	}
 	return all
-}
-
-// candidateConns returns the connections that might match q.
-func (s *System) candidateConns(q SessionQuery) []*Conn {
-	if q.Tenant == "" || q.User+q.Session == "" {
-		return s.Snapshot()
-	}
-	conns := s.directory.connsOf(ports.TraceTarget{Tenant: q.Tenant, User: q.User, Session: q.Session})
-	if q.ForRemoval {
-		conns = append(conns, s.directory.supersededConns(q.Tenant, q.User, q.Session)...)
-	}
-	return conns
 }
 
 // firstSessions sorts the given sessions by key and returns the first n of them.

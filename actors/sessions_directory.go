@@ -2,9 +2,12 @@ package actors
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"hawser/actors/internal/sorted"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
 	"hawser/proto/support/steady"
 )
@@ -22,8 +25,9 @@ func (c *Conn) key() sessionKey { return sessionKey{c.tenant, c.sessionID} }
 // direct messages.
 type directory struct {
 	mu       sync.Mutex
-	sessions map[string]*Conn  // guarded by mu; by session id, which is unique across tenants
-	users    map[userKey]*Conn // guarded by mu; head of a list linked by Conn.nextOfUser
+	sessions map[string]*Conn                // guarded by mu; by session id, which is unique across tenants
+	ordered  sorted.Set[*Conn, sessionOrder] // guarded by mu; the values of sessions
+	users    map[userKey]*Conn               // guarded by mu; head of a list linked by Conn.nextOfUser
 	// reserved maps each session id to the connections that are waiting to claim that
 	// session. A connection claims its session once the journal has accepted the
 	// connection. The map is guarded by mu.
@@ -40,6 +44,17 @@ type directory struct {
 	// field lists these sessions in order of disconnection. Both fields are guarded by mu.
 	absent     map[sessionKey]absence
 	departures []departure
+}
+
+// sessionOrder sorts connections by ports.SessionRef.Key.
+type sessionOrder struct{}
+
+// Compare implements sorted.Order.
+func (sessionOrder) Compare(a, b *Conn) int {
+	if a.tenant != b.tenant {
+		return strings.Compare(a.tenant+"/", b.tenant+"/")
+	}
+	return strings.Compare(a.sessionID, b.sessionID)
 }
 
 // absence describes a session that has no connection on this node.
@@ -173,7 +188,9 @@ func (d *directory) claim(c *Conn, self string) (older *Conn, holder string, ref
 }
 
 func (d *directory) link(c *Conn) {
+	d.unlist(c.sessionID)
 	d.sessions[c.sessionID] = c
+	d.ordered.Put(c)
 	d.setCounted(c, true)
 	if c.user == "" {
 		return
@@ -227,8 +244,16 @@ func (d *directory) markAbsent(key sessionKey, holder *takeoverRank, now time.Ti
 	d.departures = append(d.departures, departure{key, at})
 }
 
+// unlist removes the owner of a session from d.sessions and d.ordered, if there is one.
+func (d *directory) unlist(session string) {
+	if c := d.sessions[session]; c != nil {
+		delete(d.sessions, session)
+		d.ordered.Delete(c)
+	}
+}
+
 func (d *directory) unlink(c *Conn) {
-	delete(d.sessions, c.sessionID)
+	d.unlist(c.sessionID)
 	d.setCounted(c, false)
 	if c.user == "" {
 		return
@@ -275,6 +300,23 @@ func (d *directory) userConns(tenant, user string) (conns []*Conn) {
 		conns = append(conns, c)
 	}
 	return conns
+}
+
+// connsAfter returns the owners of the first n sessions whose ports.SessionRef.Key sorts after the given text.
+func (d *directory) connsAfter(key string, n int) (conns []*Conn) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for c := range d.ordered.From(func(c *Conn) bool { return c.listingKey() > key }) {
+		if conns = append(conns, c); len(conns) == n {
+			break
+		}
+	}
+	return conns
+}
+
+// listingKey returns the ports.SessionRef.Key of a connection that has claimed its session.
+func (c *Conn) listingKey() string {
+	return ports.SessionRef{Tenant: c.tenant, Session: c.sessionID}.Key()
 }
 
 // countSessionsAndUsers returns the numbers of connected sessions and users.

@@ -1,11 +1,14 @@
 package actors
 
 import (
+	"iter"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"hawser/actors/internal/recent"
+	"hawser/actors/internal/sorted"
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
 	"hawser/actors/session"
@@ -387,7 +390,21 @@ func (s *System) EachBrokerSubscription(fn func(tenant, channel string)) {
 // A topicTable finds the topic of a channel. It has one map for each tenant, because a key that includes
 // the tenant would take about 30 bytes more per channel, and would be slower to hash. The zero value is empty.
 type topicTable struct {
-	tenants map[string]map[string]*topic // has no empty maps
+	tenants map[string]map[string]*topic   // has no empty maps
+	ordered sorted.Set[*topic, topicOrder] // the same topics
+}
+
+// topicOrder sorts topics by tenant and channel.
+type topicOrder struct{}
+
+// Compare implements sorted.Order.
+func (topicOrder) Compare(a, b *topic) int { return a.key.compare(b.key) }
+
+func (k channelKey) compare(other channelKey) int {
+	if k.tenant != other.tenant {
+		return strings.Compare(k.tenant, other.tenant)
+	}
+	return strings.Compare(k.channel, other.channel)
 }
 
 func (tt *topicTable) get(key channelKey) *topic { return tt.tenants[key.tenant][key.channel] }
@@ -400,10 +417,14 @@ func (tt *topicTable) add(t *topic) {
 		tt.tenants[t.key.tenant] = make(map[string]*topic)
 	}
 	tt.tenants[t.key.tenant][t.key.channel] = t
+	tt.ordered.Put(t)
 }
 
 func (tt *topicTable) remove(key channelKey) {
 	channels := tt.tenants[key.tenant]
+	if t := channels[key.channel]; t != nil {
+		tt.ordered.Delete(t)
+	}
 	delete(channels, key.channel)
 	if len(channels) == 0 {
 		delete(tt.tenants, key.tenant)
@@ -415,6 +436,11 @@ func (tt *topicTable) len() (n int) {
 		n += len(channels)
 	}
 	return n
+}
+
+// from yields the topics in order, starting at the given key. The table must not change meanwhile.
+func (tt *topicTable) from(start channelKey) iter.Seq[*topic] {
+	return tt.ordered.From(func(t *topic) bool { return t.key.compare(start) >= 0 })
 }
 
 // all yields the topics in no particular order. The caller may remove topics meanwhile.

@@ -20,8 +20,7 @@ const (
 )
 
 const (
-	// maxListed is the maximum number of channels in a response. The protocol has no paging, and
-	// every node scans all of its channels for each pageSize channels.
+	// maxListed is the maximum number of channels in a response. The protocol has no paging.
 	maxListed = 50_000
 	pageSize  = 1000
 )
