@@ -195,7 +195,7 @@ func (p *page) read() {
 	request := streams.Query{
 		Seq:        max(1, p.cursor),
 		NextFor:    p.query.subject,
-		Batch:      streams.PageMessages,
+		Batch:      p.batchSize(),
 		MaxBytes:   2 * pageBytes,
 		WantsFirst: p.first && p.query.after,
 	}
@@ -203,6 +203,18 @@ func (p *page) read() {
 		request.Batch, request.MaxBytes = 2, 0
 	}
 	p.reader.queueGet(p.stream, request, p.handleResponse)
+}
+
+// batchSize returns the number of messages to request. The first read normally fills the page. A later one means that
+// the page is long or that purge markers are in the way.
+func (p *page) batchSize() int {
+	switch {
+	case !p.first:
+		return streams.PageMessages
+	case p.query.newest: // see span.narrow; one more message reveals query.before
+		return min(2*p.query.limit+1, streams.PageMessages)
+	}
+	return min(p.query.limit+1, streams.PageMessages) // the first message may be the one at query.since
 }
 
 // handleResponse processes one read response. Every response after the first must start
