@@ -106,9 +106,9 @@ type Config struct {
 	// 10s, and 0 unsubscribes immediately.
 	InterestLinger time.Duration
 	// GoneDelay applies to messages sent to a user or a session. It is how long its
-	// arbiter waits before telling the sender that the recipient is
-	// not connected ("gone"). The default is 200ms. A shorter delay speeds up the response,
-	// but makes a false "gone" more likely when the recipient's node is busy.
+	// arbiter waits for a silent node before telling the sender that the recipient is
+	// not connected ("gone"). The default is 200ms. A shorter delay makes a false "gone"
+	// more likely when the recipient's node is busy.
 	GoneDelay time.Duration
 	// Home, if set, returns the node that the placement ring assigns to a session, or "". SendSession tries that
 	// node first. It must not block.

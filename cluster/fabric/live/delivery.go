@@ -165,7 +165,7 @@ func New(ctx context.Context, cfg Config) *Delivery {
 // Open subscribes to the direct messages, and to the marks, requests and responses of package catchup.
 func (d *Delivery) Open() (err error) {
 	if d.sender != nil {
-		err = d.sender.Open(d.endpoint.Control.Connection)
+		err = errors.Join(d.sender.Open(d.endpoint.Control.Connection), d.subscribeDeclines())
 	}
 	if d.watchesStreams() {
 		err = errors.Join(err, d.republished.Open(d.endpoint.Control.Connection))

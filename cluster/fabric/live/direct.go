@@ -141,9 +141,13 @@ func (d *Delivery) isArbiter(m *nats.Msg) bool {
 // PassOver handles a message for a session without delivering it, because this node has its addressed copy. The
 // node may still be the message's arbiter.
 func (d *Delivery) PassOver(m *nats.Msg) {
-	if reply := d.stamps.ReplyOf(m.Reply); bus.IsInbox(reply) && d.isArbiter(m) {
-		d.verdicts.record(reply, time.Now(), true, false)
+	if !bus.IsInbox(d.stamps.ReplyOf(m.Reply)) {
+		return
 	}
+	if d.isArbiter(m) {
+		d.verdicts.record(m.Reply, time.Now(), true, false)
+	}
+	d.decline(m)
 }
 
 // handleDirect handles a message for a user or a session.
@@ -159,7 +163,7 @@ func (d *Delivery) handleDirect(m *nats.Msg, direct Direct, delay time.Duration)
 	switch { // before the delivery, because the Receiver takes ownership of the data
 	case !isArbiter || relay == nil:
 	case isRequest:
-		d.relayRequest(relay, reply, direct)
+		d.relayRequest(relay, m.Reply, direct)
 	case m.Header.Get(headerInRegion) != "": // otherwise, the message is left to PassToRegions
 		relay.Relay(direct, nil)
 	}
@@ -170,13 +174,15 @@ func (d *Delivery) handleDirect(m *nats.Msg, direct Direct, delay time.Duration)
 	case !isRequest:
 	case sessions > 0:
 		d.endpoint.Respond(reply, d.responseTo(m, sessions))
-		d.verdicts.record(reply, time.Now(), false, true)
+		d.verdicts.record(m.Reply, time.Now(), false, true)
 	case !isArbiter || relay != nil:
+		d.decline(m)
 	case d.cfg.Server.IsAlone(m.Subject):
 		d.verdicts.gone.Add(1)
 		d.endpoint.Respond(reply, responseGone)
 	default:
-		d.verdicts.record(reply, time.Now(), true, false)
+		d.verdicts.record(m.Reply, time.Now(), true, false)
+		d.decline(m)
 	}
 }
 
@@ -209,7 +215,5 @@ func (d *Delivery) Reject(m *nats.Msg) {
 
 // Expire responds "gone" to the direct messages whose time has come. It returns the next deadline, if there is one.
 func (d *Delivery) Expire(now time.Time) (next time.Time, more bool) {
-	return d.verdicts.expire(now, d.cfg.Peers.State().AwaitsCatchUp, func(reply string) {
-		d.endpoint.Respond(reply, responseGone)
-	})
+	return d.verdicts.expire(now, d.cfg.Peers.State().AwaitsCatchUp, d.respondGone)
 }

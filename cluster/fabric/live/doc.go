@@ -11,7 +11,8 @@
 //  3. Each lane that subscribes to its subject passes it to [Delivery.Admit], which drops duplicates and asks the
 //     origin for missing predecessors.
 //  4. [Delivery.Deliver] passes it to the Receiver. If a direct message expects a response, every node that has the
-//     recipient responds. The origin is the arbiter: it responds "gone" after Config.GoneDelay.
+//     recipient responds. The origin is the arbiter: it responds "gone" when all nodes have declined the message,
+//     or else after Config.GoneDelay.
 //
 // A message of the application API to a session goes to that session's node first; see package locate.
 //
@@ -22,12 +23,14 @@
 // # Goroutines
 //
 // [Delivery.Run] starts up to four goroutines, and one more for each lane. [Delivery.Close] waits for them.
+// Declines are handled on the goroutine of their NATS subscription, which ends with the control connection.
 //
 // # Limits
 //
 //	resource                    limit                 behavior at the limit
 //	channels with a loss        maxDroppedChannels    every channel counts as affected
 //	pending verdicts            maxVerdicts           no "gone" is sent, and the requester times out; Stats.VerdictsDropped
+//	queued declines             maxDeclines           the verdict waits for Config.GoneDelay
 //	merged messages of a pause  maxMergeBytes         further messages are delivered in order of arrival
 //	unconfirmed publications    maxUnconfirmed        error 503; bus.Publisher.Full
 //	wait for another server     maxSwitchWait         error 503

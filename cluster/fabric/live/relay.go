@@ -75,9 +75,10 @@ func (d *Delivery) PassToRegions(m *nats.Msg) bool {
 }
 
 // relayRequest relays a backend's request and responds to it. It runs on the arbiter, and responds
-// "gone" only after GoneDelay has passed and all other regions have reported that they have no recipient.
-func (d *Delivery) relayRequest(r DirectRelay, reply string, direct Direct) {
+// "gone" only after this region's verdict, when all other regions have reported that they have no recipient.
+func (d *Delivery) relayRequest(r DirectRelay, request string, direct Direct) {
 	var (
+		reply     = d.stamps.ReplyOf(request)
 		mu        sync.Mutex
 		parts     = 2 // outstanding results: one from this region and one from the relay
 		responded bool
@@ -97,7 +98,7 @@ func (d *Delivery) relayRequest(r DirectRelay, reply string, direct Direct) {
 			d.endpoint.Respond(reply, `{"status":"unreached","regions":`+string(regions)+`}`)
 		}
 	}
-	d.verdicts.await(reply, time.Now(), func(answered bool) { finish(answered, nil) })
+	d.verdicts.await(request, time.Now(), func(answered bool) { finish(answered, nil) })
 	r.Relay(direct, func(sessions int, missed []string) {
 		if sessions > 0 {
 			d.endpoint.Respond(reply, ResponseDelivered(sessions))

@@ -1,6 +1,8 @@
 package live
 
 import (
+	"container/list"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,11 +18,11 @@ const maxVerdicts = 16384
 const verdictPoll = 20 * time.Millisecond
 
 // verdicts tracks the messages to users or sessions that may need a "gone" (recipient
-// not connected) response. The messages are keyed by reply subject.
+// not connected) response. The messages are keyed by reply subject, including its stamp.
 //
 // A node responds immediately if the target user or session is connected to it. One
-// designated node, the arbiter, responds "gone" after GoneDelay unless it has already sent
-// a response. The requester uses the first response that it receives.
+// designated node, the arbiter, responds "gone" as soon as all nodes have declined the message, or else
+// after GoneDelay unless it has already sent a response. The requester uses the first response that it receives.
 type verdicts struct {
 	// Immutable after newVerdicts.
 	delay time.Duration
@@ -29,8 +31,8 @@ type verdicts struct {
 	gone, dropped atomic.Uint64
 
 	mu    sync.Mutex
-	open  map[string]*verdict
-	order []*verdict // oldest first
+	open  map[string]*list.Element // the elements hold *verdict values
+	order list.List                // oldest first
 }
 
 // A verdict is a message to a user or a session whose sender expects a response.
@@ -39,13 +41,14 @@ type verdict struct {
 	due      time.Time
 	arbiter  bool                // true if this node must respond when the recipient is not connected
 	answered bool                // true if this node has already responded
+	declined []string            // the processes that lack the recipient
 	notify   func(answered bool) // see await; may be nil
 }
 
 // newVerdicts returns an empty table whose entries expire after the given delay. The
 // wake function is called when an entry is added to an empty table, and must not block.
 func newVerdicts(delay time.Duration, wake func()) *verdicts {
-	return &verdicts{delay: delay, wake: wake, open: make(map[string]*verdict)}
+	return &verdicts{delay: delay, wake: wake, open: make(map[string]*list.Element)}
 }
 
 // record updates the entry for the request with the given reply subject. It records whether
@@ -61,7 +64,7 @@ func (v *verdicts) record(reply string, now time.Time, arbiter, answered bool) {
 }
 
 // await lets the caller decide how to respond to a request, for example after it has asked other
-// regions. When the request's entry expires, notify is called and no "gone" response is sent. Its
+// regions. When the request's entry ends, notify is called and no "gone" response is sent. Its
 // argument is true if this node has already responded. If the table is full, notify is never called.
 func (v *verdicts) await(reply string, now time.Time, notify func(answered bool)) {
 	v.mu.Lock()
@@ -74,24 +77,56 @@ func (v *verdicts) await(reply string, now time.Time, notify func(answered bool)
 // entryFor returns the entry for a reply subject, and adds it if necessary. It returns nil if the
 // table is full. The caller holds mu.
 func (v *verdicts) entryFor(reply string, now time.Time) *verdict {
-	d := v.open[reply]
-	if d == nil {
-		if len(v.order) >= maxVerdicts {
-			v.dropped.Add(1)
-			return nil
-		}
-		d = &verdict{reply: reply, due: now.Add(v.delay)}
-		v.open[reply] = d
-		v.order = append(v.order, d)
-		if len(v.order) == 1 {
-			v.wake()
-		}
+	if element := v.open[reply]; element != nil {
+		return element.Value.(*verdict)
+	}
+	if len(v.open) >= maxVerdicts {
+		v.dropped.Add(1)
+		return nil
+	}
+	d := &verdict{reply: reply, due: now.Add(v.delay)}
+	v.open[reply] = v.order.PushBack(d)
+	if len(v.open) == 1 {
+		v.wake()
 	}
 	return d
 }
 
-// expire removes the expired entries and calls the send function for each entry that
-// requires a "gone" (recipient not connected) response. It returns the next deadline, if
+// decline records that a process lacks the recipient of a request. It removes and returns the entry if this
+// process, whose name is self, and all the others have declined. Otherwise it returns nil.
+func (v *verdicts) decline(reply, process string, now time.Time, self string, others []string) *verdict {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	d := v.entryFor(reply, now)
+	if d == nil {
+		return nil
+	}
+	d.declined = append(d.declined, process)
+	isAwaited := func(process string) bool { return !slices.Contains(d.declined, process) }
+	if len(d.declined) <= len(others) || isAwaited(self) || slices.ContainsFunc(others, isAwaited) {
+		return nil
+	}
+	return v.remove(v.open[reply])
+}
+
+// remove removes an entry from the table and returns it. The caller holds mu.
+func (v *verdicts) remove(element *list.Element) *verdict {
+	d := v.order.Remove(element).(*verdict)
+	delete(v.open, d.reply)
+	return d
+}
+
+// conclude calls the send function if a removed entry requires a "gone" response.
+func (v *verdicts) conclude(d *verdict, send func(reply string)) {
+	if d.notify != nil {
+		d.notify(d.answered)
+	} else if d.arbiter && !d.answered {
+		v.gone.Add(1)
+		send(d.reply)
+	}
+}
+
+// expire removes and concludes the expired entries. It returns the next deadline, if
 // any. isHeld states whether a node that may have the recipient is catching up.
 func (v *verdicts) expire(now time.Time, isHeld bool, send func(reply string)) (next time.Time, more bool) {
 	for {
@@ -99,38 +134,29 @@ func (v *verdicts) expire(now time.Time, isHeld bool, send func(reply string)) (
 		if d == nil {
 			return next, more
 		}
-		if d.notify != nil {
-			d.notify(d.answered)
-		} else if d.arbiter && !d.answered {
-			v.gone.Add(1)
-			send(d.reply)
-		}
+		v.conclude(d, send)
 	}
 }
 
 func (v *verdicts) popExpired(now time.Time, isHeld bool) (due *verdict, next time.Time, more bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if len(v.order) == 0 {
-		v.order = nil // release the backing array
+	oldest := v.order.Front()
+	if oldest == nil {
 		return nil, time.Time{}, false
 	}
-	d := v.order[0]
-	if d.due.After(now) {
+	if d := oldest.Value.(*verdict); d.due.After(now) {
 		return nil, d.due, true
 	}
 	if isHeld {
 		return nil, now.Add(verdictPoll), true
 	}
-	v.order[0] = nil
-	v.order = v.order[1:]
-	delete(v.open, d.reply)
-	return d, time.Time{}, false
+	return v.remove(oldest), time.Time{}, false
 }
 
 // size returns the number of entries in the table.
 func (v *verdicts) size() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return len(v.order)
+	return len(v.open)
 }

@@ -57,3 +57,24 @@ func TestVerdictWaitsForAPausedNode(t *testing.T) {
 		t.Errorf("got %d responses after the pause, want 1", gone)
 	}
 }
+
+func TestVerdictNeedsEveryDecline(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		declines []string
+		isGone   bool
+	}{
+		{"all", []string{"b", "self", "a"}, true},
+		{"one is silent", []string{"self", "a"}, false},
+		{"the arbiter has yet to try", []string{"a", "b", "new"}, false},
+		{"one has declined twice", []string{"self", "a", "a"}, false},
+	} {
+		v, isGone := newVerdicts(time.Minute, func() {}), false
+		for _, process := range tt.declines {
+			isGone = v.decline("request", process, time.Unix(0, 0), "self", []string{"a", "b"}) != nil
+		}
+		if isOpen := v.size() == 1; isGone != tt.isGone || isOpen == isGone {
+			t.Errorf("%s: got gone %v and open %v, want gone %v", tt.name, isGone, isOpen, tt.isGone)
+		}
+	}
+}

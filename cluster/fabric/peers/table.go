@@ -95,6 +95,8 @@ type State struct {
 	// IsCoreLate is true if the core node of this client node was late when it sent its latest heartbeat. On a core
 	// node, it is true if any other core node has recently reported that it is late.
 	IsCoreLate bool
+	// Running lists the other processes that may have clients. The slice must not be modified.
+	Running []string
 	// Cores describes the linked peers that are not client nodes, by node. The map must not be modified.
 	Cores map[string]Core
 	// Delayed holds the origins whose publications may arrive late, because they have recently missed heartbeats or

@@ -24,7 +24,7 @@ func (t *Table) evaluate(now time.Time) {
 	t.state.Cores, t.state.IsCoreLate = t.findCores(), t.isCoreLate(now)
 	t.state.HasStalledRoute = t.findStalledRoute(now)
 	t.state.AwaitsCatchUp = t.findAwaited(now)
-	t.state.Failed = t.findFailed(now)
+	t.state.Failed, t.state.Running = t.findFailed(now), t.findRunning(now)
 	t.state.Broken = nil
 	var broken []*peer
 	for _, p := range t.peers {
@@ -257,6 +257,18 @@ func (p *peer) latest() Status {
 		return p.relayed
 	}
 	return p.last.Status
+}
+
+// findRunning returns the value of State.Running.
+func (t *Table) findRunning(now time.Time) []string {
+	running := make([]string, 0, len(t.peers))
+	for _, p := range t.peers {
+		isRecent := now.Sub(p.heardAt) <= t.cfg.Timeout || p.heardAt.IsZero() && now.Sub(p.relayedAt) <= t.cfg.Timeout
+		if !p.last.Leaving && (isRecent || t.isRunning(p, now)) {
+			running = append(running, p.id.Process)
+		}
+	}
+	return running
 }
 
 // isRunning reports whether there is recent evidence that a peer is running. The last heartbeat of

@@ -11,7 +11,6 @@ import (
 	"hawser/actors"
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -138,27 +137,25 @@ func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.
 	return kicked
 }
 
-// whereSubject is the subject for locating a session. A node sends "tenant/session" to all
+// whereSubject is the subject on which a node of release 0.7.0 locates a session. It sends "tenant/session" to all
 // nodes, and the node that hosts the session responds with its own node ID.
 const whereSubject = "where"
 
-// whereTimeout limits the wait for a response on whereSubject. The timeout is needed
-// because no node responds if the session does not exist.
+// whereTimeout limits how long NodeOf waits for a silent node.
 const whereTimeout = 300 * time.Millisecond
 
-// NodeOf returns the ID of the node that hosts a session, or "" if there is none. It is
-// faster than Get because it returns as soon as one node responds.
+// NodeOf returns the ID of the node that hosts a session, or "" if there is none.
 func (r *Registry) NodeOf(ctx context.Context, tenant, session string) string {
 	if r.System.HasSession(tenant, session) {
 		return r.Node
 	}
 	ctx, cancel := context.WithTimeout(ctx, whereTimeout)
 	defer cancel()
-	answer, err := r.Fabric.Ask(ctx, whereSubject, []byte(ring.KeyText(tenant, session)))
+	found, err := r.Get(ctx, tenant, session)
 	if err != nil {
 		return ""
 	}
-	return string(answer)
+	return found.Node
 }
 
 func (r *Registry) handleWhere(_ string, data []byte, reply func([]byte)) {

@@ -50,6 +50,9 @@ func NewSubjects(prefix, node string) Subjects {
 // AddressedTo returns the value of Addressed on the given node. The tenant and the session follow it.
 func (s *Subjects) AddressedTo(node string) string { return s.internal + "direct." + node + "." }
 
+// DeclinesTo returns the subject on which an origin learns that a node lacks the recipient of a direct message.
+func (s *Subjects) DeclinesTo(origin string) string { return s.internal + "declined." + origin }
+
 // ListenersOn returns the prefix of the subjects on which a node reports whether a tenant's messages for
 // sessions have listeners.
 func (s *Subjects) ListenersOn(node string) string { return s.Listeners + "." + node + "." }
