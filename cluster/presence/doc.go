@@ -15,6 +15,7 @@
 //     a copy of the roll in its mirror. A subscriber receives its reply once the watch is in
 //     effect. See watch.go.
 //   - A user list is derived from a mirror and has one member for each user. See Service.Users.
+//   - A poll makes all nodes send their pending claims to one owner, before it responds to a backend. See current.go.
 //   - A checksum summarizes a set by its size and the sum of its entries' hashes.
 //   - A new owner has settled once it has received the claims of every node.
 //
@@ -61,6 +62,7 @@
 //	messages from regions  the link's queue    as for incoming messages; counted by the link
 //	changes for a region   maxBacklogClaims    the full state is sent when the link has room
 //	Members requests       maxPendingRequests  error 503
+//	requests for a poll    maxPollWaiters      the request is repeated without a poll after Config.Batch
 //	wait for a first list  watchTimeout        the list is reported as joins when it arrives; Stats.WatchTimeouts
 //	members in a response  maxMembers          the list is truncated, but the total is exact
 //	changes to one member  1 per 100 ms        later changes replace each other, and the last is sent

@@ -47,6 +47,9 @@ func (s *Service) loop(ctx context.Context) {
 			newWatch = nil
 			watchPause.Reset(s.flushWatches(s.deps.Now()))
 			arm()
+		case <-s.newRequest:
+			s.startRequests(s.deps.Now())
+			arm()
 		case <-watchPause.C:
 			newWatch = s.newWatch
 		case <-ctx.Done():
@@ -67,9 +70,10 @@ func (s *Service) loop(ctx context.Context) {
 			arm()
 		case <-batch.C:
 			armed = false
-			messages := s.flush(s.deps.Now())
+			now := s.deps.Now()
+			messages := s.flush(now)
 			pausedUntil = time.Now().Add(s.config.pauseAfter(messages))
-			if s.hasRecentUpdates() {
+			if s.hasRecentUpdates() || now.Before(s.polls.askedUntil) {
 				arm()
 			}
 		case <-ticker.C:
@@ -244,10 +248,24 @@ func (s *Service) receive(now time.Time, h inbound) {
 		if m := new(clusterv1.Roll); s.decode(h, m) && s.isOwnCluster(m.GetClusterId()) {
 			s.handleRoll(now, m)
 		}
-	case onGet:
+	default:
 		if m := new(clusterv1.RollGet); s.decode(h, m) && s.isOwnCluster(m.GetClusterId()) {
-			s.handleGet(m)
+			s.handleQuestion(now, h.subject, m)
 		}
+	}
+}
+
+// handleQuestion handles the subjects whose message is a RollGet.
+func (s *Service) handleQuestion(now time.Time, subject int, m *clusterv1.RollGet) {
+	switch subject {
+	case onGet:
+		s.handleGet(m, false)
+	case onGetCurrent, onGetCount:
+		s.handleGetCurrent(now, pollWaiter{m, subject == onGetCount})
+	case onPoll:
+		s.handlePoll(now, m)
+	case onConfirmation:
+		s.handleConfirmation(now, m.GetNode(), m.GetId())
 	}
 }
 

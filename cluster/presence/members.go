@@ -2,11 +2,13 @@ package presence
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/status"
+	"hawser/proto/support/wakeup"
 )
 
 // maxMembers is the maximum number of members in a response, as specified in PROTOCOL.md.
@@ -33,8 +35,11 @@ var (
 // A membersRequest is a pending request for the members of a channel.
 type membersRequest struct {
 	key
-	byUser       bool    // true for a call to Users
-	afterUser    *string // the cursor of a call to UserIDs; otherwise nil
+	byUser       bool      // true for a call to Users
+	afterUser    *string   // the cursor of a call to UserIDs; otherwise nil
+	isCurrent    bool      // true for a backend; see current.go
+	countOnly    bool      // true if the list is not needed
+	pollUntil    time.Time // until this time, the request waits for the owner's poll
 	due          time.Time
 	patientUntil time.Time // until this time, the request waits for a mirror that is behind
 	// The session that this node had most recently added to the channel when the request was made.
@@ -75,21 +80,49 @@ func (s *Service) addRequest(q *membersRequest) {
 	case full:
 		q.done(nil, 0, 0, errTooMany)
 	default:
-		s.wake()
+		wakeup.Send(s.newRequest)
 	}
 }
 
-// processRequests completes the pending requests that have a result or have timed out.
-func (s *Service) processRequests(now time.Time) {
+// startRequests takes over the new requests, and serves them without waiting for the next flush. A client's request
+// still waits if this node has changes of the channel that have yet to reach its mirror.
+func (s *Service) startRequests(now time.Time) {
 	s.mu.Lock()
 	fresh := s.newRequests
 	s.newRequests = nil
 	s.mu.Unlock()
 	for _, q := range fresh {
 		s.next++
-		s.requests[s.next] = q
+		id := s.next
+		s.requests[id] = q
+		switch {
+		case q.isCurrent:
+			s.askForCurrent(now, id, q)
+		case !s.hasUnsentChanges(q.key):
+			if answer, ok := s.findMembers(now, id, q); ok {
+				s.finishRequest(id, answer, nil)
+			}
+		}
 	}
+}
+
+// hasUnsentChanges reports whether the next flush may send changes of a channel. It searches only a short queue.
+func (s *Service) hasUnsentChanges(k key) bool {
+	const maxSearched = 64
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := s.local.feedFor(k)
+	return s.registry.dirty[k] != nil || f.resendAll || len(f.claims) > maxSearched ||
+		slices.ContainsFunc(f.claims, func(c *clusterv1.Claim) bool { return keyOfClaim(c) == k })
+}
+
+// processRequests completes the pending requests that have a result or have timed out.
+func (s *Service) processRequests(now time.Time) {
+	s.startRequests(now)
 	for id, q := range s.requests { // the order of independent requests does not matter
+		if now.Before(q.pollUntil) {
+			continue
+		}
 		if answer, ok := s.findMembers(now, id, q); ok {
 			s.finishRequest(id, answer, nil)
 		} else if !now.Before(q.due) {
@@ -130,21 +163,26 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (answ
 	}
 	owner := s.registry.owners.owner(q.key)
 	if owner == s.config.NodeID {
-		return s.registry.answerRequest(q.key, q.afterUser)
+		return s.registry.answerRequest(q.key, q.afterUser, q.countOnly)
 	}
 	if q.sentAt.IsZero() || now.Sub(q.sentAt) >= retryInterval {
 		q.sentAt = now
-		cluster, _ := s.deps.Self()
-		s.sendToNode(owner, onGet, &clusterv1.RollGet{
-			ClusterId: cluster,
-			Node:      s.config.NodeID,
-			Id:        id,
-			Tenant:    q.tenant,
-			Channel:   q.channel,
-			AfterUser: q.afterUser,
-		})
+		s.sendToNode(owner, onGet, s.newGet(id, q))
 	}
 	return answer, false
+}
+
+// newGet returns the message that passes a request to the node that owns the list.
+func (s *Service) newGet(id uint64, q *membersRequest) *clusterv1.RollGet {
+	cluster, _ := s.deps.Self()
+	return &clusterv1.RollGet{
+		ClusterId: cluster,
+		Node:      s.config.NodeID,
+		Id:        id,
+		Tenant:    q.tenant,
+		Channel:   q.channel,
+		AfterUser: q.afterUser,
+	}
 }
 
 // shouldAwaitMirror reports whether a request should wait for a watched channel's mirror to
@@ -165,10 +203,10 @@ func (s *Service) isMirrorBehind(q *membersRequest) bool {
 	return !listed && s.local.held[entry{q.key, q.entered}] != nil
 }
 
-// handleGet responds to another node's request for the members of a channel.
-func (s *Service) handleGet(m *clusterv1.RollGet) {
+// handleGet responds to a node's request for the members of a channel.
+func (s *Service) handleGet(m *clusterv1.RollGet, countOnly bool) {
 	k := key{tenant: m.GetTenant(), channel: m.GetChannel()}
-	answer, ok := s.registry.answerRequest(k, m.AfterUser)
+	answer, ok := s.registry.answerRequest(k, m.AfterUser, countOnly)
 	r := &clusterv1.Roll{Answer: m.GetId()}
 	if ok {
 		r.Channels = []*clusterv1.RollChannel{{

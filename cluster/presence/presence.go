@@ -79,6 +79,7 @@ type Service struct {
 
 	openedAt    time.Time
 	fromRegions chan regionMessage // unbuffered, never closed
+	newRequest  chan struct{}      // signals an element of newRequests; capacity 1, never closed
 	newWatch    chan struct{}      // signals a watch that has not been sent; capacity 1, never closed
 
 	dropped            atomic.Uint64 // messages dropped because the incoming queue was full
@@ -97,6 +98,7 @@ type Service struct {
 	requests  map[uint64]*membersRequest
 	next      uint64             // ID of the most recent request
 	regions   map[string]*region // by name
+	polls     polls
 
 	mu           sync.Mutex
 	local        *local            // guarded by mu
@@ -123,9 +125,21 @@ const (
 	onClaims = iota
 	onRoll
 	onGet
+	onGetCurrent
+	onGetCount
+	onPoll
+	onConfirmation
 )
 
-var subjects = [...]string{onClaims: ".claims", onRoll: ".roll", onGet: ".rollget"}
+var subjects = [...]string{
+	onClaims:       ".claims",
+	onRoll:         ".roll",
+	onGet:          ".rollget",
+	onGetCurrent:   ".rollcurrent",
+	onGetCount:     ".rollcount",
+	onPoll:         ".rollpoll",
+	onConfirmation: ".rollpolled",
+}
 
 // maxInbound is the maximum number of queued messages from other nodes. Further messages
 // are dropped and counted. The checksum in the next message reveals that a message is
@@ -162,6 +176,7 @@ func Open(c Config, d Deps) (*Service, error) {
 		openedAt:    d.Now(),
 		fromRegions: make(chan regionMessage),
 		regions:     map[string]*region{},
+		newRequest:  make(chan struct{}, 1),
 		newWatch:    make(chan struct{}, 1),
 	}
 	s.local = newLocal(c, ch, s.mirror.checksumOf)

@@ -541,6 +541,9 @@ func (r *registry) listMembers(k key, most int) (answer memberList, ok bool) {
 		return answer, true
 	}
 	answer.total, answer.users = len(ro.members), ro.distinctUsers()
+	if most == 0 {
+		return answer, true
+	}
 	for _, session := range slices.Sorted(maps.Keys(ro.members)) {
 		if !answer.add(session, ro.members[session].identity, most) {
 			break

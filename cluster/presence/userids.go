@@ -34,7 +34,8 @@ func (s *Service) UserIDs(ctx context.Context, tenant, channel string) (ids []st
 	}
 	for after, pages := "", make(chan page, 1); ; after = ids[len(ids)-1] {
 		s.addRequest(&membersRequest{key: key{tenant: tenant, channel: channel}, afterUser: new(after),
-			done: func(members []*clientv1.Member, total, _ int, err error) { pages <- page{members, total, err} }})
+			isCurrent: after == "",
+			done:      func(members []*clientv1.Member, total, _ int, err error) { pages <- page{members, total, err} }})
 		var p page
 		select {
 		case p = <-pages:
@@ -58,7 +59,10 @@ func (s *Service) UserIDs(ctx context.Context, tenant, channel string) (ids []st
 
 // answerRequest returns the response to a request for a channel that this node owns. If afterUser
 // is not nil, the list is a page of the users that follow it, and the total counts those users.
-func (r *registry) answerRequest(k key, afterUser *string) (answer memberList, ok bool) {
+func (r *registry) answerRequest(k key, afterUser *string, countOnly bool) (answer memberList, ok bool) {
+	if countOnly {
+		return r.listMembers(k, 0)
+	}
 	if afterUser == nil {
 		return r.listMembers(k, maxMembers)
 	}

@@ -430,13 +430,18 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 	}
 }
 
+// checkPresence returns an error unless a channel has presence.
+func (s *Server) checkPresence(tenant, channel string) error {
+	rule, err := s.access.Load().rule(tenant, channel)
+	if err == nil && !rule.Presence {
+		return newError(403, "presence is not enabled for this channel; set \"presence: true\" in the channel's rule")
+	}
+	return err
+}
+
 func (s *Server) presence(tenant, channel string) future {
-	switch rule, err := s.access.Load().rule(tenant, channel); {
-	case err != nil:
+	if err := s.checkPresence(tenant, channel); err != nil {
 		return failedFuture(err)
-	case !rule.Presence:
-		return failedFuture(newError(403,
-			"presence is not enabled for this channel; set \"presence: true\" in the channel's rule"))
 	}
 	done := make(chan result[*appv1.PresenceResponse], 1)
 	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total, users int, err error) {
@@ -458,19 +463,25 @@ func (s *Server) count(tenant string, q *appv1.CountRequest) future {
 	if err := checkItems("channels", len(q.GetChannels()), MaxCounted); err != nil {
 		return failedFuture(err)
 	}
-	started := make([]future, len(q.GetChannels()))
+	type counts struct{ total, users int }
+	started := make([]chan result[counts], len(q.GetChannels()))
 	for i, channel := range q.GetChannels() {
-		started[i] = s.presence(tenant, channel)
+		started[i] = make(chan result[counts], 1)
+		done := func(total, users int, err error) { started[i] <- result[counts]{counts{total, users}, err} }
+		if err := s.checkPresence(tenant, channel); err != nil {
+			done(0, 0, err)
+		} else {
+			s.cluster.Count(tenant, channel, done)
+		}
 	}
 	return func(ctx context.Context) (proto.Message, error) {
 		all := &appv1.CountResponse{}
-		for i, wait := range started {
+		for i, done := range started {
 			one := &appv1.CountResponse_Answer{Channel: q.GetChannels()[i]}
-			if p, err := wait(ctx); err != nil {
+			if n, err := await(ctx, done); err != nil {
 				one.Error = s.recordItem(ctx, err)
 			} else {
-				counts := p.(*appv1.PresenceResponse)
-				one.Total, one.Users = counts.GetTotal(), counts.GetUsers()
+				one.Total, one.Users = uint32(n.total), uint32(n.users)
 			}
 			all.Answers = append(all.Answers, one)
 		}

@@ -44,6 +44,8 @@ type Cluster interface {
 	// Members lists the sessions in a channel that has presence enabled. It calls the done
 	// callback exactly once, on any goroutine, possibly before Members returns.
 	Members(tenant, channel string, done func(members []*clientv1.Member, total, users int, err error))
+	// Count is like Members, but omits the list.
+	Count(tenant, channel string, done func(total, users int, err error))
 	// Sessions returns up to 1000 sessions of a user, sorted by ID, starting after the
 	// given ID. It queries all nodes and returns an error if any node does not respond.
 	Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error)

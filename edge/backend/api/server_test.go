@@ -85,6 +85,10 @@ func (c *cluster) History(_ string, q *clientv1.GetHistory, done func(*clientv1.
 	}, nil)
 }
 
+func (c *cluster) Count(tenant, channel string, done func(total, users int, err error)) {
+	c.Members(tenant, channel, func(_ []*clientv1.Member, total, users int, err error) { done(total, users, err) })
+}
+
 func (c *cluster) Members(_, _ string, done func([]*clientv1.Member, int, int, error)) {
 	done([]*clientv1.Member{{Session: "s1", User: "ann", Claims: []byte(`{"name":"Ann"}`)}}, 7, 5, nil)
 }

@@ -27,7 +27,12 @@ type Cluster struct{ owner *Directory }
 
 // Members implements appapi.Cluster.
 func (c Cluster) Members(tenant, channel string, done func([]*clientv1.Member, int, int, error)) {
-	c.owner.deps.Presence.Members(tenant, channel, done)
+	c.owner.deps.Presence.CurrentMembers(tenant, channel, done)
+}
+
+// Count implements appapi.Cluster.
+func (c Cluster) Count(tenant, channel string, done func(total, users int, err error)) {
+	c.owner.deps.Presence.Count(tenant, channel, done)
 }
 
 // Sessions implements appapi.Cluster.
