@@ -127,7 +127,7 @@ func (f *follower) appendSubscribe(b []byte, i int) []byte {
 // handleText updates the follower's state from a server text frame and writes the frame as
 // an event.
 func (f *follower) handleText(payload []byte, out *output, engine sender) {
-	messages, _ := codec.DecodeServer(codec.JSON, payload) // cannot fail, because this node encoded the payload
+	messages := outline(payload)
 	for _, m := range messages {
 		// The gap event carries the old channel positions, so the gap is reported again if
 		// the event stream ends immediately after this event.

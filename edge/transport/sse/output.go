@@ -1,7 +1,9 @@
 package sse
 
 import (
+	"bytes"
 	"net/http"
+	"sync"
 	"time"
 
 	"hawser/edge/transport/admission"
@@ -69,9 +71,14 @@ func (o *output) write(b []byte) {
 	}
 }
 
+// eventBuffers holds the buffers in which events are assembled. A larger event has its own.
+var eventBuffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}
+
 // writeEvent writes one event whose data is JSON. The name and id arguments may be empty.
 func (o *output) writeEvent(name, id string, data []byte) {
-	b := make([]byte, 0, len(id)+len(data)+32)
+	buffer := eventBuffers.Get().(*[64 << 10]byte)
+	defer eventBuffers.Put(buffer)
+	b := buffer[:0]
 	switch {
 	case o.lines && (name == eventClose || name == eventGap):
 		b = append(appendAsLine(append(b, `{"`+name+`":`...), data), "}\n"...)
@@ -95,9 +102,10 @@ func appendField(b []byte, name, value string) []byte {
 // the value, because JSON allows raw line breaks only between tokens.
 func appendAsLine(b, data []byte) []byte {
 	b = append(b, data...)
-	for i := len(b) - len(data); i < len(b); i++ {
-		if b[i] == '\n' || b[i] == '\r' {
-			b[i] = ' '
+	for _, lineBreak := range []byte{'\n', '\r'} {
+		rest := b[len(b)-len(data):]
+		for i := bytes.IndexByte(rest, lineBreak); i >= 0; i = bytes.IndexByte(rest, lineBreak) {
+			rest[i], rest = ' ', rest[i+1:]
 		}
 	}
 	return b
