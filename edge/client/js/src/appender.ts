@@ -59,7 +59,7 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
       stored += text;
       offset = length;
       if (ended) break;
-      await joined;
+      await reader.waitForEnd(joined);
       await reader.waitForText(RENEW_MS);
     }
   } catch (error) {
@@ -114,6 +114,7 @@ class Reader {
   #ended = false;
   #wakeWriter = (): void => {};
   #wakeReader = (): void => {};
+  #endPause = (): void => {};
 
   constructor(source: AnswerSource, signal: AbortSignal) {
     signal.addEventListener("abort", () => this.#wakeReader());
@@ -122,6 +123,7 @@ class Reader {
       .finally(() => {
         this.#ended = true;
         this.#wakeWriter();
+        this.#endPause();
       });
   }
 
@@ -134,6 +136,15 @@ class Reader {
     this.#pending = this.#pending.slice(end);
     this.#wakeReader();
     return { text, ended };
+  }
+
+  /** Resolves when the pause is over or the source has ended, because no more text can then be joined. */
+  async waitForEnd(pause: Promise<void>): Promise<void> {
+    if (this.#ended) return;
+    await new Promise<void>((resolve) => {
+      this.#endPause = resolve;
+      void pause.then(resolve);
+    });
   }
 
   /** Resolves when there is text, the source has ended or `ms` milliseconds have passed. */

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { App } from "../src/app.js";
+import { streamAnswer } from "../src/appender.js";
 import { HawserError } from "../src/hawser.js";
 import { failure } from "./world.js";
 
@@ -48,6 +49,20 @@ test("append stores the text once, although responses are lost and characters ar
   }
   assert.deepEqual(await app.append("c", "k", source()), { status: "done", text: "a😀€z" });
   assert.deepEqual([key.text.toString(), key.status], ["a😀€z", "done"]);
+});
+
+test("the end of an answer does not wait for a timer", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+  const send = async () => ({ incarnation: "e1", seq: 1 });
+  async function* endsDuringPause() {
+    yield "a";
+    await nextTurn();
+    yield "b";
+  }
+  for (const source of [["a", "b"], endsDuringPause]) {
+    assert.deepEqual(await streamAnswer(send, "k", source, {}), { status: "done", text: "ab" });
+  }
 });
 
 test("repeating a finished answer succeeds, but extending it fails", async (t) => {

@@ -175,7 +175,7 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
       stored += text;
       offset = length;
       if (ended) break;
-      await joined;
+      await reader.waitForEnd(joined);
       await reader.waitForText(RENEW_MS);
     }
   } catch (error) {
@@ -224,11 +224,14 @@ var Reader = class {
   };
   #wakeReader = () => {
   };
+  #endPause = () => {
+  };
   constructor(source, signal) {
     signal.addEventListener("abort", () => this.#wakeReader());
     this.#read(source, signal).catch((cause) => this.failure = { cause }).finally(() => {
       this.#ended = true;
       this.#wakeWriter();
+      this.#endPause();
     });
   }
   /** Removes and returns the next text to send. The first half of a surrogate pair waits for the second half. */
@@ -240,6 +243,14 @@ var Reader = class {
     this.#pending = this.#pending.slice(end);
     this.#wakeReader();
     return { text, ended };
+  }
+  /** Resolves when the pause is over or the source has ended, because no more text can then be joined. */
+  async waitForEnd(pause) {
+    if (this.#ended) return;
+    await new Promise((resolve) => {
+      this.#endPause = resolve;
+      void pause.then(resolve);
+    });
   }
   /** Resolves when there is text, the source has ended or `ms` milliseconds have passed. */
   async waitForText(ms) {
