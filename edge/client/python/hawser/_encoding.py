@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-import re
+from array import array
 from collections.abc import Callable, Mapping
 from datetime import date, time
 from decimal import Decimal
+from itertools import accumulate
 from typing import Any, Final
 from uuid import UUID
 
@@ -20,7 +21,10 @@ It raises TypeError for an object that it does not handle."""
 MAX_DEPTH: Final = 1000
 """Nesting levels of a command. A node rejects data above 58 levels with an error, but closes the connection at 10,000."""
 
-STRING_OR_BRACKET: Final = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[\[\]{}]')
+DEPTH_STEPS: Final = bytes.maketrans(b"[{]}", b"\x01\x01\xff\xff")
+"""Turns each bracket into 1 or -1, as a signed byte."""
+
+NOT_QUOTE_OR_BRACKET: Final = bytes(set(range(256)) - set(b'"[]{}'))
 
 
 def encode_json(value: object, encoder: Encoder | None = None) -> bytes:
@@ -60,12 +64,11 @@ def is_too_deep(text: str) -> bool:
     """Reports whether JSON text is nested deeper than MAX_DEPTH."""
     if text.count("[") + text.count("{") <= MAX_DEPTH:
         return False
-    depth = 0
-    for token in STRING_OR_BRACKET.findall(text):
-        depth += (token in ("[", "{")) - (token in ("]", "}"))
-        if depth > MAX_DEPTH:
-            return True
-    return False
+    # A loop in Python would take longer than encoding the value did.
+    unescaped = text.encode().replace(b"\\\\", b"").replace(b'\\"', b"")
+    marks = unescaped.translate(DEPTH_STEPS, NOT_QUOTE_OR_BRACKET).replace(b'""', b"")
+    outside_strings = b"".join(marks.split(b'"')[::2])
+    return max(accumulate(array("b", outside_strings)), default=0) > MAX_DEPTH
 
 
 def decode_json(text: str | bytes) -> Any:

@@ -88,6 +88,10 @@ class Client(unittest.TestCase):
     def test_data_that_is_too_deep(self):
         self.assertFalse(_encoding.is_too_deep(json.dumps(['"[' * 2000, [[]] * 2000])))
         self.assertTrue(_encoding.is_too_deep("[" * 1001 + "]" * 1001))
+        for text in ("", "\\", '\\"', "]}", "é[\n", '"]"'):
+            level = "{" + json.dumps(text, ensure_ascii=False) + ":[" + json.dumps(text) + ","
+            self.assertFalse(_encoding.is_too_deep(level * 500 + '"["' + "]}" * 500), text)
+            self.assertTrue(_encoding.is_too_deep(level * 500 + "[]" + "]}" * 500), text)
 
     @connected()
     async def test_tags_filters_and_positions_are_converted(self, bench):
