@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -77,19 +79,15 @@ func (s *Server) explainClose(ctx context.Context, tenant string, q *appv1.Disco
 	})
 }
 
-// EndSessions ends one session, or all sessions of a user, one at a time. It returns the number of
+// EndSessions ends one session, or all sessions of a user. It returns the number of
 // ended sessions, even if it also returns an error.
 func EndSessions(ctx context.Context, c Cluster, tenant, user, session string) (sessions int, err error) {
 	c.InvalidateApprovals(ctx, tenant, user, session) // must precede Kick, because a client may reconnect immediately
-	kick := func(session string) error {
+	if session != "" {
 		had, err := c.Kick(ctx, tenant, session)
 		if had {
-			sessions++
+			sessions = 1
 		}
-		return err
-	}
-	if session != "" {
-		err = kick(session)
 		return sessions, err
 	}
 	absent, mayBeAbsent := c.(AbsentNodes)
@@ -107,20 +105,65 @@ func EndSessions(ctx context.Context, c Cluster, tenant, user, session string) (
 		if err != nil {
 			return sessions, err
 		}
-		more = page.GetMore()
-		for _, listed := range page.GetSessions() {
-			if ctx.Err() != nil {
-				return sessions, errTimeout
-			}
-			after = listed.GetSession()
-			if err := kick(after); err != nil {
-				return sessions, err
-			}
+		listed := page.GetSessions()
+		ended, err := kickAll(ctx, c, tenant, listed)
+		if sessions += ended; err != nil {
+			return sessions, err
+		}
+		if more = page.GetMore(); len(listed) > 0 {
+			after = listed[len(listed)-1].GetSession()
 		}
 	}
 	if wasAbsent || mayBeAbsent && absent.HasAbsentNodes() {
 		remaining, err := absent.EndAbsentSessions(ctx, tenant, user)
 		return sessions + remaining, err
+	}
+	return sessions, nil
+}
+
+// Every node writes each kick to its disk, and concurrent kicks share that write. A node runs only a limited number
+// of changes at once, so the kicks of a user with at most minKickRun sessions are not concurrent.
+const minKickRun, maxKickRuns = 4, 16
+
+// kickAll ends sessions in concurrent runs. It returns how many were connected, and the first error.
+func kickAll(
+	ctx context.Context,
+	c Cluster,
+	tenant string,
+	listed []*appv1.SessionsResponse_Session,
+) (sessions int, err error) {
+	var mu sync.Mutex // guards the results
+	var runs sync.WaitGroup
+	for run := range slices.Chunk(listed, max(minKickRun, (len(listed)+maxKickRuns-1)/maxKickRuns)) {
+		runs.Go(func() {
+			ended, failure := kickInTurn(ctx, c, tenant, run)
+			mu.Lock()
+			defer mu.Unlock()
+			sessions, err = sessions+ended, cmp.Or(err, failure)
+		})
+	}
+	runs.Wait()
+	return sessions, err
+}
+
+// kickInTurn ends one session after another until that fails. It returns how many were connected.
+func kickInTurn(
+	ctx context.Context,
+	c Cluster,
+	tenant string,
+	listed []*appv1.SessionsResponse_Session,
+) (sessions int, err error) {
+	for _, s := range listed {
+		if ctx.Err() != nil {
+			return sessions, errTimeout
+		}
+		had, err := c.Kick(ctx, tenant, s.GetSession())
+		if had {
+			sessions++
+		}
+		if err != nil {
+			return sessions, err
+		}
 	}
 	return sessions, nil
 }

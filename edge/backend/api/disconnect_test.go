@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	appv1 "hawser/proto/app/v1"
 )
@@ -35,5 +37,51 @@ func (silentCluster) EndAbsentSessions(context.Context, string, string) (int, er
 func TestFailedDisconnectEndsTheReachableSessions(t *testing.T) {
 	if sessions, err := EndSessions(t.Context(), silentCluster{}, "demo", "ann", ""); sessions != 2 || !errors.Is(err, errTimeout) {
 		t.Errorf("got %d sessions and the error %v, want 2 and the failure", sessions, err)
+	}
+}
+
+// crowdedCluster has a user with the given number of sessions. Each kick takes a second, and that of "s0" may fail.
+type crowdedCluster struct {
+	Cluster
+	sessions int
+	fails    bool
+}
+
+func (crowdedCluster) InvalidateApprovals(context.Context, string, string, string) {}
+
+func (c crowdedCluster) Sessions(context.Context, string, string, string) (*appv1.SessionsResponse, error) {
+	page := new(appv1.SessionsResponse)
+	for i := range c.sessions {
+		page.Sessions = append(page.Sessions, &appv1.SessionsResponse_Session{Session: fmt.Sprint("s", i)})
+	}
+	return page, nil
+}
+
+func (c crowdedCluster) Kick(_ context.Context, _, session string) (bool, error) {
+	time.Sleep(time.Second)
+	if c.fails && session == "s0" {
+		return false, errTimeout
+	}
+	return true, nil
+}
+
+func TestManySessionsEndConcurrently(t *testing.T) {
+	for _, tt := range []struct {
+		cluster        crowdedCluster
+		ended, seconds int
+	}{
+		{crowdedCluster{}, 0, 0},
+		{crowdedCluster{sessions: 3}, 3, 3},
+		{crowdedCluster{sessions: 160}, 160, 10},
+		{crowdedCluster{sessions: 160, fails: true}, 150, 10},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			ended, err := EndSessions(t.Context(), tt.cluster, "demo", "ann", "")
+			took := time.Since(began)
+			if ended != tt.ended || took != time.Duration(tt.seconds)*time.Second || (err != nil) != tt.cluster.fails {
+				t.Errorf("%+v: got %d sessions and the error %v after %v", tt, ended, err, took)
+			}
+		})
 	}
 }
