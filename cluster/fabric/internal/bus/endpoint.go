@@ -13,7 +13,6 @@ import (
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/lateness"
 	"hawser/proto/support/refusals"
-	"hawser/proto/support/ticks"
 )
 
 // FlushPoll is how often a flush checks whether a loop has caught up.
@@ -45,6 +44,8 @@ type Endpoint struct {
 	Foreign             atomic.Uint64 // messages with a subject or a reply subject that is not valid
 
 	unflushed atomic.Int64 // the number of FlushMessage values in the lanes
+	flushMu   sync.Mutex
+	flushed   chan struct{} // closed when unflushed reaches 0; nil if nothing waits; guarded by flushMu
 }
 
 // CountIn counts a message that the node has accepted from NATS.
@@ -94,15 +95,37 @@ func (e *Endpoint) DrainLanes(ctx context.Context) error {
 		select {
 		case n.In <- FlushMessage:
 		case <-ctx.Done():
-			e.unflushed.Add(-1)
+			e.CountFlush()
 			return ctx.Err()
 		}
 	}
-	return ticks.Await(ctx, FlushPoll, e.IsFlushed)
+	e.flushMu.Lock()
+	if e.IsFlushed() {
+		e.flushMu.Unlock()
+		return nil
+	}
+	if e.flushed == nil {
+		e.flushed = make(chan struct{})
+	}
+	flushed := e.flushed
+	e.flushMu.Unlock()
+	select {
+	case <-flushed:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // CountFlush must be called when a lane's dispatch goroutine reads FlushMessage.
-func (e *Endpoint) CountFlush() { e.unflushed.Add(-1) }
+func (e *Endpoint) CountFlush() {
+	e.flushMu.Lock()
+	defer e.flushMu.Unlock()
+	if e.unflushed.Add(-1) == 0 && e.flushed != nil {
+		close(e.flushed)
+		e.flushed = nil
+	}
+}
 
 // IsFlushed reports whether the lanes have caught up with every call of FlushLanes.
 func (e *Endpoint) IsFlushed() bool { return e.unflushed.Load() == 0 }
