@@ -29,8 +29,12 @@ func (r *Registry) settle(tenant, user, session string) {
 }
 
 func (r *Registry) handleKick(ask *clusterv1.KickAsk) *clusterv1.KickAnswer {
+	// While this node waits, it may learn of the kick from another node's list.
+	had := r.System.HasSession(ask.GetTenant(), ask.GetSession())
 	r.settle(ask.GetTenant(), "", ask.GetSession())
-	return r.Access.HandleKick(ask)
+	answer := r.Access.HandleKick(ask)
+	answer.Had = answer.Had || had
+	return answer
 }
 
 func (r *Registry) handleBlocks(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
