@@ -3,9 +3,10 @@ package sorted
 import (
 	"cmp"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 type pair struct{ key, value int }
@@ -18,7 +19,7 @@ func (byKey) Compare(a, b pair) int { return cmp.Compare(a.key, b.key) }
 func TestSetMatchesMap(t *testing.T) {
 	const keys = 20 * blockSize
 	var s Set[pair, byKey]
-	model, r := map[int]pair{}, rand.New(rand.NewPCG(1, 2))
+	model, r := map[int]pair{}, testkit.Random(t)
 	for _, putPercent := range []int{90, 50, 0, 0, 0, 70} {
 		for i := range 5 * keys {
 			if p := (pair{r.IntN(keys), i}); r.IntN(100) < putPercent {

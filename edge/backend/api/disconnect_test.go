@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	appv1 "hawser/proto/app/v1"
+	"hawser/tests/testkit"
 )
 
 func TestDisconnectRejectsInvalidCloseCodes(t *testing.T) {
@@ -58,7 +58,7 @@ func (c crowdedCluster) Sessions(context.Context, string, string, string) (*appv
 }
 
 func (c crowdedCluster) Kick(_ context.Context, _, session string) (bool, error) {
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 	if c.fails && session == "s0" {
 		return false, errTimeout
 	}
@@ -75,7 +75,7 @@ func TestManySessionsEndConcurrently(t *testing.T) {
 		{crowdedCluster{sessions: 160}, 160, 10},
 		{crowdedCluster{sessions: 160, fails: true}, 150, 10},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		testkit.Bubble(t, func(t *testing.T) {
 			began := time.Now()
 			ended, err := EndSessions(t.Context(), tt.cluster, "demo", "ann", "")
 			took := time.Since(began)
