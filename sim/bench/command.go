@@ -54,6 +54,7 @@ func newCommand(launch server.Launcher) *cobra.Command {
 	parent.AddCommand(
 		newCrowdCommand(o, launch), newCrowdClientCommand(o), newClusterCommand(o, launch), newAPICommand(o, launch),
 		newScaleCommand(o, launch), newScaleWorkerCommand(), newAppCommand(o, launch),
+		newMethodsCommand(o, launch),
 		newBareCommand("bare-gws", bare.ServeGWS), newBareCommand("bare-epoll", bare.ServeEpoll),
 		newBareStreamCommand())
 	return parent

@@ -24,6 +24,8 @@
 //     Centrifugo (app.go). It has one population, in the command's own process, whose rooms
 //     also have presence (app_clients.go). Its sweep and its saturation raise the rate of
 //     publications (app_load.go), and a bare stream shows the limit of JetStream (app_stream.go).
+//   - The methods benchmark makes one call at a time (methods.go). It repeats each row of a table
+//     (methods_table.go) through each caller: HTTP, NATS, an SDK or Centrifugo's API (methods_callers.go).
 //   - A dialect is a client protocol: that of hawser (dialect_native.go), Centrifugo (dialect_centrifugo.go
 //     and dialect_json.go), Pusher (dialect_json.go) or the Bun server (product_bun.go). With
 //     --dialects, the clients for Centrifugo and Pusher also measure hawser (target_dialects.go).
@@ -91,6 +93,7 @@
 //     list, and does nothing if the connection has ended.
 //   - filling.publish, appRun.store and the methods of readMeter wait for the goroutines that they start.
 //     The callers of a saturation run until scaleTraffic.finish returns.
+//   - Each event stream of the methods benchmark has a goroutine, which methodServers.close waits for.
 //   - A bare server's goroutines end with its process. A crowd client reads commands on its
 //     main goroutine and exits at the end of its input.
 //

@@ -36,6 +36,10 @@ type Machine struct {
 	Build string `json:"build,omitempty"`
 }
 
+func (m Machine) describe() string {
+	return fmt.Sprintf("%s/%s, %d CPUs, %s", m.OS, m.Arch, m.CPUs, strings.TrimSpace(m.Go+" "+m.Build))
+}
+
 // Run holds the measurements from one case of a scenario, such as "burst 16", on one
 // server.
 type Run struct {
@@ -152,8 +156,7 @@ func (r *Report) write(w io.Writer, format string) error {
 // writeTable prints one table per scenario. Each table has a row for each measurement and a
 // column for each combination of test case and server.
 func (r *Report) writeTable(w io.Writer) error {
-	m := r.Machine
-	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s", m.OS, m.Arch, m.CPUs, strings.TrimSpace(m.Go+" "+m.Build), r.Protocol)
+	fmt.Fprintf(w, "%s; %s", r.Machine.describe(), r.Protocol)
 	if r.Payload > 0 {
 		fmt.Fprintf(w, ", payload %d bytes", r.Payload)
 	}
