@@ -53,13 +53,13 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
       const length = offset + byteLength(text);
       const ops: Operation[] = [{ op: "append", key, text, offset, fence, cancellable, ttlMs }];
       if (ended) ops.push(reader.failure ? { op: "end", key, status: "cancelled", failed: true, fence } : { op: "end", key, status: "done", offset: length, fence });
-      const joined = delay(ended ? 0 : JOIN_MS);
+      const joined = text && !ended ? delay(JOIN_MS) : undefined;
       const { seq } = await sendWithRetries(send, ops);
       fence ??= seq;
       stored += text;
       offset = length;
       if (ended) break;
-      await reader.waitForEnd(joined);
+      if (joined) await reader.waitForEnd(joined);
       await reader.waitForText(RENEW_MS);
     }
   } catch (error) {

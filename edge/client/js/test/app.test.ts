@@ -65,6 +65,21 @@ test("the end of an answer does not wait for a timer", async (t) => {
   }
 });
 
+test("the first text of an answer does not wait for a timer", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  let onText = (): void => {};
+  const stored = new Promise<void>((resolve) => (onText = resolve));
+  const send: Parameters<typeof streamAnswer>[0] = async (ops) => {
+    if (ops.some((op) => "text" in op && op.text)) onText();
+    return { incarnation: "e1", seq: 1 };
+  };
+  async function* source() {
+    yield "a";
+    await stored;
+  }
+  assert.deepEqual(await streamAnswer(send, "k", source, {}), { status: "done", text: "a" });
+});
+
 test("repeating a finished answer succeeds, but extending it fails", async (t) => {
   const { app, key } = await serve(t);
   for (let i = 0; i < 2; i++) assert.deepEqual(await app.append("c", "cancelled", ["a", "b"]), { status: "done", text: "ab" });
