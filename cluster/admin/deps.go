@@ -106,9 +106,14 @@ type Sessions interface {
 	// Kick ends a session and prevents it from being resumed.
 	Kick(ctx context.Context, tenant, session string) (*api.Kicked, error)
 	// Autopsy returns the connection history of a session, and Audit checks the journal for
-	// consistency. Both methods scan the whole journal.
+	// consistency. Both methods may scan the whole journal.
 	Autopsy(ctx context.Context, tenant, session string) (*api.Autopsy, error)
 	Audit(ctx context.Context) (*api.Audit, error)
+	// UserAutopsy returns the connection history of a user in the given period. If the period is
+	// 0, it searches back to the user's last closed connection.
+	UserAutopsy(ctx context.Context, tenant, user string, since time.Duration) (*api.UserAutopsy, error)
+	// Disconnects returns the disconnect rate and the time to reconnect.
+	Disconnects(ctx context.Context) (*api.Disconnects, error)
 	// Losses returns the client connections that were lost during the given period, grouped
 	// by common factors such as the network or the node.
 	Losses(ctx context.Context, since time.Duration) (*api.Losses, error)

@@ -82,10 +82,40 @@ var sessionOperations = []operation{
 		role:   access.Viewer,
 		place:  here,
 		tag:    "sessions",
-		summary: "Get the connection history of a session. This scans the whole session journal, " +
-			"which can take several seconds.",
+		long:   true,
+		summary: "Get the connection history of a session. This reads the session journal back to the session's " +
+			"first connection, which can take a minute for an old or unknown session.",
 		output: api.Autopsy{},
 		serve:  (*Server).getAutopsy,
+	},
+	{
+		id:     "getUserAutopsy",
+		method: http.MethodGet,
+		path:   "/v1/journal/user",
+		role:   access.Viewer,
+		place:  here,
+		tag:    "sessions",
+		long:   true,
+		summary: "Explain why a user was disconnected. This reads the session journal back to the user's last " +
+			"closed connection, which can take a minute if there is no recent one.",
+		query: []parameter{
+			{name: "tenant", kind: "string", required: true, text: "The tenant that the user belongs to."},
+			{name: "user", kind: "string", required: true, text: "The ID of the user."},
+			{name: "since", kind: "duration", text: "Search exactly this far back, instead of to the last close."},
+		},
+		output: api.UserAutopsy{},
+		serve:  (*Server).getUserAutopsy,
+	},
+	{
+		id:      "getDisconnects",
+		method:  http.MethodGet,
+		path:    "/v1/journal/disconnects",
+		role:    access.Viewer,
+		place:   reading,
+		tag:     "sessions",
+		summary: "Get the disconnect rate and the time to reconnect for the last hour and the last day.",
+		output:  api.Disconnects{},
+		serve:   (*Server).getDisconnects,
 	},
 	{
 		id:     "auditJournal",
@@ -94,8 +124,9 @@ var sessionOperations = []operation{
 		role:   access.Viewer,
 		place:  here,
 		tag:    "sessions",
+		long:   true,
 		summary: "Check that the session journal has a complete record of every connection. " +
-			"This scans the whole journal, which can take several seconds.",
+			"This scans the whole journal, which can take a minute.",
 		output: api.Audit{},
 		serve:  (*Server).auditJournal,
 	},
@@ -104,8 +135,9 @@ var sessionOperations = []operation{
 		method: http.MethodGet,
 		path:   "/v1/journal/losses",
 		role:   access.Viewer,
-		place:  here,
+		place:  reading,
 		tag:    "sessions",
+		long:   true,
 		summary: "Group recently lost connections by common factors, such as the network, " +
 			"the node or the age of the connection.",
 		query:  []parameter{{name: "since", kind: "duration", text: "How far back to look. The default is 1h."}},
@@ -225,6 +257,48 @@ func (s *Server) getAutopsy(c *call) (any, error) {
 	return sessions.Autopsy(c.r.Context(), tenant, id)
 }
 
+func (s *Server) getUserAutopsy(c *call) (any, error) {
+	sessions, err := s.requireSessions()
+	if err != nil {
+		return nil, err
+	}
+	tenant, user := c.r.URL.Query().Get("tenant"), c.r.URL.Query().Get("user")
+	if err := cmp.Or(names.CheckTenant(tenant), names.CheckUser(user)); err != nil {
+		return nil, api.Errorf(api.ReasonBadRequest, "%v", err)
+	}
+	since, err := c.sinceParam(0)
+	if err != nil {
+		return nil, err
+	}
+	leave, err := s.journalReads.enter()
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	return sessions.UserAutopsy(c.r.Context(), tenant, user, since)
+}
+
+func (s *Server) getDisconnects(c *call) (any, error) {
+	sessions, err := s.requireSessions()
+	if err != nil {
+		return nil, err
+	}
+	return sessions.Disconnects(c.r.Context())
+}
+
+// sinceParam returns the value of the parameter "since", or the fallback if it is absent.
+func (c *call) sinceParam(fallback time.Duration) (time.Duration, error) {
+	text := c.r.URL.Query().Get("since")
+	if text == "" {
+		return fallback, nil
+	}
+	since, _ := parseWait(text) // validated by checkQuery
+	if since <= 0 {
+		return 0, api.Errorf(api.ReasonBadRequest, "parameter \"since\" is %v, but must be greater than 0", since)
+	}
+	return since, nil
+}
+
 // defaultSince is the default period that getLosses examines.
 const defaultSince = time.Hour
 
@@ -233,12 +307,9 @@ func (s *Server) getLosses(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	since := defaultSince
-	if text := c.r.URL.Query().Get("since"); text != "" {
-		since, _ = parseWait(text) // validated by checkQuery
-	}
-	if since <= 0 {
-		return nil, api.Errorf(api.ReasonBadRequest, "parameter \"since\" is %v, but must be greater than 0", since)
+	since, err := c.sinceParam(defaultSince)
+	if err != nil {
+		return nil, err
 	}
 	leave, err := s.journalReads.enter()
 	if err != nil {

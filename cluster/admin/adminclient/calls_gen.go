@@ -285,6 +285,13 @@ func (c *Client) Autopsy(ctx context.Context, tenant string, id string, opts ...
 	return call[api.Autopsy](ctx, c, "GET", "/v1/sessions/"+url.PathEscape(tenant)+"/"+url.PathEscape(id)+"/autopsy", nil, nil, opts)
 }
 
+// Disconnects calls GET /v1/journal/disconnects.
+//
+// Get the disconnect rate and the time to reconnect for the last hour and the last day.
+func (c *Client) Disconnects(ctx context.Context, opts ...Option) (*api.Disconnects, error) {
+	return call[api.Disconnects](ctx, c, "GET", "/v1/journal/disconnects", nil, nil, opts)
+}
+
 // Audit calls GET /v1/journal/audit.
 //
 // Check that the session journal has a complete record of every connection. This scans the whole

@@ -32,3 +32,15 @@ func (c *Client) Losses(ctx context.Context, since time.Duration, opts ...Option
 	}
 	return call[api.Losses](ctx, c, get, "/v1/journal/losses", query, nil, opts)
 }
+
+// UserAutopsy explains why a user was disconnected. The "since" argument specifies how far back to
+// look. If it is 0, the search goes back to the user's last closed connection.
+func (c *Client) UserAutopsy(
+	ctx context.Context, tenant, user string, since time.Duration, opts ...Option,
+) (*api.UserAutopsy, error) {
+	query := url.Values{"tenant": {tenant}, "user": {user}}
+	if since != 0 {
+		query.Set("since", since.String())
+	}
+	return call[api.UserAutopsy](ctx, c, get, "/v1/journal/user", query, nil, opts)
+}

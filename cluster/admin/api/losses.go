@@ -20,6 +20,9 @@ type Losses struct {
 	// resumed its session on a new connection. These connections are not included in the
 	// "lost" field.
 	Replaced map[string]int `json:"replaced,omitempty"`
+	// Disconnects holds the disconnect rate and the time to reconnect. Older nodes do not report
+	// this field.
+	Disconnects *Disconnects `json:"disconnects,omitempty"`
 	// Releases contains one warning for each software release that currently causes jitter
 	// in client round-trip times. This information is available only on Raft voters.
 	Releases []string `json:"releases,omitempty"`
