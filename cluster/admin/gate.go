@@ -10,7 +10,7 @@ import (
 const (
 	maxJoins        = 64 // does not apply to callers with the operator or admin role
 	maxSimulations  = 1
-	maxJournalReads = 4 // each of these requests scans the whole journal
+	maxJournalReads = 4 // each of these requests may scan the whole journal
 )
 
 // gate limits the concurrency of requests that are expensive or unauthenticated. Requests

@@ -53,10 +53,10 @@ var clusterOperations = []operation{
 		method: http.MethodGet,
 		path:   "/v1/traffic",
 		role:   access.Viewer,
-		place:  here,
+		place:  reading,
 		tag:    "cluster",
 		summary: "Get cluster-wide time series of connections, messages, bytes, close causes and latency. " +
-			"Nodes keep this data in memory.",
+			"The voters keep this data in memory.",
 		query: []parameter{
 			{
 				name: "step",

@@ -67,6 +67,8 @@ func TestEveryOperation(t *testing.T) {
 		{"GET", "/v1/sessions", nil},
 		{"GET", "/v1/sessions/acme/s1", nil},
 		{"GET", "/v1/sessions/acme/s1/autopsy", nil},
+		{"GET", "/v1/journal/user?tenant=acme&user=ann&since=2h", nil},
+		{"GET", "/v1/journal/disconnects", nil},
 		{"GET", "/v1/journal/audit", nil},
 		{"GET", "/v1/journal/losses?since=30m", nil},
 		{"GET", "/v1/channels/acme/news.sport", nil},

@@ -44,6 +44,15 @@ func (f *fakeSessions) Losses(_ context.Context, since time.Duration) (*api.Loss
 	return &api.Losses{Since: time.Now().Add(-since), Groups: []api.LossGroup{}}, nil
 }
 
+func (f *fakeSessions) UserAutopsy(_ context.Context, tenant, user string, _ time.Duration) (*api.UserAutopsy, error) {
+	return &api.UserAutopsy{Tenant: tenant, User: user, Sessions: []api.Autopsy{}}, nil
+}
+
+func (f *fakeSessions) Disconnects(context.Context) (*api.Disconnects, error) {
+	none := api.DisconnectPeriod{Causes: map[string]int{}}
+	return &api.Disconnects{Hour: none, Day: none}, nil
+}
+
 func TestSessions(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
 	g.ask("n1", "GET", "/v1/sessions?tenant=acme&user=ann&node=n1&after=acme/a&limit=5000", nil)
@@ -55,7 +64,9 @@ func TestSessions(t *testing.T) {
 	}
 	for path, status := range map[string]int{
 		"/v1/sessions/acme/s1": 200, "/v1/sessions/acme/s2": 404, "/v1/sessions/acme/a%20b": 400, "/v1/sessions/" + strings.Repeat("x", 200) + "/s1": 400,
-		"/v1/sessions?limit=x": 400,
+		"/v1/sessions?limit=x":                    400,
+		"/v1/journal/user?tenant=acme&user=a%2Fb": 200, "/v1/journal/user?tenant=acme": 400,
+		"/v1/journal/user?tenant=a%20b&user=ann": 400, "/v1/journal/user?tenant=acme&user=ann&since=0s": 400,
 	} {
 		if a := g.ask("n1", "GET", path, nil); a.status != status {
 			t.Errorf("%s: got %d %s, want %d", path, a.status, a.body, status)

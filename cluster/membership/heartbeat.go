@@ -3,6 +3,7 @@ package membership
 import (
 	"math"
 	"runtime/metrics"
+	"slices"
 	"sync"
 	"time"
 
@@ -180,6 +181,9 @@ func (v raftPlacement) Voters() (ids []string) {
 
 // Voters returns the IDs of the Raft voters. The node must be a Raft member.
 func (m *Member) Voters() []string { return raftPlacement{m.Group}.Voters() }
+
+// IsVoter reports whether this node is a Raft voter, and can therefore become the leader.
+func (m *Member) IsVoter() bool { return m.Group != nil && slices.Contains(m.Group.VoterIDs(), m.Self) }
 
 // StopHeartbeats stops the heartbeats of a node that is leaving the cluster.
 func (m *Member) StopHeartbeats() { m.left.Store(true) }

@@ -17,20 +17,20 @@ groups:
     rules:
       - record: hawser:connections:sum
         expr: sum by (job) (hawser_actors_connections)
-      # The disconnect rate as a fraction. See "The disconnect rate" in manual/operate/monitoring.md.
+      # The disconnect rate that the leader reports. See "The disconnect rate" in manual/operate/monitoring.md.
       - record: hawser:disconnect_rate:ratio5m
-        expr: >-
-          sum by (job) (max by (job, cause) (hawser_journal_disconnects)) / clamp_min(avg_over_time(hawser:connections:sum[5m]), 1)
-      # The same rate without drains, which close the clients that cannot move in every rolling restart.
+        expr: max by (job) (hawser_journal_disconnect_ratio{period="5m"})
+      # The part of that rate without drains, which close the clients that cannot move in every rolling restart.
       - record: hawser:unplanned_disconnect_rate:ratio5m
         expr: >-
-          sum by (job) (max by (job, cause) (hawser_journal_disconnects{cause!~"moved|shutdown"}))
-          / clamp_min(avg_over_time(hawser:connections:sum[5m]), 1)
+          hawser:disconnect_rate:ratio5m
+          * sum by (job) (max by (job, cause) (hawser_journal_disconnects{cause!~"moved|shutdown"}))
+          / clamp_min(sum by (job) (max by (job, cause) (hawser_journal_disconnects)), 1)
       # Fraction of connections lost in 5 minutes, including losses in the clients' networks but
-      # excluding connections closed by clients or operators.
+      # excluding connections closed by clients or operators, and logins that have ended.
       - record: hawser:lost_connections:ratio5m
         expr: >-
-          sum by (job) (increase(hawser_actors_closed_total{cause!~"client_closed|client_gone|moved|shutdown|kicked|replaced|session_limit|no_status|tenant_limit|tenant_suspended|tenant_removed"}[5m]))
+          sum by (job) (increase(hawser_actors_closed_total{cause!~"client_closed|client_gone|moved|shutdown|kicked|replaced|session_limit|no_status|tenant_limit|tenant_suspended|tenant_removed|token_expired|forbidden"}[5m]))
           / clamp_min(sum by (job) (hawser_actors_connections), 1)
       - record: hawser:frames_per_write:ratio5m
         expr: sum by (job) (rate(hawser_edge_written_frames_total[5m])) / clamp_min(sum by (job) (rate(hawser_edge_writes_total[5m])), 1)

@@ -77,6 +77,7 @@ tests:
       - {series: 'hawser_actors_connections{job="hawser", instance="a"}', values: 1000000x20}
       - {series: 'hawser_journal_alike_losses{job="hawser", instance="a"}', values: 200x20}
       - {series: 'hawser_journal_disconnects{job="hawser", instance="a", cause="moved"}', values: 5000x20}
+      - {series: 'hawser_journal_disconnect_ratio{job="hawser", instance="a", period="5m"}', values: 0.005x20}
       - {series: 'hawser_actors_closed_total{job="hawser", instance="a", cause="slow_consumer"}', values: 0+120x20}
       - {series: 'hawser_actors_opened_total{job="hawser", instance="a"}', values: 0+600x20}
       - {series: 'hawser_edge_refused_total{job="hawser", instance="a", reason="per_ip"}', values: 0+600x20}
@@ -87,6 +88,7 @@ tests:
       - {series: 'hawser_actors_connections{job="eu", instance="a"}', values: 1000x20}
       - {series: 'hawser_journal_alike_losses{job="eu", instance="a"}', values: 200x20}
       - {series: 'hawser_journal_disconnects{job="eu", instance="a", cause="node_lost"}', values: 5x20}
+      - {series: 'hawser_journal_disconnect_ratio{job="eu", instance="a", period="5m"}', values: 0.005x20}
       - {series: 'hawser_actors_closed_total{job="eu", instance="a", cause="slow_consumer"}', values: 0+120x20}
       - {series: 'hawser_actors_opened_total{job="eu", instance="a"}', values: 0+6x20}
       - {series: 'hawser_edge_refused_total{job="eu", instance="a", reason="per_ip"}', values: 0+600x20}

@@ -21,6 +21,7 @@ type disconnects struct {
 	accounted time.Time                   // the end of that integral; zero before the measurement starts
 	recent    []time.Time                 // the times of the disconnects in the last window
 	peak      int                         // the largest number of disconnects in any window
+	resumes   latency.Histogram           // see Result.ResumeP50
 }
 
 type rowKey struct {
@@ -102,11 +103,27 @@ func (d *disconnects) returned(kind subscriber.Kind, cause Cause, offline time.D
 	}
 }
 
+// resumed records that an SDK has connected again, the given time after a disconnect.
+func (d *disconnects) resumed(offline time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.resumes.Add(offline, 1)
+}
+
 // observe makes a client report to d.
 func (d *disconnects) observe(c *subscriber.Config) {
 	var cause Cause // why the client is offline; the client serializes the callbacks
 	var since time.Time
-	kind := c.Kind
+	kind, isResuming := c.Kind, false
 	c.OnOnline = func() { d.returned(kind, cause, time.Since(since)) }
-	c.OnOffline = func(dropped bool) { cause, since = d.left(kind, dropped), time.Now() }
+	c.OnOffline = func(dropped bool) {
+		cause, since = d.left(kind, dropped), time.Now()
+		isResuming = kind.IsSDK() && cause != "" && cause != Dropped
+	}
+	c.OnConnected = func() {
+		if isResuming {
+			isResuming = false
+			d.resumed(time.Since(since))
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"hawser/cluster/admin/api"
 	"hawser/proto/latency"
 	"hawser/sim/testbed/ledger"
 	"hawser/sim/testbed/subscriber"
@@ -24,6 +25,11 @@ type Result struct {
 	// ReportedPeak is the largest value of the metric hawser_journal_disconnects, which lags behind.
 	Peak         int `json:"peak"`
 	ReportedPeak int `json:"reported_peak"`
+	// ResumeP50 and ResumeP99 measure the SDK clients from a disconnect until their sessions have resumed.
+	ResumeP50 time.Duration `json:"resume_p50_ns"`
+	ResumeP99 time.Duration `json:"resume_p99_ns"`
+	// Reported holds the cluster's own figures for the run, or for its last day. It is nil if they are unknown.
+	Reported *api.DisconnectPeriod `json:"reported,omitempty"`
 	// LongestPause is the longest time for which a node did not read during an upgrade.
 	LongestPause time.Duration `json:"longest_pause_ns"`
 	// Relayed is how often the entry node or the home node of a relayed client was upgraded.
@@ -111,9 +117,10 @@ func (d *disconnects) fill(r *Result, performed map[Cause]int, deliveries map[su
 		r.Causes = append(r.Causes, c)
 	}
 	r.Rate, r.Peak = rate(r.Disconnects, clientSeconds), d.peak
+	r.ResumeP50, r.ResumeP99 = d.resumes.Quantile(.5), d.resumes.Quantile(.99)
 }
 
-// WriteText writes r as a report with two tables.
+// WriteText writes r as a report with tables.
 func (r *Result) WriteText(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "Measured for %v with real processes. Nodes: %d. TLS clients: %d.\n", r.Elapsed.Round(time.Second), r.Config.Nodes, r.Config.Clients)
@@ -141,8 +148,9 @@ func (r *Result) WriteText(out io.Writer) error {
 		}
 		fmt.Fprintf(w, "\t%.4g%%\t%d\t%d\t%d\t%d\n", k.Rate, k.Received, k.Missed+k.Excused, k.Lost, k.Repeated)
 	}
+	r.writeAgreement(w)
 	fmt.Fprintln(w, "\nA publication is missed if the client knew of a gap or its protocol has no recovery. Otherwise it is lost.")
-	fmt.Fprintf(w, "Most disconnects in five minutes: %d seen by the clients, %d in hawser_journal_disconnects (which lags by up to 40s).\n", r.Peak, r.ReportedPeak)
+	fmt.Fprintf(w, "Most disconnects in five minutes: %d seen by the clients, %d in hawser_journal_disconnects (which lags by up to 15s).\n", r.Peak, r.ReportedPeak)
 	if r.LongestPause > 0 {
 		fmt.Fprintf(w, "Longest pause during an upgrade: %v. Ends of relays that were upgraded: %d.\n", r.LongestPause, r.Relayed)
 	}

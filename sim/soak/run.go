@@ -236,6 +236,7 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 		r.traffic.stop()
 		if ctx.Err() == nil {
 			result.Stalled = r.checkLastPublication(ctx)
+			result.Reported = r.readReported(ctx)
 		}
 	}
 	deliveries := map[subscriber.Kind]ledger.Deliveries{}

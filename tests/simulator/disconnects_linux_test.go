@@ -48,3 +48,24 @@ func TestDisconnectSoak(t *testing.T) {
 		}
 	}
 }
+
+// TestReportedFigures crashes one of three nodes. The disconnect rate and the time to reconnect that the cluster
+// reports must agree with what the clients measured. The test compares times, so it runs alone.
+func TestReportedFigures(t *testing.T) {
+	cfg := soak.DefaultConfig()
+	cfg.Program = harness.HawserBinary(t)
+	cfg.Kinds = []subscriber.Kind{subscriber.SDKProto, subscriber.SDKJSON}
+	cfg.Clients, cfg.Rate = 300, 0.2
+	cfg.Length, cfg.Schedule = 40*time.Second, soak.Schedule{Crash: 40 * time.Second}
+	defer testkit.CountNodes(t, cfg.Nodes)()
+	r, err := soak.Run(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var report strings.Builder
+	r.WriteText(&report)
+	t.Log(report.String())
+	if differences := r.Disagreements(); r.Disconnects == 0 || len(differences) > 0 {
+		t.Errorf("got %d disconnects and the disagreements %q, want some and none", r.Disconnects, differences)
+	}
+}

@@ -63,6 +63,29 @@ func (c *clients) Autopsy(_ context.Context, tenant, session string) (*api.Autop
 		{Time: longAgo, Event: "moved", Node: "n1", Generation: 3, From: "n3", Text: "resumed on n1"}}}, nil
 }
 
+// UserAutopsy implements admin.Sessions.
+func (c *clients) UserAutopsy(ctx context.Context, tenant, user string, _ time.Duration) (*api.UserAutopsy, error) {
+	a := &api.UserAutopsy{Tenant: tenant, User: user, Since: longAgo.Add(-2 * time.Hour), Sessions: []api.Autopsy{},
+		Verdict: "The journal has no record of this user in the searched period."}
+	if tenant != "acme" || user != "ann" {
+		return a, nil
+	}
+	session, err := c.Autopsy(ctx, tenant, "s1")
+	a.Sessions = append(a.Sessions, *session)
+	a.Verdict = "The last connection that ended (peer_lost, at 2025-12-31T23:59:00Z) was closed on n3."
+	return a, err
+}
+
+// Disconnects implements admin.Sessions.
+func (c *clients) Disconnects(context.Context) (*api.Disconnects, error) {
+	hour := api.DisconnectPeriod{Since: longAgo.Add(-time.Hour), RatePercent: 0.05, Count: 600,
+		Causes: map[string]int{"node_lost": 600}, MeanConnections: 100_000,
+		Reconnects: 580, ReconnectP50MS: 260, ReconnectP99MS: 1200}
+	day := hour
+	day.Since, day.RatePercent = longAgo.Add(-24*time.Hour), hour.RatePercent/24
+	return &api.Disconnects{Hour: hour, Day: day}, nil
+}
+
 // Audit implements admin.Sessions.
 func (c *clients) Audit(context.Context) (*api.Audit, error) {
 	return &api.Audit{Exact: true, Causes: map[string]uint64{}, Accounts: []api.Account{}}, nil

@@ -8,7 +8,8 @@ type Losses struct {
 	// Since is the start of the period that the summary covers.
 	Since time.Time `json:"since"`
 	// Lost is the number of connections that ended unexpectedly. It excludes connections
-	// that the client, an operator or the cluster closed deliberately.
+	// that the client, an operator or the cluster closed deliberately, such as those whose
+	// token expired or was revoked.
 	Lost int `json:"lost"`
 	// Compared is the number of lost connections that were analyzed. Only the most recent
 	// 20,000 are included.

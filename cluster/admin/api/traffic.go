@@ -9,7 +9,7 @@ type Traffic struct {
 	// Steps lists the samples from oldest to newest. A sample includes only the nodes that
 	// were running at the time.
 	Steps []TrafficStep `json:"steps"`
-	// Unanswered lists the nodes that did not respond in time. Their traffic is not
+	// Unanswered lists the nodes that did not respond in time. Their newest traffic is not
 	// included.
 	Unanswered []string `json:"unanswered,omitempty"`
 }
@@ -19,14 +19,15 @@ type Traffic struct {
 type TrafficStep struct {
 	// Time is the start of the sampling period.
 	Time time.Time `json:"time"`
-	// Partial is true if a current node did not respond, or did not record this period because
-	// it started later.
+	// Partial is true if the sample lacks a node that belonged to the cluster when the sample
+	// was collected.
 	Partial bool `json:"partial,omitempty"`
 	// Connections is the number of open connections at the end of the sampling period.
 	Connections uint64 `json:"connections"`
 	// Opened is the number of connections that were opened.
 	Opened uint64 `json:"opened"`
-	// Closed counts the connections that were closed, by cause.
+	// Closed counts the connections that were closed, by cause. Those of a crashed node count as
+	// node_lost in the period in which the cluster recorded the crash.
 	Closed map[string]uint64 `json:"closed"`
 	// Refused is the number of rejected handshakes.
 	Refused uint64 `json:"refused"`

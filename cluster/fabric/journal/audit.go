@@ -81,6 +81,12 @@ func (j *Journal) scanLimited(ctx context.Context, from streams.Query, fn func(*
 	default:
 		return errTooManyScans
 	}
+	return j.scanUntilClosed(ctx, from, fn)
+}
+
+// scanUntilClosed calls fn for the batches of all nodes from the position in the given query. It fails when
+// the journal is closed.
+func (j *Journal) scanUntilClosed(ctx context.Context, from streams.Query, fn func(*storedBatch) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(j.ctx, func() { cancel(status.ErrStopping) })
@@ -191,68 +197,4 @@ func stateName(s clusterv1.JournalState) string {
 		return "sealed"
 	}
 	return "open"
-}
-
-// SessionRecord is one journal record of a session, together with its segment and the node
-// that wrote it.
-type SessionRecord struct {
-	Segment
-	Writer string // ID of the node that wrote the record; normally the connection's own node, unless a peer recorded the connection as lost
-	Record *clusterv1.JournalRecord
-	Break  cause.Break // why the TCP connection failed; set only in close records
-	// Corrected is true if this close record replaces a node_lost record. This happens when
-	// other nodes presume that the connection is lost, and the connection's own node later
-	// reports the real cause.
-	Corrected bool
-}
-
-// maxSessionRecords is the maximum number of records returned for one session. If there are
-// more records, only the newest are returned.
-const maxSessionRecords = 1000
-
-// SessionHistory returns the journal records of a session in chronological order. The
-// boolean result reports whether older records were omitted. SessionHistory blocks like
-// Audit and returns the same errors.
-func (j *Journal) SessionHistory(ctx context.Context, tenant, session string) (found []SessionRecord, more bool, err error) {
-	breaks := make(map[connKey]cause.Break) // TCP failures of this session's connections
-	amended := make(map[connKey]*clusterv1.JournalRecord)
-	err = j.scanAll(ctx, func(b *storedBatch) error {
-		segment := Segment{b.batch.GetNode(), b.batch.GetIncarnation()}
-		for _, r := range slices.Concat(b.batch.GetRecords(), b.batch.GetSignIns()) {
-			if r.GetTenant() == tenant && r.GetSession() == session {
-				found = append(found, SessionRecord{Segment: segment, Writer: b.batch.GetWriter(), Record: r})
-				c := connKey{segment, r.GetConn()}
-				breaks[c] = max(breaks[c], cause.BreakNone) // a TCP failure may be recorded before the close record
-			}
-		}
-		for _, one := range b.batch.GetBreaks() {
-			c := connKey{segment, one.GetConn()}
-			if _, ours := breaks[c]; ours {
-				breaks[c] = cause.BreakNumber(one.GetTcp())
-			}
-		}
-		for prior, r := range amendingRecords(b.batch) {
-			if r.GetTenant() == tenant && r.GetSession() == session {
-				amended[prior] = r
-			}
-		}
-		if len(found) > 2*maxSessionRecords {
-			found, more = slices.Clone(found[len(found)-maxSessionRecords:]), true
-		}
-		return nil
-	})
-	for i, h := range found {
-		if h.Record.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE {
-			found[i].Break = breaks[connKey{h.Segment, h.Record.GetConn()}]
-		}
-	}
-	found = amendHistory(found, amended)
-	// Nodes write concurrently, so stream order is not chronological.
-	slices.SortStableFunc(found, func(a, b SessionRecord) int {
-		return cmp.Compare(a.Record.GetTimeMs(), b.Record.GetTimeMs())
-	})
-	if len(found) > maxSessionRecords {
-		found, more = found[len(found)-maxSessionRecords:], true
-	}
-	return found, more, err
 }

@@ -16,7 +16,7 @@
 //   - An amendment is a record that supersedes a node_lost record in an earlier segment. A
 //     node writes amendments if it was evicted while still alive. An amendment either
 //     restores a connection that is still open or corrects the recorded cause of a close.
-//     Audit, SessionHistory and Losses apply amendments.
+//     Audit, the histories, Losses and the Tally apply amendments.
 //   - After a handover, the node's new process continues the segment. See Journal.Suspend.
 //   - A mark is the saved position of a reader that must not miss any records. Marks are
 //     kept in a separate stream.
@@ -33,8 +33,8 @@
 //
 // Marks runs its own checkLoop, which Marks.Close waits for.
 //
-// Seal, Audit, SessionHistory and Follow run on the caller's goroutine. Journal.mu guards
-// the write queue.
+// Seal, Audit, the histories, Follow and Tally.Refresh run on the caller's goroutine.
+// Journal.mu guards the write queue.
 //
 // # Queues and limits
 //
@@ -44,5 +44,6 @@
 //	session events  Config.EventRate  dropped; Stats.EventsDropped
 //	TCP breaks      Config.Queue      dropped; Stats.Unexplained
 //	corrections     Config.Queue      dropped, so node_lost remains; Stats.Uncorrected
+//	unpaired resumes  maxUnpaired     forgotten; Figures.Disconnects minus Figures.Reconnects
 //	member changes  a session's budget  delayed and merged; Stats.MembersDeferred
 package journal

@@ -7,7 +7,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -50,9 +49,6 @@ func createdText(info *jetstream.StreamInfo) string {
 // sequence number. It returns when it reaches the end of the stream or when fn returns an
 // error. Follow may miss the newest batches, but a later call will read them.
 func (j *Journal) Follow(ctx context.Context, from uint64, fn func(seq uint64, b *clusterv1.JournalBatch) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stop := context.AfterFunc(j.ctx, func() { cancel(status.ErrStopping) })
-	defer stop()
-	return j.scan(ctx, j.subject+">", from, func(b *storedBatch) error { return fn(b.seq, b.batch) })
+	q := streams.Query{Seq: max(from, 1)}
+	return j.scanUntilClosed(ctx, q, func(b *storedBatch) error { return fn(b.seq, b.batch) })
 }

@@ -125,6 +125,7 @@ type Journal struct {
 	count        journalCount
 	seals        sealCache
 	term         streams.Term
+	tally        *Tally
 
 	newKeeper func(stream, description string, want func(jetstream.StreamConfig) jetstream.StreamConfig) streams.Keeper
 	keeper    streams.Keeper // owned by checkLoop
@@ -279,6 +280,7 @@ func newJournal(cfg Config, node Node) *Journal {
 		scans:        make(chan struct{}, maxScans),
 		problem:      errors.New("stream has not been checked yet"),
 	}
+	j.tally = newTally(j)
 	j.link = &bus.Link{Name: "journal", Log: node.Log, Outage: node.Outage, InOrder: true, OnConnect: j.handleConnect}
 	j.unusable = node.Log.New(conditions.Kind{Began: "journal stream unavailable; queueing connection records",
 		Over: "journal stream available again", Grace: conditions.DefaultGrace}, "stream", j.stream)
@@ -371,7 +373,8 @@ func (j *Journal) RecordClose(t *Ticket, r *clusterv1.JournalRecord) {
 
 // Close writes the queued records, seals the segment, and waits for the goroutines to exit.
 // If ctx is done first, Close stops writing and returns an error with the number of
-// unwritten records. Another node later closes the affected connections as node_lost.
+// unwritten records. Another node later closes the affected connections as node_lost;
+// see Unwritten.
 func (j *Journal) Close(ctx context.Context) error {
 	j.closing.Do(func() { j.cancel(status.ErrStopping) })
 	stop := context.AfterFunc(ctx, func() { j.abandon(context.Cause(ctx)) })

@@ -51,7 +51,7 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 	err = j.scanLimited(ctx, q, func(b *storedBatch) error {
 		next = Cursor{seq: b.seq + 1}
 		for prior, r := range amendingRecords(b.batch) {
-			if r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN || !losses.IsLoss(cause.Code(r.GetCause())) {
+			if !isLossRecord(r) {
 				survived[prior] = true
 			}
 		}
@@ -63,7 +63,7 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 			}
 		}
 		for _, r := range b.batch.GetRecords() {
-			if r.GetKind() != clusterv1.JournalKind_JOURNAL_KIND_CLOSE || !losses.IsLoss(cause.Code(r.GetCause())) {
+			if !isLossRecord(r) {
 				continue
 			}
 			total++
@@ -71,8 +71,7 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 				lost, keys = append(lost[:0], lost[losses.MaxLosses:]...), append(keys[:0], keys[losses.MaxLosses:]...)
 			}
 			keys = append(keys, connKey{Segment{b.batch.GetNode(), b.batch.GetIncarnation()}, r.GetConn()})
-			lost = append(lost, losses.Loss{Node: b.batch.GetNode(), Network: losses.Network(r.GetNetwork()), Code: cause.Code(r.GetCause()), Protocol: r.GetProtocol(),
-				End: cause.EndNumber(r.GetEnd()), Time: time.UnixMilli(r.GetTimeMs()), Lifetime: time.Duration(r.GetLivedMs()) * time.Millisecond})
+			lost = append(lost, lossOf(b.batch, r))
 		}
 		return nil
 	})
@@ -83,4 +82,14 @@ func (j *Journal) readLosses(ctx context.Context, from Cursor, onReplaced func(n
 		}
 	}
 	return kept, total - (len(lost) - len(kept)), next, err
+}
+
+func isLossRecord(r *clusterv1.JournalRecord) bool {
+	return r.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_CLOSE && losses.IsLoss(cause.Code(r.GetCause()))
+}
+
+func lossOf(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord) losses.Loss {
+	return losses.Loss{Node: b.GetNode(), Network: losses.Network(r.GetNetwork()), Code: cause.Code(r.GetCause()),
+		Protocol: r.GetProtocol(), End: cause.EndNumber(r.GetEnd()), Time: time.UnixMilli(r.GetTimeMs()),
+		Lifetime: time.Duration(r.GetLivedMs()) * time.Millisecond}
 }

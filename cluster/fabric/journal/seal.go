@@ -178,11 +178,15 @@ func (j *Journal) findOpenRecords(ctx context.Context, subject string, through u
 	case seen > through:
 		return nil, errConflict
 	case seen < through:
-		return nil, fmt.Errorf("journal: a replica of stream %s is lagging; try again", j.stream)
+		return nil, j.lagError()
 	}
 	left := slices.Collect(maps.Values(open))
 	slices.SortFunc(left, func(a, b *clusterv1.JournalRecord) int { return cmp.Compare(a.GetConn(), b.GetConn()) })
 	return left, nil
+}
+
+func (j *Journal) lagError() error {
+	return fmt.Errorf("journal: a replica of stream %s is lagging; try again", j.stream)
 }
 
 // closeAll appends a close record for each of the given connections and then seals the

@@ -291,10 +291,10 @@ type Journal struct {
 	// connection ended.
 	Age time.Duration `yaml:"age" range:"2m..8760h"`
 	// Bytes is the maximum size of the journal. Default 256MiB. The default size is enough
-	// for the records of about two million connections. When the journal is full, the
-	// oldest records are removed. After a node crashes, the cluster reads all of that
-	// node's records. Reading them can take more than 10s if the journal is larger than the
-	// default.
+	// for the records of about 400,000 connections, or more at high connection rates. When
+	// the journal is full, the oldest records are removed. After a node crashes, the cluster
+	// reads all of that node's records. Reading them can take more than 10s if the journal is
+	// larger than the default.
 	Bytes Size `yaml:"bytes" range:"1MiB..1TiB"`
 	// Replicas is the number of NATS servers that store the journal. A value of 0 selects 3
 	// replicas, or fewer until the NATS cluster has three servers.

@@ -143,6 +143,7 @@ func (dr *Directory) SyncAccess(ctx context.Context) { dr.access.Sync(ctx, dr.re
 func (dr *Directory) Run(ctx context.Context) {
 	component.RunAll(ctx, dr.registry.Run, dr.tracer.Run, dr.catchUpLoop, dr.absenceLoop,
 		func(ctx context.Context) { dr.access.Run(ctx, dr.registry) },
+		func(ctx context.Context) { dr.registry.KeepTraffic(ctx, dr.deps.Member.IsVoter) },
 		func(ctx context.Context) { dr.traffic.Run(ctx, dr.readTotals) })
 }
 

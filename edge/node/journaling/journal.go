@@ -2,6 +2,7 @@ package journaling
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"hawser/actors"
@@ -12,7 +13,6 @@ import (
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
-	"hawser/proto/cause"
 	pausev1 "hawser/proto/support/pause/v1"
 )
 
@@ -37,8 +37,8 @@ type Journal struct {
 	journal  *journal.Journal // nil if the journal is disabled
 	fencedAt chan uint64      // receives the incarnation number whose segment another node has sealed; capacity 1
 
-	largestLossGroup atomic.Int64                       // see host.Losses
-	disconnects      atomic.Pointer[map[cause.Code]int] // see countDisconnects
+	largestLossGroup atomic.Int64                  // see host.Losses
+	tally            atomic.Pointer[journal.Tally] // set once it has caught up; see followJournal
 }
 
 var (
@@ -81,7 +81,7 @@ func Open(env component.Env, deps Deps) (*Journal, error) {
 func (jr *Journal) Run(ctx context.Context) {
 	if jr.journal != nil {
 		seal := func(ctx context.Context) { jr.deps.Member.SealJournal(ctx, jr.journal) }
-		component.RunAll(ctx, seal, jr.reregisterLoop, jr.watchLosses, jr.countDisconnects)
+		component.RunAll(ctx, seal, jr.reregisterLoop, jr.watchLosses, jr.followJournal, jr.correctLastRun)
 	}
 }
 
@@ -90,7 +90,8 @@ func (jr *Journal) Close(ctx context.Context) error {
 	if jr.journal == nil {
 		return nil
 	}
-	return jr.journal.Close(ctx)
+	err := jr.journal.Close(ctx)
+	return errors.Join(err, jr.saveUnwritten())
 }
 
 // Stats returns the journal statistics, or zero values if the journal is disabled.

@@ -8,7 +8,6 @@ import (
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/fabric/journal/losses"
 	"hawser/edge/observe/host"
-	"hawser/proto/cause"
 	"hawser/proto/support/ticks"
 )
 
@@ -30,30 +29,27 @@ func (jr *Journal) watchLosses(ctx context.Context) {
 	w.Run(ctx)
 }
 
-// disconnectInterval is how often the leader counts the cluster's recent disconnects.
-const disconnectInterval = 30 * time.Second
+// followInterval is how often a voter adds the journal's new records to its totals.
+const followInterval = 5 * time.Second
 
-// countDisconnects updates jr.disconnects while this node is the leader, until ctx is done.
-func (jr *Journal) countDisconnects(ctx context.Context) {
-	var counter journal.DisconnectCounter
-	for ticks.Sleep(ctx, disconnectInterval) {
-		if !jr.deps.Leader.IsLocal() {
-			counter = journal.DisconnectCounter{}
-			jr.disconnects.Store(nil)
-			continue
+// followJournal keeps the totals current while this node is a voter, so that a new leader already has them.
+// It runs until ctx is done.
+func (jr *Journal) followJournal(ctx context.Context) {
+	for range ticks.Each(ctx, followInterval) {
+		// The journal logs its outages, and the next call reads the records that this one could not.
+		if tally := jr.journal.Tally(); jr.deps.Member.IsVoter() && tally.Refresh(ctx) == nil {
+			jr.tally.Store(tally)
 		}
-		reading, cancel := context.WithTimeout(ctx, disconnectInterval)
-		counts, _ := counter.Count(reading, jr.journal, time.Now()) // the next call reads the records that this one could not
-		cancel()
-		jr.disconnects.Store(&counts)
 	}
 }
 
-// recentDisconnects returns the cluster's disconnects by cause, or nil if this node is not the
-// leader.
-func (jr *Journal) recentDisconnects() map[cause.Code]int {
-	if counts := jr.disconnects.Load(); counts != nil {
-		return *counts
+// recentDisconnects returns the cluster's figures for a period, or nil if this node is not the leader or
+// does not know them yet.
+func (jr *Journal) recentDisconnects(period time.Duration) *journal.Figures {
+	tally := jr.tally.Load()
+	if tally == nil || !jr.deps.Leader.IsLocal() {
+		return nil
 	}
-	return nil
+	f := tally.Figures(time.Now(), period)
+	return &f
 }

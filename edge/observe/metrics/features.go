@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"hawser/cluster/admin/api"
+	"hawser/cluster/fabric/journal"
 	"hawser/proto/cause"
 )
 
@@ -47,14 +48,42 @@ func RegisterStoredSettings(r prometheus.Registerer, version func() uint64, outd
 
 type disconnects struct {
 	// Number of connections on all nodes that hawser, its machines or a deploy ended in the last five minutes, by
-	// cause. The leader updates this metric every 30 seconds. Other nodes report 0.
-	ByCause map[string]int `metric:"hawser_journal_disconnects" label:"cause"`
+	// cause. The leader updates this metric every 5 seconds. Other nodes report 0.
+	ByCause map[string]int     `metric:"hawser_journal_disconnects" label:"cause"`
+	Periods []disconnectPeriod `metric:"*"`
 }
 
-// RegisterDisconnects registers the numerator of the disconnect rate.
-func RegisterDisconnects(r prometheus.Registerer, read func() map[cause.Code]int) {
+type disconnectPeriod struct {
+	Period string `label:"period"`
+	// The cluster's disconnect rate as a fraction, for the last 5m, 1h and 1d. Only the leader reports this metric.
+	Rate float64 `metric:"hawser_journal_disconnect_ratio"`
+	// Median time from a disconnect until the session resumed, for the last 5m, 1h and 1d. It is 0 if no session
+	// resumed. Only the leader reports this metric.
+	ReconnectP50 float64 `metric:"hawser_journal_reconnect_p50_seconds"`
+	// 99th percentile of the time from a disconnect until the session resumed, for the last 5m, 1h and 1d. It is 0
+	// if no session resumed. Only the leader reports this metric.
+	ReconnectP99 float64 `metric:"hawser_journal_reconnect_p99_seconds"`
+}
+
+var disconnectPeriods = map[string]time.Duration{"5m": journal.RateWindow, "1h": time.Hour, "1d": journal.TallyPeriod}
+
+// RegisterDisconnects registers the disconnect rate and the time to reconnect. The function returns nil if this
+// node does not report them.
+func RegisterDisconnects(r prometheus.Registerer, read func(period time.Duration) *journal.Figures) {
 	Register(r, func() disconnects {
-		s, recent := disconnects{map[string]int{}}, read()
+		s := disconnects{ByCause: map[string]int{}}
+		var recent map[cause.Code]int
+		for name, period := range disconnectPeriods {
+			f := read(period)
+			if f == nil {
+				continue
+			}
+			if period == journal.RateWindow {
+				recent = f.Causes
+			}
+			s.Periods = append(s.Periods,
+				disconnectPeriod{name, f.Rate, f.ReconnectP50.Seconds(), f.ReconnectP99.Seconds()})
+		}
 		for _, c := range cause.All() {
 			if c.Code.IsDisconnect(cause.EndNode) {
 				s.ByCause[c.Name] = recent[c.Code]

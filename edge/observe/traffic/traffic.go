@@ -23,6 +23,14 @@ const (
 	coarseKept = 288
 )
 
+// Retention returns the time for which the steps of the given length are retained.
+func Retention(length time.Duration) time.Duration {
+	if length == Coarse {
+		return coarseKept * Coarse
+	}
+	return fineKept * Fine
+}
+
 // Totals holds a node's counters since startup and its current number of connections.
 type Totals struct {
 	Connections uint64 // currently open

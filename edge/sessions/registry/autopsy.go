@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,12 +41,68 @@ func (r *Registry) Autopsy(ctx context.Context, tenant, session string) (*api.Au
 	if len(found) == 0 {
 		return nil, api.Errorf(api.ReasonNotFound, "the journal has no record of session %s in tenant %s; either the session never connected, or its records are older than journal.age", session, tenant)
 	}
-	a := &api.Autopsy{Tenant: tenant, Session: session, Entries: []api.AutopsyEntry{}, More: more}
+	a := autopsyOf(found)
+	a.More = more
+	return &a, nil
+}
+
+// autopsyOf describes the records of one session, of which there must be at least one.
+func autopsyOf(found []journal.SessionRecord) api.Autopsy {
+	first := found[0].Record
+	a := api.Autopsy{Tenant: first.GetTenant(), Session: first.GetSession(), Verdict: summarizeSession(found)}
 	for _, h := range found {
 		a.Entries = append(a.Entries, entryOf(h))
 	}
-	a.Verdict = summarizeSession(found)
+	return a
+}
+
+// UserAutopsy implements admin.Sessions.
+func (r *Registry) UserAutopsy(ctx context.Context, tenant, user string, since time.Duration) (*api.UserAutopsy, error) {
+	j := r.Journal()
+	if j == nil {
+		return nil, errNoJournal
+	}
+	var from time.Time
+	if since > 0 {
+		from = time.Now().Add(-since)
+	}
+	h, err := j.UserHistory(ctx, tenant, user, from)
+	if err != nil {
+		return nil, journalError(err)
+	}
+	a := userAutopsyOf(h.Records)
+	a.Tenant, a.User, a.More, a.Since = tenant, user, h.More, cmp.Or(from, h.Since, time.Now()).UTC()
 	return a, nil
+}
+
+// userAutopsyOf describes the records of one user, which must be in chronological order.
+func userAutopsyOf(found []journal.SessionRecord) *api.UserAutopsy {
+	a := &api.UserAutopsy{Sessions: []api.Autopsy{}, Verdict: summarizeUser(found)}
+	bySession := map[string][]journal.SessionRecord{}
+	for _, h := range found {
+		bySession[h.Record.GetSession()] = append(bySession[h.Record.GetSession()], h)
+	}
+	for _, h := range slices.Backward(found) {
+		if records := bySession[h.Record.GetSession()]; records != nil {
+			a.Sessions = append(a.Sessions, autopsyOf(records))
+			delete(bySession, h.Record.GetSession())
+		}
+	}
+	return a
+}
+
+// summarizeUser describes the last close among the records of one user.
+func summarizeUser(found []journal.SessionRecord) string {
+	for _, h := range slices.Backward(found) {
+		if journal.IsClose(h) {
+			e := entryOf(h)
+			return fmt.Sprintf("The last connection that ended (%s, at %s) was %s", e.Cause, e.Time.Format(time.RFC3339), e.Text)
+		}
+	}
+	if len(found) > 0 {
+		return "No connection of this user ended in the searched period."
+	}
+	return "The journal has no record of this user in the searched period."
 }
 
 func entryOf(h journal.SessionRecord) api.AutopsyEntry {
@@ -135,6 +192,9 @@ func summarizeSession(found []journal.SessionRecord) string {
 			connections++
 			open[h.Segment][h.Record.GetConn()] = true
 			continue
+		}
+		if !open[h.Segment][h.Record.GetConn()] { // the open record is older than the records that were read
+			connections++
 		}
 		delete(open[h.Segment], h.Record.GetConn())
 		if cause.Code(h.Record.GetCause()) == cause.NodeLost {

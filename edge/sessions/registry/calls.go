@@ -15,6 +15,7 @@ var (
 	kickCall        = nodecall.Proto[*clusterv1.KickAsk, *clusterv1.KickAnswer]("node.*.kick")
 	channelCall     = nodecall.Proto[*clusterv1.ChannelAsk, *clusterv1.ChannelAnswer]("node.*.channel")
 	trafficCall     = nodecall.Proto[*clusterv1.TrafficAsk, *clusterv1.TrafficAnswer]("node.*.traffic")
+	archivesCall    = nodecall.JSON[struct{}, []archiveState]("node.*.archives")
 	busiestCall     = nodecall.Proto[*clusterv1.BusiestAsk, *clusterv1.BusiestAnswer]("node.*.busiest")
 	fateCall        = nodecall.Proto[*clusterv1.FateAsk, *clusterv1.FateAnswer]("node.*.fate")
 	followCall      = nodecall.Proto[*clusterv1.FollowAsk, *clusterv1.FollowAnswer]("node.*.follow")
@@ -40,6 +41,7 @@ func (r *Registry) addHandlers() {
 	handle(r, channelCall, r.enqueue, r.handleChannel)
 	handle(r, channelsCall, r.enqueue, r.handleChannels)
 	handle(r, trafficCall, r.enqueue, r.handleTraffic)
+	handle(r, archivesCall, r.enqueue, r.handleArchives)
 	handle(r, busiestCall, r.enqueue, r.handleBusiest)
 	handle(r, fateCall, r.enqueue, r.handleFate)
 	handle(r, followCall, r.enqueue, func(ask *clusterv1.FollowAsk) *clusterv1.FollowAnswer {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"hawser/actors"
@@ -14,6 +15,7 @@ import (
 	"hawser/cluster/nodecall"
 	"hawser/cluster/presence"
 	"hawser/cluster/ring"
+	"hawser/edge/observe/traffic"
 	"hawser/edge/sessions/access"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/channelrule"
@@ -67,6 +69,9 @@ type Registry struct {
 
 	changeSlots chan struct{}  // limits how many session changes from other nodes run at once; never closed
 	changes     sync.WaitGroup // tracks the session changes that are in progress
+
+	archives            [2]*trafficArchive // of the fine and the coarse steps
+	hasAskedForArchives atomic.Bool
 }
 
 // New returns a registry. The registry responds to other nodes only after both Listen and
@@ -76,6 +81,7 @@ func New(d Deps) *Registry {
 		Deps:        d,
 		queue:       make(chan func(), maxQueuedRequests),
 		changeSlots: make(chan struct{}, maxConcurrentChanges),
+		archives:    [2]*trafficArchive{newTrafficArchive(traffic.Fine), newTrafficArchive(traffic.Coarse)},
 	}
 	r.handlers = map[string]handler{}
 	r.addHandlers()

@@ -2,8 +2,6 @@ package registry
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
 	"hawser/cluster/admin"
@@ -11,6 +9,7 @@ import (
 	"hawser/edge/observe/traffic"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 var _ admin.Overview = (*Registry)(nil)
@@ -25,29 +24,65 @@ func (r *Registry) handleTraffic(ask *clusterv1.TrafficAsk) *clusterv1.TrafficAn
 	return &clusterv1.TrafficAnswer{Steps: r.Steps(time.Duration(ask.GetStepSeconds())*time.Second, ask.GetAfter())}
 }
 
-// Traffic implements admin.Overview.
-func (r *Registry) Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), trafficCall, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after})
-	all := map[int64]*clusterv1.TrafficStep{}
-	nodes := map[int64]int{} // number of nodes that recorded each step
-	for _, a := range answers {
-		for i, s := range a.GetSteps() {
-			if i == 0 || a.Steps[i-1].GetBegan() != s.GetBegan() { // a delayed node can record a step twice
-				nodes[s.GetBegan()]++
+// handleArchives returns the sums that this node has collected, in the order of Registry.archives.
+func (r *Registry) handleArchives(struct{}) (all []archiveState) {
+	for _, a := range r.archives {
+		all = append(all, a.export())
+	}
+	return all
+}
+
+// KeepTraffic collects each completed step while isVoter returns true, so that any leader has the steps of the
+// nodes that have stopped since. It runs until ctx is done.
+func (r *Registry) KeepTraffic(ctx context.Context, isVoter func() bool) {
+	for range ticks.Each(ctx, traffic.Fine) {
+		if isVoter() && ticks.Sleep(ctx, stepGrace) {
+			for _, a := range r.archives {
+				r.collectTraffic(ctx, a)
 			}
-			if all[s.GetBegan()] == nil {
-				all[s.GetBegan()] = &clusterv1.TrafficStep{Began: s.GetBegan()}
-			}
-			traffic.Add(all[s.GetBegan()], s)
 		}
 	}
-	t := &api.Traffic{StepSeconds: int(step / time.Second), Steps: []api.TrafficStep{}, Unanswered: unanswered}
-	newest := time.Now().Add(-step - stepGrace).Unix()
-	for _, began := range slices.Sorted(maps.Keys(all)) {
-		if began <= newest {
-			s := stepOf(all[began])
-			s.Partial = nodes[began] < len(answers)+len(unanswered)
-			t.Steps = append(t.Steps, s)
+}
+
+// collectTraffic adds the nodes' new steps to an archive, and returns the nodes that did not respond.
+func (r *Registry) collectTraffic(ctx context.Context, a *trafficArchive) (unanswered []string) {
+	nodes := r.sessionNodeIDs()
+	if len(nodes) > 1 && !r.hasAskedForArchives.Swap(true) {
+		r.adoptArchives(ctx, nodes[1:])
+	}
+	now := time.Now()
+	ask := &clusterv1.TrafficAsk{StepSeconds: uint32(a.length / time.Second), After: a.completeThrough(nodes)}
+	answers, unanswered := requestAll(ctx, r, nodes, trafficCall, ask)
+	a.add(answers, len(nodes), now)
+	return unanswered
+}
+
+// adoptArchives fetches what the other voters collected before this node started.
+func (r *Registry) adoptArchives(ctx context.Context, nodes []string) {
+	answers, _ := requestAll(ctx, r, nodes, archivesCall, struct{}{}) // steps that remain incomplete are marked
+	for _, all := range answers {
+		for i := range min(len(all), len(r.archives)) {
+			r.archives[i].adopt(all[i])
+		}
+	}
+}
+
+// Traffic implements admin.Overview.
+func (r *Registry) Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error) {
+	a := r.archives[0]
+	if step == traffic.Coarse {
+		a = r.archives[1]
+	}
+	t := &api.Traffic{StepSeconds: int(step / time.Second), Unanswered: r.collectTraffic(ctx, a)}
+	t.Steps = a.stepsAfter(after)
+	if j := r.Journal(); j != nil && len(t.Steps) > 0 {
+		// A crashed node cannot report its closes. While the journal is unavailable, no crash is recorded.
+		_ = refreshBriefly(ctx, j.Tally())
+		crashed := j.Tally().CrashCloses(step)
+		for _, s := range t.Steps {
+			if n := crashed[s.Time.Unix()]; n > 0 {
+				s.Closed[cause.NodeLost.String()] += n
+			}
 		}
 	}
 	return t, nil

@@ -81,6 +81,8 @@ type Config struct {
 	// The argument of OnOffline is true if Drop has caused the loss. They must not call the client.
 	OnOnline  func()
 	OnOffline func(dropped bool)
+	// OnConnected, if set, is called likewise when a node has accepted a connection, before the client subscribes.
+	OnConnected func()
 }
 
 // Client is one subscriber. Its methods are safe for concurrent use.
@@ -219,6 +221,9 @@ func (c *Client) connected(home string) {
 		home += " (relayed by " + c.entry + ")"
 	}
 	c.Account.ServedBy(cmp.Or(home, c.entry))
+	if c.OnConnected != nil {
+		c.OnConnected()
+	}
 }
 
 // Entry returns the ID of the node that has accepted the client's latest connection, or "" if it is unknown.

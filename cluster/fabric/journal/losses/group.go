@@ -348,7 +348,7 @@ const (
 // connections. Clients vanish and tokens expire all the time, also within one large network or on a single node.
 // A group must therefore be a wave, unless a timeout on the clients' side keeps closing its connections.
 func (g Group) IsSignificant(least int) bool {
-	if g.Code == cause.BadToken || g.Code == cause.TokenExpired {
+	if g.Code == cause.BadToken || !IsLoss(g.Code) {
 		return false
 	}
 	if g.hasUniformLifetime() && g.suggestsTimeout() && g.Shortest >= shortestTimeout {

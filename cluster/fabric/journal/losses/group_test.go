@@ -114,7 +114,8 @@ func TestCounts(t *testing.T) {
 		code cause.Code
 		want bool
 	}{{cause.PeerLost, true}, {cause.PongTimeout, true}, {cause.SlowConsumer, true}, {cause.NodeLost, true},
-		{cause.ClientGone, false}, {cause.NoStatus, false}, {cause.Moved, false}, {cause.Shutdown, false}, {cause.Kicked, false}} {
+		{cause.ClientGone, false}, {cause.NoStatus, false}, {cause.Moved, false}, {cause.Shutdown, false}, {cause.Kicked, false},
+		{cause.TokenExpired, false}, {cause.Forbidden, false}} {
 		if got := IsLoss(c.code); got != c.want {
 			t.Errorf("%v: got %v, want %v", c.code, got, c.want)
 		}

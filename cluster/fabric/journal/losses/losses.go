@@ -34,6 +34,8 @@ func IsLoss(code cause.Code) bool {
 	switch row.Code {
 	case cause.Moved, cause.Shutdown, cause.Kicked, cause.Replaced, cause.SessionLimit, cause.TenantSuspended, cause.TenantRemoved, cause.TenantLimit:
 		return false
+	case cause.TokenExpired, cause.Forbidden: // the login has expired, or the backend or an operator has ended it
+		return false
 	}
 	return row.Who != cause.Client
 }

@@ -123,11 +123,24 @@ func (inspected) Get(_ context.Context, tenant, session string) (*api.Session, e
 		Protocol: "json", State: &api.SessionState{Channels: []string{"live", "news"}, OutboxBytes: 4096, Dropped: 7}}, nil
 }
 
+func (inspected) UserAutopsy(_ context.Context, tenant, user string, since time.Duration) (*api.UserAutopsy, error) {
+	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	a := &api.UserAutopsy{Tenant: tenant, User: user, Since: at, Verdict: "No connection of this user ended."}
+	if since == 0 {
+		a.Verdict = "The last connection that ended was closed on n1."
+		a.Sessions = []api.Autopsy{{Tenant: tenant, Session: "s1", Verdict: "1 connection.", Entries: []api.AutopsyEntry{
+			{Time: at, Generation: 1, Node: "n1", Text: "closed on n1: The node is shutting down."}}}}
+	}
+	return a, nil
+}
+
 func (inspected) Losses(_ context.Context, since time.Duration) (*api.Losses, error) {
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	l := &api.Losses{Since: at, Groups: []api.LossGroup{}}
 	if since > time.Hour {
 		l.Lost, l.Compared = 450, 450
+		l.Disconnects = &api.Disconnects{Hour: api.DisconnectPeriod{Since: at}, Day: api.DisconnectPeriod{
+			Since: at, RatePercent: 0.0027, Count: 600, Reconnects: 580, ReconnectP50MS: 260, ReconnectP99MS: 1200}}
 		if since > 24*time.Hour {
 			l.Lost = 100_000
 		}

@@ -117,9 +117,9 @@ func newSessionAutopsy(p command.Process) *cobra.Command {
 		Short: "Show how each connection of a session ended, even after a node crash",
 		Args:  cobra.ExactArgs(2),
 	}
-	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Autopsy, error) {
+	return remote.AllowScan(remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Autopsy, error) {
 		return c.Autopsy(ctx, args[0], args[1])
-	}, autopsyTable)
+	}, autopsyTable))
 }
 
 func autopsyTable(w io.Writer, a *api.Autopsy) {
@@ -139,9 +139,9 @@ func newSessionAudit(p command.Process) *cobra.Command {
 		Short: "Verify that every connection is accounted for in the session journal",
 		Args:  cobra.NoArgs,
 	}
-	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Audit, error) {
+	return remote.AllowScan(remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Audit, error) {
 		return c.Audit(ctx)
-	}, auditTable)
+	}, auditTable))
 }
 
 func auditTable(w io.Writer, a *api.Audit) {

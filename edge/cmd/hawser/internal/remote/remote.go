@@ -259,6 +259,17 @@ func View[T any](p command.Process, cmd *cobra.Command, request func(ctx context
 	return newViewCommand(p, cmd, true, request, table)
 }
 
+// scanTimeout is the default of --timeout for a command that may read the whole session journal.
+const scanTimeout = 10 * time.Minute
+
+// AllowScan raises the default of --timeout for a command from View that may read the whole session journal.
+func AllowScan(cmd *cobra.Command) *cobra.Command {
+	flag := cmd.Flag("timeout")
+	flag.DefValue = scanTimeout.String()
+	_ = flag.Value.Set(flag.DefValue) // a formatted duration is always valid
+	return cmd
+}
+
 func newViewCommand[T any](p command.Process, cmd *cobra.Command, warn bool, request func(ctx context.Context, c *adminclient.Client, args []string) (T, error),
 	table func(io.Writer, T)) *cobra.Command {
 	r := New(p, cmd)

@@ -1,0 +1,72 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"hawser/cluster/admin/api"
+	"hawser/sim/testbed"
+)
+
+// tolerance is the fraction by which the cluster's figures may differ from the clients'.
+const tolerance = 0.1
+
+// readReported returns the cluster's own figures, or nil if its release has none or it does not respond.
+func (r *run) readReported(ctx context.Context) *api.DisconnectPeriod {
+	ctx, cancel := context.WithTimeout(ctx, scrapeInterval)
+	defer cancel()
+	d, err := testbed.Admin(r.regions[0].Nodes()...).Disconnects(ctx)
+	if err != nil {
+		r.progress("the cluster does not report its disconnects: %v", err)
+		return nil
+	}
+	return &d.Day
+}
+
+// comparison is one figure according to the clients and to the cluster.
+type comparison struct {
+	name             string
+	clients, cluster float64
+}
+
+func (r *Result) comparisons() []comparison {
+	ms := func(d time.Duration) float64 { return float64(d.Milliseconds()) }
+	return []comparison{
+		{"disconnect rate (%)", r.Rate, r.Reported.RatePercent},
+		{"time to resume, p50 (ms)", ms(r.ResumeP50), r.Reported.ReconnectP50MS},
+		{"time to resume, p99 (ms)", ms(r.ResumeP99), r.Reported.ReconnectP99MS},
+	}
+}
+
+func (c comparison) agrees() bool { return math.Abs(c.cluster-c.clients) <= tolerance*c.clients }
+
+// Disagreements describes each figure of the cluster that differs from the clients' by more than a tenth.
+// The cluster cannot see the clients that give up on a paused node, so a run with pauses may have some.
+func (r *Result) Disagreements() (all []string) {
+	if r.Reported == nil {
+		return []string{"the cluster reported no figures"}
+	}
+	for _, c := range r.comparisons() {
+		if !c.agrees() {
+			all = append(all, fmt.Sprintf("%s: the cluster reports %.4g, the clients %.4g", c.name, c.cluster, c.clients))
+		}
+	}
+	return all
+}
+
+func (r *Result) writeAgreement(w io.Writer) {
+	if r.Reported == nil {
+		return
+	}
+	fmt.Fprintln(w, "\nFIGURE\tCLIENTS\tCLUSTER\tWITHIN A TENTH")
+	for _, c := range r.comparisons() {
+		verdict := "no"
+		if c.agrees() {
+			verdict = "yes"
+		}
+		fmt.Fprintf(w, "%s\t%.4g\t%.4g\t%s\n", c.name, c.clients, c.cluster, verdict)
+	}
+}
