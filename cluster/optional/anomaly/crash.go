@@ -6,9 +6,9 @@ import (
 	"hawser/proto/cause"
 )
 
-// A ledger counts the connections that were lost with a crashed node. No node reports them as
-// closed, so the ledger infers them: the number of open connections falls by more than the reported
-// opens and closes explain.
+// A ledger counts the connections that were lost with a crashed node. Only the session journal
+// records them, and it may be off, so the ledger infers them: the number of open connections falls by
+// more than the reported opens and closes explain.
 type ledger struct {
 	connections uint64 // open at the end of the previous step
 	// missing holds the connections that vanished in each step of the last two minutes, which
@@ -22,6 +22,8 @@ type ledger struct {
 // vanished connections, with the cause node_lost. They are not counted earlier, because a node that
 // has stopped reporting may only be slow and still have its connections.
 func (l *ledger) closes(s Step) map[string]uint64 {
+	s.Closed = maps.Clone(s.Closed)
+	delete(s.Closed, cause.NodeLost.String()) // would be counted twice
 	missing := int64(l.connections) + int64(s.Opened) - int64(s.Connections)
 	for _, n := range s.Closed {
 		missing -= int64(n)

@@ -54,7 +54,7 @@ func (jr *Journal) loadUnwritten() (*clusterv1.JournalBatch, error) {
 // it succeeds or ctx is done.
 func (jr *Journal) correctLastRun(ctx context.Context) {
 	unwritten, err := jr.loadUnwritten()
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || jr.env.Config().Node.DataDir == "" {
 		return
 	}
 	for try := 0; err == nil && jr.journal.Correct(ctx, unwritten) != nil; try++ { // the journal logs its outage
