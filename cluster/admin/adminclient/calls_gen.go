@@ -279,8 +279,8 @@ func (c *Client) LiftTokenDemand(ctx context.Context, body api.LiftTokenDemand, 
 
 // Autopsy calls GET /v1/sessions/{tenant}/{id}/autopsy.
 //
-// Get the connection history of a session. This scans the whole session journal, which can take
-// several seconds.
+// Get the connection history of a session. This reads the session journal back to the session's
+// first connection, which can take a minute for an old or unknown session.
 func (c *Client) Autopsy(ctx context.Context, tenant string, id string, opts ...Option) (*api.Autopsy, error) {
 	return call[api.Autopsy](ctx, c, "GET", "/v1/sessions/"+url.PathEscape(tenant)+"/"+url.PathEscape(id)+"/autopsy", nil, nil, opts)
 }
@@ -295,7 +295,7 @@ func (c *Client) Disconnects(ctx context.Context, opts ...Option) (*api.Disconne
 // Audit calls GET /v1/journal/audit.
 //
 // Check that the session journal has a complete record of every connection. This scans the whole
-// journal, which can take several seconds.
+// journal, which can take a minute.
 func (c *Client) Audit(ctx context.Context, opts ...Option) (*api.Audit, error) {
 	return call[api.Audit](ctx, c, "GET", "/v1/journal/audit", nil, nil, opts)
 }

@@ -100,11 +100,11 @@ func writeReplaced(w io.Writer, byNode map[string]int, since string) {
 const smallSample = 50
 
 func lossTable(w io.Writer, l *api.Losses) {
-	if l.Disconnects != nil {
-		disconnectTable(w, l.Disconnects)
-	}
 	for _, what := range l.Releases {
 		fmt.Fprintln(w, what)
+	}
+	if l.Disconnects != nil {
+		disconnectTable(w, l.Disconnects)
 	}
 	grouped := 0
 	for _, g := range l.Groups {
