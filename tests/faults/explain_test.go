@@ -13,11 +13,13 @@ import (
 	"hawser/tests/testkit"
 )
 
+var withUsers = []string{"--auth.hmac_secret=" + harness.Secret}
+
 // TestAdminExplainsACrash kills the leader. The new leader must show the lost connections in the traffic chart
 // without changing the chart's past, report the disconnects, and find a lost session by its user.
 func TestAdminExplainsACrash(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: withUsers, Errors: harness.EvictionErrors})
 	leader, w := c.Leader(), c.Gather(60, harness.ChannelNames(1))
 	steps := func() []api.TrafficStep {
 		if chart, err := c.Admin().Traffic(t.Context(), false, time.Time{}); err == nil {
@@ -54,6 +56,11 @@ func TestAdminExplainsACrash(t *testing.T) {
 	if err != nil || d.Hour.Causes["node_lost"] != int(lost) || d.Day.RatePercent == 0 || d.Hour.Reconnects == 0 {
 		t.Errorf("got %+v, %v, want %d disconnects and their reconnects", d, err, lost)
 	}
+	testkit.Eventually(t, "the new leader exports the figures", func() bool {
+		m := c.Leader().Metrics()
+		return m[`hawser_journal_disconnects{cause="node_lost"}`] == float64(lost) &&
+			m[`hawser_journal_disconnect_ratio{period="1h"}`] > 0
+	})
 	if got := lastClose(c, "ann", ann); got != "node_lost" {
 		t.Errorf("ann's connection ended with %q, want node_lost", got)
 	}
@@ -64,6 +71,7 @@ func TestCleanStopIsNoCrash(t *testing.T) {
 	t.Parallel()
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
+		Args:   withUsers,
 		Errors: append([]string{"component did not shut down cleanly"}, harness.EvictionErrors...),
 	})
 	sessions := map[string]string{}

@@ -56,7 +56,7 @@ func TestReportedFigures(t *testing.T) {
 	cfg.Program = harness.HawserBinary(t)
 	cfg.Kinds = []subscriber.Kind{subscriber.SDKProto, subscriber.SDKJSON}
 	cfg.Clients, cfg.Rate = 300, 0.2
-	cfg.Length, cfg.Schedule = 40*time.Second, soak.Schedule{Crash: 40 * time.Second}
+	cfg.Length, cfg.Schedule = 80*time.Second, soak.Schedule{Crash: 80 * time.Second}
 	defer testkit.CountNodes(t, cfg.Nodes)()
 	r, err := soak.Run(t.Context(), cfg)
 	if err != nil {
