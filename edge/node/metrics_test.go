@@ -16,10 +16,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"hawser/cluster/fabric/journal"
 	"hawser/cluster/optional/regions/broadcast"
 	"hawser/cluster/optional/regions/homes"
 	"hawser/cluster/optional/regions/identity"
@@ -153,7 +155,7 @@ func readMetrics(t *testing.T) string {
 	return getOK(t, "http://"+n.Addrs().Admin+"/metrics") + regionMetrics()
 }
 
-// regionMetrics returns the metrics of a node that has one link and problems with its settings.
+// regionMetrics returns the metrics of a leader that has one link and problems with its settings.
 func regionMetrics() string {
 	registry, response := prometheus.NewRegistry(), httptest.NewRecorder()
 	metrics.Register(registry, func() homes.Stats { return homes.Stats{Homes: []homes.HomeStats{{Region: "west"}}} })
@@ -162,6 +164,7 @@ func regionMetrics() string {
 	metrics.Register(registry, func() mesh.Metrics { return mesh.Metrics{Links: []mesh.Stats{{Region: "west"}}} })
 	metrics.Register(registry, func() []broadcast.Stats { return []broadcast.Stats{{Region: "west"}} })
 	metrics.Register(registry, func() []presence.RegionStats { return []presence.RegionStats{{Region: "west"}} })
+	metrics.RegisterDisconnects(registry, func(time.Duration) *journal.Figures { return new(journal.Figures) })
 	metrics.RegisterSettings(registry, func() metrics.Settings {
 		return metrics.Settings{
 			Different:      map[string][]string{"n2": {"channels"}},
@@ -232,7 +235,7 @@ func checkMetricForm(t *testing.T, m metric) {
 		if !slices.Contains([]string{
 			"reason", "cause", "code", "kind", "node", "version", "engine", "backend", "setting", "ended_by", "from",
 			"to", "state", "source", "target", "release", "tenant", "network", "protocol", "outcome", "limit", "class",
-			"filter", "hook", "sha256", "region", "signal",
+			"filter", "hook", "sha256", "region", "signal", "period",
 		}, label) {
 			t.Errorf("%s has label %s: want only labels of bounded values", m.name, label)
 		}

@@ -88,9 +88,11 @@ func TestCleanStopIsNoCrash(t *testing.T) {
 	}
 	c.Start(c.Nodes...)
 	for user, session := range sessions {
-		testkit.Within(t, 3*testkit.Patience, "the drain has closed the connection of "+user, func() bool {
-			return slices.Contains([]string{"shutdown", "moved"}, lastClose(c, user, session))
-		})
+		isDrained := func() bool { return slices.Contains([]string{"shutdown", "moved"}, lastClose(c, user, session)) }
+		if !testkit.PollFor(testkit.Patience, isDrained) {
+			a, err := c.Admin().UserAutopsy(t.Context(), "demo", user, 0)
+			t.Fatalf("got %+v, %v, want session %s to be closed by the drain", a, err, session)
+		}
 	}
 }
 
