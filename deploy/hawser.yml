@@ -850,10 +850,10 @@ journal:
   # record that the connection ended. Accepts 2m to 8760h.
   age: 168h
   # The maximum size of the journal. Default 256MiB. The default size is enough for the
-  # records of about two million connections. When the journal is full, the oldest
-  # records are removed. After a node crashes, the cluster reads all of that node's
-  # records. Reading them can take more than 10s if the journal is larger than the
-  # default. Accepts 1MiB to 1TiB.
+  # records of about 400,000 connections, or more at high connection rates. When the
+  # journal is full, the oldest records are removed. After a node crashes, the cluster
+  # reads all of that node's records. Reading them can take more than 10s if the journal
+  # is larger than the default. Accepts 1MiB to 1TiB.
   bytes: 256MiB
   # The number of NATS servers that store the journal. A value of 0 selects 3 replicas,
   # or fewer until the NATS cluster has three servers. Accepts 0 to 5.

@@ -59,10 +59,10 @@ type disconnectPeriod struct {
 	Rate float64 `metric:"hawser_journal_disconnect_ratio"`
 	// Median time from a disconnect until the session resumed, for the last 5m, 1h and 1d. It is 0 if no session
 	// resumed. Only the leader reports this metric.
-	ReconnectP50 float64 `metric:"hawser_journal_reconnect_p50_seconds"`
+	ReconnectP50 float64 `metric:"hawser_journal_reconnect_median_seconds"`
 	// 99th percentile of the time from a disconnect until the session resumed, for the last 5m, 1h and 1d. It is 0
 	// if no session resumed. Only the leader reports this metric.
-	ReconnectP99 float64 `metric:"hawser_journal_reconnect_p99_seconds"`
+	ReconnectP99 float64 `metric:"hawser_journal_reconnect_tail_seconds"`
 }
 
 var disconnectPeriods = map[string]time.Duration{"5m": journal.RateWindow, "1h": time.Hour, "1d": journal.TallyPeriod}
