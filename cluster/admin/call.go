@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -48,6 +49,7 @@ func (s *Server) newCall(o *operation, w http.ResponseWriter, r *http.Request) *
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set(headerRequest, c.id)
+	h.Set(headerTime, strconv.FormatInt(s.deps.Now().UnixMilli(), 10))
 	return c
 }
 
@@ -136,8 +138,8 @@ func (c *call) setDeadlines() (stop func()) {
 // out. It is also the time allowed for finishing a long-running response.
 const writeGrace = 5 * time.Second
 
-// admit authenticates and authorizes the caller. It then validates the query and the media
-// type.
+// admit authenticates and authorizes the caller. It then validates the query, the deadline
+// and the media type.
 func (c *call) admit() *api.Error {
 	err := c.s.checkOrigin(c.r, c.s.callers.Load().Open)
 	if err != nil {
@@ -149,7 +151,7 @@ func (c *call) admit() *api.Error {
 	if err := c.op.checkQuery(c.r); err != nil {
 		return err
 	}
-	return c.checkMedia()
+	return cmp.Or(c.checkDeadline(), c.checkMedia())
 }
 
 // authorize identifies the caller of r, and returns an error unless the caller has the given role.

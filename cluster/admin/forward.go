@@ -236,7 +236,7 @@ func (c *call) forwardRequest(target string) (*http.Request, error) {
 		request.Body = http.NoBody
 	}
 	forwarded := []string{
-		"Authorization", "Content-Type", "Accept", "If-Match", "Idempotency-Key", headerCluster,
+		"Authorization", "Content-Type", "Accept", "If-Match", "Idempotency-Key", headerCluster, headerDeadline,
 	}
 	for _, name := range forwarded {
 		if value := c.r.Header.Get(name); value != "" {

@@ -146,6 +146,9 @@ func (b *builder) parameters(o *operation) []any {
 			header("If-Match", "Apply the change only if this modify_index is still current. For a change to a node or a tenant, use the index of that node or tenant. Otherwise, use the index of the cluster state."),
 			header(headerCluster, "The ID of the intended cluster. Any other cluster rejects the change."))
 	}
+	if o.isWrite() {
+		all = append(all, header(headerDeadline, "The Unix time in milliseconds after which the request is refused."))
+	}
 	if o.id == "getEvents" {
 		all = append(all, header("Last-Event-ID", "The ID of the last event that the client received."))
 	}

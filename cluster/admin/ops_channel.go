@@ -6,10 +6,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
 	"hawser/proto/names"
 )
 
@@ -113,7 +115,21 @@ func (s *Server) getChannel(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.deps.Channels.Channel(c.r.Context(), tenant, channel)
+	details, err := s.deps.Channels.Channel(c.r.Context(), tenant, channel)
+	if err == nil && s.isSuspended(tenant) {
+		details.Notes = slices.Insert(details.Notes, 0, "the tenant is suspended, so its clients and backends are rejected")
+	}
+	return details, err
+}
+
+// isSuspended reports whether a tenant is suspended, according to this node.
+func (s *Server) isSuspended(tenant string) bool {
+	records := s.deps.Feed.View().State.GetTenants()
+	if s.deps.Tenants != nil {
+		records = s.deps.Tenants.Records()
+	}
+	r := ring.FindTenant(records, tenant)
+	return r != nil && stateOf(r) == api.TenantSuspended
 }
 
 var errNoChannels = api.Errorf(api.ReasonUnsupported, "channel operations are not available on this node")
@@ -187,6 +203,9 @@ func (s *Server) publish(c *call) (any, error) {
 	}
 	if err := names.CheckEvent(message.Event); err != nil {
 		return nil, api.Errorf(api.ReasonInvalid, "%v", err)
+	}
+	if s.isSuspended(tenant) {
+		return nil, api.Errorf(api.ReasonConflict, "tenant %s is suspended; resume it before you publish", tenant)
 	}
 	return all.Publish(c.r.Context(), tenant, channel, hex.EncodeToString(key), message)
 }

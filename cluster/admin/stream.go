@@ -16,8 +16,8 @@ import (
 // Timing of event streams.
 const (
 	// keepAliveInterval is how often a stream sends an SSE comment to show that it is still
-	// open. Many proxies close connections that are idle for 60s.
-	keepAliveInterval = 15 * time.Second
+	// open. The console gives up a stream that has been silent for 8s.
+	keepAliveInterval = 3 * time.Second
 	// streamWriteTimeout limits the duration of each write. A caller that does not read any
 	// data for this long is disconnected.
 	streamWriteTimeout = 10 * time.Second

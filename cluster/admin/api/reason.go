@@ -20,6 +20,7 @@ const (
 	ReasonConflict           Reason = "conflict"
 	ReasonUnsafe             Reason = "unsafe"
 	ReasonPreconditionFailed Reason = "precondition_failed"
+	ReasonDeadlinePassed     Reason = "deadline_passed"
 	ReasonTooLarge           Reason = "too_large"
 	ReasonMediaType          Reason = "unsupported_media_type"
 	ReasonNotLeader          Reason = "not_leader"
@@ -63,6 +64,7 @@ var Reasons = []ReasonInfo{
 	{ReasonConflict, 409, false, "The request conflicts with the current state, or another machine uses this node ID. Check the state before you retry."},
 	{ReasonUnsafe, 409, false, "The cluster would be unavailable while the node is stopped. The error message states what depends on the node."},
 	{ReasonPreconditionFailed, 412, false, "The resource has changed, so the index in the request is out of date. Read the resource again before you retry."},
+	{ReasonDeadlinePassed, 412, false, "The request arrived after its Hawser-Deadline, so nothing was changed."},
 	{ReasonTooLarge, 413, false, "The request body is too large. The error message states the limit."},
 	{ReasonMediaType, 415, false, "The request body has the wrong media type. Send Content-Type: application/json or the operation's documented media type."},
 	{ReasonNotLeader, 421, true, "The request was forwarded to a node that is no longer the leader. Retry on any node."},
