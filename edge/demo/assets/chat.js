@@ -6,6 +6,7 @@ const MAX_MESSAGES = 200; // older ones go
 const MAX_NAMES = 5; // of the members of a room
 const PATIENCE_MS = 60_000; // of a message that waits for the connection: when a node is back, the SDK may take 20 s to look for it
 const CHANNEL = /^(?!\s)[^*>]+(?<!\s)$/; // the server checks the other rules of proto/names.CheckChannel
+const UNSUBSCRIBED = "The page is not subscribed to this room, so new messages do not appear.";
 
 /** A name to begin with; the visitor may change it. */
 function guest() {
@@ -64,7 +65,11 @@ export function startChat(client, channels) {
     localStorage.setItem("room", room.value);
     leave();
     leave = channels.join(room.value, {
-      begin: () => $("messages").replaceChildren(),
+      begin: () => {
+        $("messages").replaceChildren();
+        if ($("chat-note").textContent === UNSUBSCRIBED) note("chat-note", "");
+      },
+      end: () => note("chat-note", UNSUBSCRIBED, true),
       publication: (data, live) => append(data, name.value, live),
       members: (all) => count(all, client().session?.id),
     });
@@ -81,10 +86,10 @@ export function startChat(client, channels) {
     const text = $("message").value.trim();
     if (!text) return;
     $("message").value = "";
-    note("chat-note", client().state === "connected" ? "" : "Waiting for the connection…");
+    if ($("chat-note").textContent !== UNSUBSCRIBED) note("chat-note", client().state === "connected" ? "" : "Waiting for the connection…");
     try {
       await client().publish(room.value, { from: name.value, text, at: Date.now() }, { timeoutMs: PATIENCE_MS });
-      note("chat-note", "");
+      if ($("chat-note").textContent !== UNSUBSCRIBED) note("chat-note", "");
     } catch (error) {
       note("chat-note", `Not sent: ${error.message}`, true);
       $("message").value ||= text;

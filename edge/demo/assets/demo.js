@@ -11,18 +11,32 @@ let tenant = "demo";
 let token; // kept in this page only, never stored
 let client; // the client of now; new settings make a new one
 const subscriptions = new Map(); // by channel: { subscription, listeners, chip }
+const wanted = new Map(); // by channel: its listeners, which outlive a subscription
 
 const HISTORY = 50; // publications that a channel begins with
 const NO_HISTORY = 404; // of a subscription that wants some where none is kept
+const TENANT = /^[\w-]+$/; // as proto/names.CheckTenant
+
+/** Parses JSON so that a number such as 9007199254740993 or 1.10 is shown as it was published. */
+const exactJSON = {
+  parse: (text) => JSON.parse(text, (_, value, { source } = {}) => {
+    const isChanged = typeof value === "number" && source && JSON.rawJSON && source !== String(value);
+    return isChanged ? Object.assign(Object(value), { toJSON: () => JSON.rawJSON(source) }) : value;
+  }),
+};
 
 function start() {
-  client = new Hawser({ url: `/ws/${tenant}`, token, clientName: "hawser-demo" });
+  client = new Hawser({ url: `/ws/${tenant}`, token, clientName: "hawser-demo", json: exactJSON });
   watchConnection(client);
   client.on("state", ({ state, error }) => log(state, { data: error?.message, tone: tones[state] }));
   client.on("connect", (session) => log(session.resumed ? "session resumed" : "session started", { data: session.id }));
   client.on("direct", (data) => log("direct message", { data }));
   client.on("connect", () => commands());
+  client.on("connect", () => {
+    for (const id of ["chat-note", "publish-note"]) if (/^Not (sent|published)/.test($(id).textContent)) note(id, "");
+  });
   for (const [channel, entry] of subscriptions) entry.subscription = open(channel, entry);
+  for (const channel of wanted.keys()) if (!subscriptions.has(channel)) join(channel, [...wanted.get(channel)][0]);
   watchBoard(client);
   watchAnswer(client);
   client.connect();
@@ -35,6 +49,7 @@ const tones = { connected: "good", suspended: "bad", failed: "bad" };
  * @typedef {object} Listener
  * @property {() => void} [begin] the channel is told from the start
  * @property {(data: unknown, live: boolean) => void} [publication] `live` is false for what was there before
+ * @property {() => void} [end] the subscription has ended; `begin` follows if the channel is subscribed again
  * @property {(members: { session: string, user: string }[]) => void} [members] the members, at each change
  */
 
@@ -77,17 +92,23 @@ function open(channel, entry, history = HISTORY) {
 }
 
 /** Wants a channel, for a listener or only to see it in the log. The result gives it up. */
-function join(channel, listener = {}) {
+function join(channel, listener) {
   let entry = subscriptions.get(channel);
-  if (!entry) subscriptions.set(channel, (entry = { listeners: new Set(), chip: chip(channel), subscription: undefined }));
-  entry.listeners.add(listener);
-  if (!entry.subscription || listener.begin) {
+  if (!entry) subscriptions.set(channel, (entry = { listeners: wanted.get(channel) ?? new Set(), chip: chip(channel), subscription: undefined }));
+  if (listener) wanted.set(channel, entry.listeners.add(listener));
+  else entry.isLogged = true;
+  if (!entry.subscription || listener?.begin) {
     const before = entry.subscription;
     entry.subscription = undefined;
     before?.unsubscribe();
     entry.subscription = open(channel, entry);
   }
-  return () => entry.listeners.delete(listener) && entry.listeners.size === 0 && drop(channel, entry);
+  return () => {
+    if (!entry.listeners.delete(listener) || entry.listeners.size > 0) return;
+    wanted.delete(channel);
+    const current = subscriptions.get(channel);
+    if (current && !current.isLogged) drop(channel, current);
+  };
 }
 
 function drop(channel, entry) {
@@ -95,7 +116,10 @@ function drop(channel, entry) {
   const { subscription } = entry;
   entry.subscription = undefined;
   subscription?.unsubscribe();
-  for (const listener of entry.listeners) listener.members?.([]);
+  for (const listener of entry.listeners) {
+    listener.members?.([]);
+    listener.end?.();
+  }
   entry.chip.remove();
 }
 
@@ -141,15 +165,15 @@ function word(text) {
 async function publish(event) {
   event.preventDefault();
   const channel = $("channel").value.trim();
-  let data;
+  const text = $("data").value || "null";
   try {
-    data = JSON.parse($("data").value || "null");
+    JSON.parse(text);
   } catch (error) {
     return note("publish-note", `Invalid JSON: ${error.message}`, true);
   }
   note("publish-note", "Publishing…");
   try {
-    await client.publish(channel, data);
+    await client.publish(channel, new TextEncoder().encode(text)); // bytes arrive exactly as they were typed
     note("publish-note", "Published.");
   } catch (error) {
     note("publish-note", `Not published: ${error.message}`, true);
@@ -170,12 +194,15 @@ $("tenant").value = tenant;
 $("channel").value = "news";
 $("data").value = '{"headline":"hello from the browser"}';
 $("publish-form").addEventListener("submit", publish);
+$("publish-form").addEventListener("click", (event) => event.detail > 1 && event.target.matches("button") && event.preventDefault()); // a double click publishes once
 $("subscribe").addEventListener("click", () => $("publish-form").reportValidity() && join($("channel").value.trim()));
 $("toggle").addEventListener("click", () => (/closed|failed|initialized/.test(client.state) ? client.connect() : client.close()));
 $("settings-form").addEventListener("submit", (event) => {
   event.preventDefault();
+  const name = $("tenant").value.trim() || "demo";
+  if (!TENANT.test(name)) return note("last-error", "A tenant name can contain only letters, digits, underscores and hyphens.", true);
   const old = client;
-  tenant = $("tenant").value.trim() || "demo";
+  tenant = name;
   token = $("token").value.trim() || undefined;
   old.close();
   start();
