@@ -130,6 +130,12 @@ func (tab *Tab) Click(selector string) {
 	tab.browser.do(command{Do: "click", Tab: tab.name, Selector: selector}, nil)
 }
 
+// DoubleClick clicks twice at the place of an element, as slowly as a user can within one double click.
+func (tab *Tab) DoubleClick(selector string) {
+	tab.browser.t.Helper()
+	tab.browser.do(command{Do: "dblclick", Tab: tab.name, Selector: selector}, nil)
+}
+
 // Wait waits until an element that matches selector contains text.
 func (tab *Tab) Wait(selector, text string) {
 	tab.browser.t.Helper()
@@ -150,6 +156,9 @@ func (tab *Tab) Count(selector string) (n int) {
 	return n
 }
 
+// abandoned matches the report of a request that the console has ended because its page or its token changed.
+var abandoned = regexp.MustCompile(`^request failed: \S+/v1/\S+: net::ERR_ABORTED$`)
+
 // CheckProblems fails the test for each problem recorded since the last call, except for
 // problems that match the allowed pattern.
 func (tab *Tab) CheckProblems(allowed *regexp.Regexp) {
@@ -157,7 +166,7 @@ func (tab *Tab) CheckProblems(allowed *regexp.Regexp) {
 	var problems []string
 	tab.browser.do(command{Do: "problems", Tab: tab.name}, &problems)
 	for _, p := range problems {
-		if allowed == nil || !allowed.MatchString(p) {
+		if !abandoned.MatchString(p) && (allowed == nil || !allowed.MatchString(p)) {
 			tab.browser.t.Errorf("tab %s: %s", tab.name, p)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -83,7 +82,7 @@ func TestConsoleStoredChannels(t *testing.T) {
 	tab.Click(id("tab-cluster"))
 	tab.Wait(id("streams"), "STATE")
 	tab.screenshot("streams-dark")
-	tab.CheckProblems(regexp.MustCompile(`net::ERR_ABORTED`)) // leaving a page ends its live stream
+	tab.CheckProblems(nil)
 	b.do(command{Do: "close", Tab: tab.name}, nil)
 
 	for _, view := range []command{

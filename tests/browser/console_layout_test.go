@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -171,7 +170,13 @@ func TestConsoleLongNames(t *testing.T) {
 	if len(broken) > 0 {
 		t.Errorf("a line breaks inside %q", broken)
 	}
-	tab.CheckProblems(regexp.MustCompile(`net::ERR_ABORTED`)) // leaving a page ends its live stream
+	var gap float64
+	tab.evaluate(`Math.min(...[...document.querySelectorAll("#tabs a + a")].map((a) =>
+		a.getBoundingClientRect().left - a.previousElementSibling.getBoundingClientRect().right))`, &gap)
+	if gap < 8 {
+		t.Errorf("the tabs are %v px apart, want at least 8", gap)
+	}
+	tab.CheckProblems(nil)
 }
 
 // TestConsoleCauseColours verifies that the causes in the chart have distinct colors, and

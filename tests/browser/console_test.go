@@ -337,7 +337,7 @@ func TestConsoleLook(t *testing.T) {
 			tab := b.open(one)
 			tab.Wait(id(ready)+" *", "")
 			b.do(command{Do: "shot", Tab: one.Tab, Value: filepath.Join(dir, one.Tab+".png")}, nil)
-			b.do(command{Do: "close", Tab: one.Tab}, nil) // a browser allows only six connections per host
+			b.do(command{Do: "close", Tab: one.Tab}, nil)
 		}
 		view.Do, view.URL, view.Tab = "open", f.URL+"/console/#cluster", "cluster-"+view.Tab
 		tab := b.open(view)

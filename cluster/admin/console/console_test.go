@@ -87,3 +87,13 @@ func TestIDs(t *testing.T) {
 		seen[m[1]] = true
 	}
 }
+
+// TestOneOwner verifies that only scope.js starts requests and timers, so that none outlives its page.
+func TestOneOwner(t *testing.T) {
+	start := regexp.MustCompile(`\b(fetch|setTimeout|setInterval|EventSource|WebSocket|XMLHttpRequest)\(`)
+	for name, a := range page.Load(assets, "assets") {
+		if hit := start.Find(a.Body); hit != nil && name != "/scope.js" {
+			t.Errorf("%s: calls %s), want a method of Scope", name, hit)
+		}
+	}
+}

@@ -6,6 +6,13 @@
 // a section of assets/index.html, backed by JavaScript modules in the same directory. The
 // package does not start any goroutines.
 //
+// # Lifetimes
+//
+// Every request, stream and timer belongs to a Scope (assets/scope.js). A change of the token
+// ends the scope of the sign-in, and a change of the address ends that of the page. Pages read
+// through a Poll, which marks data that is out of date, receive events through watch, which
+// reports interruptions, and make changes through act, which gives each change a deadline.
+//
 // # Security
 //
 // The files do not contain any secrets. All data and actions go through the admin API with

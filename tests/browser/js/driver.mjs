@@ -50,6 +50,7 @@ const commands = {
   press: ({ page, selector, value }) => page.press(selector, value),
   type: ({ page, value }) => page.keyboard.type(value),
   click: ({ page, selector }) => page.click(selector),
+  dblclick: ({ page, selector }) => page.dblclick(selector, { delay: 200 }),
   wait: ({ page, selector, value }) => page.locator(selector).filter({ hasText: value }).first().waitFor({ state: "attached" }),
   text: ({ page, selector }) => page.locator(selector).first().innerText(),
   count: ({ page, selector }) => page.locator(selector).count(),

@@ -30,39 +30,3 @@ export async function failure(response) {
     return new Failure("unavailable", `${response.status} ${response.statusText}`, true);
   }
 }
-
-async function send(method, path, options) {
-  let response;
-  try {
-    response = await fetch(path, { method, cache: "no-store", ...options });
-  } catch {
-    throw new Failure("offline", "This node is not responding.", true);
-  }
-  if (!response.ok) throw await failure(response);
-  return response.json();
-}
-
-/** Reads. */
-export const get = (path) => send("GET", path, { headers: headers() });
-
-const pause = (ms) => new Promise((done) => setTimeout(done, ms));
-
-/**
- * Changes something. All tries have one idempotency key, so it happens once.
- * @param {string} method
- * @param {string} path
- * @param {object} [body]
- * @param {number} [match] modify_index that it is meant for
- */
-export async function change(method, path, body = {}, match = 0) {
-  const more = { "Content-Type": "application/json", "Idempotency-Key": crypto.randomUUID?.() ?? String(Math.random()) };
-  if (match) more["If-Match"] = `"${match}"`;
-  for (let tries = 1; ; tries++) {
-    try {
-      return await send(method, path, { headers: headers(more), body: JSON.stringify(body) });
-    } catch (error) {
-      if (!error.temporary || tries === 4) throw error;
-      await pause(500 * tries);
-    }
-  }
-}

@@ -1,14 +1,17 @@
 // One channel: its rule, subscribers and publications, and a form to publish.
-import { change, get } from "./api.js";
-import { $, bytes, count, element, notice, number, put, reconcile, reveal } from "./dom.js";
-import { addLine, line, toggle } from "./live.js";
+import { act } from "./action.js";
+import { $, bytes, count, element, number, put, reconcile, reveal, unanswered } from "./dom.js";
+import { line } from "./live.js";
+import { LiveList } from "./livelist.js";
 import { showUnheard } from "./mistakes.js";
-import { address, paced } from "./pages.js";
-import { initPurge } from "./purge.js";
-import { clearKeys, refreshKeys } from "./state.js";
+import { address, go } from "./pages.js";
+import { Poll } from "./poll.js";
+import { confirmPurge } from "./purge.js";
+import { showKeys } from "./state.js";
 
-let path = ""; // of the open channel in the API; "" for none
-let details = null; // the open channel as it was last read
+const HISTORY = 100; // publications that are read, the most that the API returns
+
+const list = new LiveList({ list: "messages", button: "watch", status: "messages-status" });
 
 const access = { allow: "all clients", token: "clients with a token grant", user: "the user that the channel names", app: "clients approved by the backend", refuse: "no clients" };
 
@@ -26,13 +29,12 @@ export function facts(target, rows) {
 function show(c) {
   const kept = c.history;
   const isState = c.rule?.class === "state";
-  details = c;
   $("channel-messages").hidden = isState;
   $("channel-keys").hidden = !isState;
   $("purge").hidden = !isState && c.rule?.class !== "history";
   Object.assign($("state-size"), { hidden: !c.state, max: c.state?.max_bytes ?? 1, value: c.state?.bytes ?? 0 });
   facts($("channel-facts"), {
-    Subscribers: number(c.subscribers),
+    Subscribers: c.unanswered?.length ? `at least ${number(c.subscribers)}.${unanswered(c.unanswered)}` : number(c.subscribers),
     Presence: c.presence && `${count(c.presence.sessions, "session")}, ${count(c.presence.users, "user")}`,
     "NATS subject": c.subject || undefined,
     "Who can subscribe": c.rule ? access[c.rule.subscribe] ?? c.rule.subscribe : undefined,
@@ -50,37 +52,36 @@ function show(c) {
   });
 }
 
+const isCut = (m) => m.text && new TextEncoder().encode(m.text).length < m.bytes;
+
 const message = (m) => line(m.time, ...(m.omitted ? [element("small", { text: `${m.omitted} skipped because they arrived too fast. ` })] : []),
   ...(m.seq ? [element("b", { text: `#${m.seq} ` })] : []), ...(m.sender ? [element("b", { text: `${m.sender}: ` })] : []),
   ...(m.event ? [element("small", { class: "event", text: m.event }), " "] : []),
-  element("code", { text: m.text ?? (m.bytes ? `${bytes(m.bytes)} of binary data` : "") }));
+  element("code", { text: m.text ?? (m.bytes ? `${bytes(m.bytes)} of binary data` : "") }),
+  ...(isCut(m) ? [element("small", { class: "cut", text: `… (the beginning of ${number(m.bytes)} bytes)` })] : []));
 
-/** Reads the open channel, and shows it. Null: another one was opened meanwhile. */
-async function readChannel() {
-  const asked = path;
-  const c = await get(asked);
-  if (path !== asked) return null;
-  show(c);
-  if (c.rule?.class === "state") await refreshKeys(asked);
-  return path === asked ? c : null;
-}
-
-/** What is kept comes first, and then what happens. False: another channel was opened meanwhile. */
-async function readMessages(history) {
-  $("messages").replaceChildren();
-  const asked = path;
-  const { messages } = history ? await get(`${asked}/messages`) : { messages: [] };
-  if (path !== asked) return false;
-  for (const m of messages) addLine($("messages"), message(m));
-  return true;
+/** Watches the publications. Whenever the stream has opened, the history replaces the list, so that it has no hole. */
+function followMessages(scope, path, hasHistory) {
+  const keyOf = (m) => `${m.seq} ${m.text}`;
+  let stored = new Set(); // the stream may repeat the end of the history
+  const reload = async (attempt) => {
+    const { messages } = await attempt.get(`${path}/messages?limit=${HISTORY}`);
+    const { history } = await attempt.get(path);
+    stored = new Set(messages.map(keyOf));
+    list.clear();
+    if (history?.first_seq < messages[0]?.seq) list.markStart(`Only the last ${count(messages.length, "publication")} of the history are shown.`);
+    for (const m of messages) list.add(message(m));
+  };
+  list.clear();
+  list.follow(scope, `${path}/watch`, (m) => stored.delete(keyOf(m)) || list.add(message(m)), hasHistory ? reload : undefined);
 }
 
 /** The busiest channels, to choose from. */
-const refreshBusiest = paced(5000, async () => {
-  const { channels, unheard } = await get("/v1/channels?limit=20");
-  showUnheard(path ? [] : unheard);
-  $("busiest-table").hidden = channels.length === 0 || Boolean(path);
-  put($("busiest-text"), channels.length === 0 ? "No channels have subscribers. You can still open a channel by name to watch it or publish to it." : "These are the busiest channels. Open one to view its publications or publish a message.");
+async function refreshBusiest(round) {
+  const { channels, unheard, unanswered: silent } = await round.get("/v1/channels?limit=20");
+  showUnheard(unheard);
+  $("busiest-table").hidden = channels.length === 0;
+  put($("busiest-text"), (channels.length === 0 ? "No channels have subscribers. You can still open a channel by name to watch it or publish to it." : "These are the busiest channels. Open one to view its publications or publish a message.") + unanswered(silent));
   reconcile($("busiest"), channels, (c) => `${c.tenant} ${c.channel}`, (c) => {
     const link = element("a", { class: "mono", name: c.channel });
     link.href = address("channels", c.tenant, c.channel);
@@ -91,63 +92,57 @@ const refreshBusiest = paced(5000, async () => {
     put(row.children[2], number(c.subscribers));
     put(row.children[3], c.per_second.toFixed(1));
   });
-});
+}
 
-/** Reads the open channel, or else those there are. */
-export const refreshChannel = async () => (path ? readChannel() : refreshBusiest());
+function publish(path) {
+  const text = $("publish-data").value;
+  act("Publish", {
+    path: `${path}/messages`,
+    body: { data: text, event: $("publish-event").value.trim() }, // the node publishes a string's text byte for byte
+    describe: () => "Published.",
+    onDone: () => $("publish-data").value === text && ($("publish-data").value = ""),
+  });
+}
 
-/** Wires the page. */
-export function initChannels() {
-  const live = toggle("watch", () => `${path}/watch`, (m) => addLine($("messages"), message(m)));
-  const showContents = async () => {
-    try {
-      const opened = await readChannel();
-      if (opened && opened.rule?.class !== "state" && (await readMessages(opened.history))) live.begin();
-    } catch (error) {
-      notice(error.message, true);
-    }
+function openChannel(scope, tenant, channel) {
+  const segment = [".", "..", "/"].includes(channel) ? `*${channel}` : channel; // these names cannot be path segments
+  const path = `/v1/channels/${encodeURIComponent(tenant)}/${encodeURIComponent(segment)}`;
+  let details = null; // the channel as it was last read
+  const showContents = () => {
+    const contents = scope.renew("contents");
+    if (details.rule?.class === "state") showKeys(contents, path);
+    else followMessages(contents, path, Boolean(details.history) || (details.rule?.class === "history" && !details.rule.home));
   };
-  const confirmPurge = initPurge(() => path && showContents());
-  $("purge").addEventListener("click", () => confirmPurge(path, details));
-  $("keys-prefix").addEventListener("input", () => refreshKeys(path));
-  $("channel-form").addEventListener("submit", (event) => {
+  new Poll(scope, async (round) => {
+    const before = details;
+    details = await round.get(path);
+    show(details);
+    if (!before || before.rule?.class !== details.rule?.class) showContents();
+  }, { cards: ["channel"] });
+  scope.on($("purge"), "click", () => confirmPurge(scope, path, details, () => details.rule.class === "history" && showContents()));
+  scope.on($("publish-form"), "submit", (event) => {
     event.preventDefault();
-    location.hash = address("channels", $("channel-tenant").value.trim(), $("channel-name").value.trim());
+    publish(path);
   });
-  $("publish-form").addEventListener("submit", async (event) => {
+  $("channel-tenant").value = tenant;
+  $("channel-name").value = channel;
+  put($("channel-title"), `${tenant} / ${channel}`, true);
+  reveal($("channel"));
+}
+
+/** Opens the channel in the address, or else lists those there are. */
+export function openChannels(scope, [tenant, channel]) {
+  const isOpen = Boolean(tenant && channel);
+  scope.on($("channel-form"), "submit", (event) => {
     event.preventDefault();
-    const text = $("publish-data").value;
-    let data = text; // what is no JSON is sent as text
-    try {
-      data = JSON.parse(text);
-    } catch {}
-    try {
-      await change("POST", `${path}/messages`, { data, event: $("publish-event").value.trim() });
-      notice("Published.");
-      $("publish-data").value = "";
-    } catch (error) {
-      notice(error.message, true);
-    }
+    go(address("channels", $("channel-tenant").value.trim(), $("channel-name").value.trim()));
   });
-  return async ([tenant, channel]) => {
-    live.end();
-    const segment = [".", "..", "/"].includes(channel) ? `*${channel}` : channel; // these names cannot be path segments
-    path = tenant && channel ? `/v1/channels/${encodeURIComponent(tenant)}/${encodeURIComponent(segment)}` : "";
-    $("channel").hidden = !path;
-    for (const id of ["channel-messages", "channel-keys", "purge", "state-size"]) $(id).hidden = true; // until the channel's class is known
-    for (const id of ["channel-facts", "channel-notes", "channel-nodes"]) $(id).replaceChildren();
-    clearKeys();
-    $("busiest-text").hidden = Boolean(path);
-    $("busiest-table").hidden = true; // until they are read
-    showUnheard();
-    if (!path) {
-      refreshBusiest.now().catch((error) => notice(error.message, true));
-      return;
-    }
-    $("channel-tenant").value = tenant;
-    $("channel-name").value = channel;
-    put($("channel-title"), `${tenant} / ${channel}`, true);
-    reveal($("channel"));
-    await showContents();
-  };
+  $("channel").hidden = !isOpen;
+  for (const id of ["channel-messages", "channel-keys", "purge", "state-size"]) $(id).hidden = true; // until the channel's class is known
+  for (const id of ["channel-facts", "channel-notes", "channel-nodes"]) $(id).replaceChildren();
+  $("busiest-text").hidden = isOpen;
+  $("busiest-table").hidden = true; // until they are read
+  showUnheard();
+  if (isOpen) openChannel(scope, tenant, channel);
+  else new Poll(scope, refreshBusiest, { every: 4500, patience: 4500, cards: ["busiest-text", "busiest-table", "unheard-table"] });
 }

@@ -1,98 +1,66 @@
-// The page: reads the state when an event says that it changed, and every few
-// seconds while it is seen, as sessions and drains make no events.
-import { initActivity } from "./activity.js";
-import { change, get, token } from "./api.js";
-import { initChannels, refreshChannel } from "./channels.js";
+// The console: it wires the pages, and starts them again whenever the token changes.
+import { act, complain, ignoreDoubleClicks } from "./action.js";
+import { forgetActivity, openActivity } from "./activity.js";
+import { token } from "./api.js";
+import { openChannels } from "./channels.js";
+import { refreshDisconnects } from "./disconnects.js";
 import { $, clock, count, element, notice, number, percent, put, reconcile } from "./dom.js";
-import { initExplain } from "./explain.js";
+import { openExplain } from "./explain.js";
 import { showStreams } from "./jetstream.js";
 import { refreshForecast } from "./forecast.js";
-import { initLost, refreshLost } from "./lost.js";
+import { openLost } from "./lost.js";
 import { initNodes, showNodes } from "./nodes.js";
-import { addPage, initPages, refreshPage } from "./pages.js";
-import { initRebalance, showRebalance } from "./rebalance.js";
+import { addPage, scopes, startSignIn } from "./pages.js";
+import { Poll } from "./poll.js";
+import { forgetPlan, initRebalance, showRebalance } from "./rebalance.js";
 import { refreshRegions } from "./regions.js";
-import { initRunbook } from "./runbook.js";
-import { initSessions, refreshSession } from "./sessions.js";
-import { follow } from "./stream.js";
-import { initTenants, refreshTenants } from "./tenants.js";
+import { openRunbook } from "./runbook.js";
+import { forgetSearch, openSessions } from "./sessions.js";
+import { forgetTenants, openTenants } from "./tenants.js";
 import { escapeInvisible } from "./text.js";
 import { initTopology, refreshTopology } from "./topology.js";
-import { initTraffic, refreshTraffic } from "./traffic.js";
-import { forgetVerdict, refreshVerdict } from "./verdict.js";
+import { initTraffic, openTraffic } from "./traffic.js";
+import { forgetVerdict, hasLeader, refreshVerdict } from "./verdict.js";
+import { watch } from "./watch.js";
 
-const EVERY = 2500; // ms
 const EVENTS = 200; // lines kept
-let busy = false;
-let again = false;
 
-/** Reads all and shows it. Calls during a read are one more read. */
-async function refresh() {
-  if (busy) {
-    again = true;
-    return;
-  }
-  busy = true;
-  const done = await Promise.allSettled([refreshVerdict(), refreshPage()]);
-  const [verdict, page] = done.map((d) => d.reason);
-  if (verdict) forgetVerdict(verdict.message);
-  if (verdict ?? page) refused(verdict ?? page);
-  else answered();
-  busy = false;
-  if (again) {
-    again = false;
-    refresh();
-  }
-}
-
-async function readCluster() {
-  const [cluster, list, rebalance] = await Promise.all([get("/v1/cluster"), get("/v1/nodes"), get("/v1/rebalance")]);
+async function readCluster(round) {
+  const [cluster, list, rebalance] = await Promise.all([round.get("/v1/cluster"), round.get("/v1/nodes"), round.get("/v1/rebalance")]);
   const draining = list.nodes.filter((n) => n.state === "draining");
-  await Promise.all(draining.map(async (n) => (n.progress = await get(`/v1/nodes/${encodeURIComponent(n.id)}/drain`))));
+  await Promise.all(draining.map(async (n) => (n.progress = await round.get(`/v1/nodes/${encodeURIComponent(n.id)}/drain`))));
   showCluster(cluster);
   showStreams(cluster.nats?.streams ?? []);
   showShare(list.nodes);
   showNodes(list.nodes);
   showRebalance(rebalance.rebalance);
-  await readVoters();
 }
 
 /** Not every node can say who votes. */
-async function readVoters() {
+async function readVoters(round) {
   try {
-    showVoters(await get("/v1/raft/servers"));
+    showVoters(await round.get("/v1/raft/servers"));
   } catch (error) {
+    if (error.reason === "offline") throw error;
+    $("voters").replaceChildren();
     put($("quorum"), error.message);
   }
 }
 
-let complaint = ""; // the notice of a read that failed, until one works
-
-function answered() {
-  if (complaint && $("notice").textContent === escapeInvisible(complaint)) notice("");
-  complaint = "";
-}
-
-function refused(error) {
-  const stranger = error.reason === "unauthorized" || error.reason === "forbidden";
-  if (stranger) $("access").open = true;
-  complaint = stranger && !token.get() ? "Enter an admin token." : error.message;
-  notice(complaint, !stranger || Boolean(token.get()));
-}
-
 function showCluster(c) {
-  put($("leader"), c.leader || "none");
+  const isCurrent = hasLeader(c);
+  put($("cluster-text"), isCurrent ? "" : `${c.source.node} has no contact with a leader, so this page shows the last state that it knows.`);
+  put($("leader"), isCurrent ? c.leader || "none" : "unknown");
   put($("version"), String(c.version));
   const all = Object.values(c.nodes).reduce((sum, n) => sum + n, 0);
-  put($("active"), `${c.nodes.active ?? 0} of ${all}`);
+  put($("active"), isCurrent ? `${c.nodes.active ?? 0} of ${all}` : "unknown");
   put($("survives"), c.survives === undefined ? "–" : count(c.survives, "node"));
   $("survives").classList.toggle("bad", c.survives === 0 && all > 2);
-  put($("session-count"), number(c.sessions));
+  put($("session-count"), isCurrent ? number(c.sessions) : "unknown");
   put($("frozen"), c.frozen ? `frozen${c.frozen_reason ? `: ${c.frozen_reason}` : ""}` : "not frozen");
   $("frozen").classList.toggle("bad", c.frozen);
   put($("freeze"), c.frozen ? "Unfreeze" : "Freeze");
   $("freeze-reason").disabled = c.frozen;
-  $("freeze").dataset.on = c.frozen ? "" : "on";
 }
 
 /** Hues far apart for neighbours: the golden angle. */
@@ -119,7 +87,7 @@ function makeVoter(server) {
   const button = element("button", { text: "Make leader", testid: `lead-${server.id}` });
   button.type = "button";
   button.setAttribute("aria-label", `Make ${server.id} the leader`);
-  button.addEventListener("click", () => run(`Transfer leadership to ${server.id}`, () => change("POST", "/v1/raft/transfer-leadership", { to: server.id })));
+  button.addEventListener("click", () => act(`Transfer leadership to ${server.id}`, { path: "/v1/raft/transfer-leadership", body: { to: server.id } }));
   return element("tr", {}, name, element("td"), element("td"), element("td", { class: "actions" }, button));
 }
 
@@ -127,20 +95,9 @@ function showVoters(group) {
   reconcile($("voters"), group.servers, (s) => s.id, makeVoter, (row, s) => {
     put(row.children[1], s.leader ? "leader" : s.voter ? "voter" : "non-voter");
     put(row.children[2], s.healthy ? "yes" : "no");
-    row.children[3].firstChild.hidden = s.leader || !s.voter;
+    row.children[3].firstChild.hidden = s.leader || !s.voter || !s.healthy;
   });
   put($("quorum"), `${group.quorum} of ${group.servers.filter((s) => s.voter).length} voters must be running for the cluster to accept changes.`);
-}
-
-/** Runs a change and says how it went. */
-async function run(what, act) {
-  try {
-    await act();
-    notice(`${what}: done.`);
-  } catch (error) {
-    notice(`${what}: ${error.message}`, true);
-  }
-  refresh();
 }
 
 const sentences = {
@@ -153,55 +110,105 @@ const sentences = {
   health: (d) => `${d.node || "cluster"}: ${d.what}${d.reason ? ` (${d.reason})` : ""}`,
 };
 
+let lastEvent = ""; // the ID after which the stream continues
+
 function onEvent(event) {
-  if (sentences[event.kind]) {
+  const text = event.kind === "reset" ? lastEvent && "Some events may be missing here." : sentences[event.kind]?.(event.data);
+  lastEvent = event.id;
+  if (text) {
     const time = element("time", { text: clock(event.time) });
-    $("events").prepend(element("li", {}, time, element("span", { text: sentences[event.kind](event.data) })));
+    $("events").prepend(element("li", {}, time, element("span", { text })));
     while ($("events").childElementCount > EVENTS) $("events").lastElementChild.remove();
   }
-  refresh();
+  Poll.refreshAll();
 }
 
-const states = { connected: "Live", connecting: "Reconnecting…", refused: "Access denied" };
+function openOverview(scope) {
+  new Poll(scope, refreshDisconnects, { every: 4500, patience: 4500, cards: ["disconnects"] });
+  new Poll(scope, refreshTopology, { every: 4500, patience: 4500, cards: ["topology"] });
+  new Poll(scope, refreshRegions, { cards: ["regions"] });
+  new Poll(scope, refreshForecast, { every: 60_000, cards: ["forecast"] });
+  openTraffic(scope);
+  openLost(scope);
+}
+
+function openCluster(scope) {
+  $("nodes").replaceChildren(); // with any weight that was typed and not set
+  forgetPlan();
+  openExplain(scope);
+  new Poll(scope, readCluster, { cards: ["summary", "nodes-card", "rebalance", "streams-card"] });
+  new Poll(scope, readVoters, { cards: ["voters"] });
+  watch(scope, {
+    path: "/v1/events?recent=20",
+    headers: () => (lastEvent ? { "Last-Event-ID": lastEvent } : {}),
+    onOpen: () => put($("events-status"), ""),
+    onEvent,
+    onBreak: (why) => put($("events-status"), `Not watching: ${why}`),
+  });
+}
+
+const states = { starting: "Connecting…", connected: "Live", connecting: "Reconnecting…", refused: "Access denied" };
 
 function onState(state) {
   document.documentElement.dataset.live = state;
   put($("live"), states[state]);
 }
 
-function useToken(value) {
-  token.set(value);
-  $("token").value = "";
-  $("access").open = false;
-  notice("");
-  restart();
-  refresh();
+/** Reads the cluster's health for all pages. Its age tells whether the console is live. */
+function watchHealth(scope) {
+  let isLoaded = false;
+  let complaint = ""; // the notice about the token, until a read works
+  const onCheck = (problem) => {
+    const stranger = problem?.reason === "unauthorized" || problem?.reason === "forbidden";
+    onState(stranger ? "refused" : problem ? "connecting" : isLoaded ? "connected" : "starting");
+    if (problem) forgetVerdict(problem.message);
+    if (stranger) {
+      if (!complaint) $("access").open = true;
+      complaint = token.get() ? problem.message : "Enter an admin token.";
+      if (!$("notice").textContent) notice(complaint, Boolean(token.get()));
+    } else if (complaint && !problem) {
+      if ($("notice").textContent === escapeInvisible(complaint)) notice("");
+      complaint = "";
+    }
+  };
+  delete $("verdict").dataset.state;
+  new Poll(scope, (round) => refreshVerdict(round).then(() => (isLoaded = true)), { onCheck });
 }
 
-addPage("overview", () => Promise.all([refreshTraffic(), refreshTopology(), refreshLost(), refreshRegions(), refreshForecast()]));
-addPage("channels", refreshChannel, initChannels());
-addPage("sessions", refreshSession, initSessions());
-addPage("activity", async () => {}, initActivity());
-addPage("tenants", refreshTenants, initTenants());
-addPage("cluster", readCluster);
-addPage("runbook", async () => {}, initRunbook());
-initLost(refused);
-initTraffic(refused);
+function start() {
+  startSignIn();
+  watchHealth(scopes.signIn);
+  Poll.supervise(scopes.signIn);
+}
+
+function useToken(value) {
+  if (/[^ -~]/.test(value)) return complain("The token contains a character that is not allowed, such as a curly quote. Paste only the token itself.");
+  token.set(value);
+  $("access").open = false;
+  start();
+}
+
+addPage("overview", openOverview);
+addPage("channels", openChannels);
+addPage("sessions", openSessions, forgetSearch);
+addPage("activity", openActivity, forgetActivity);
+addPage("tenants", openTenants, forgetTenants);
+addPage("cluster", openCluster, () => (lastEvent = ""));
+addPage("runbook", openRunbook);
+ignoreDoubleClicks();
+initTraffic();
 initTopology();
-initNodes(refresh);
-initRebalance(refresh);
-initExplain();
+initNodes();
+initRebalance();
 $("freeze-form").addEventListener("submit", (event) => {
   event.preventDefault();
-  const on = $("freeze").dataset.on === "on";
-  run(on ? "Freeze" : "Unfreeze", () => change("POST", on ? "/v1/freeze" : "/v1/unfreeze", on ? { reason: $("freeze-reason").value } : {}));
-  $("freeze-reason").value = "";
+  const onDone = () => ($("freeze-reason").value = "");
+  if ($("freeze").textContent === "Freeze") act("Freeze", { path: "/v1/freeze", body: { reason: $("freeze-reason").value }, onDone });
+  else act("Unfreeze", { path: "/v1/unfreeze" });
 });
 $("token-form").addEventListener("submit", (event) => {
   event.preventDefault();
   useToken($("token").value.trim());
 });
 $("token-forget").addEventListener("click", () => useToken(""));
-const restart = follow(onEvent, onState);
-setInterval(() => document.visibilityState === "visible" && refresh(), EVERY);
-initPages(refresh);
+start();

@@ -79,6 +79,12 @@ export const percent = (n) => `${n.toFixed(1)}%`;
 /** The time of day. */
 export const clock = (time) => normalizeTime(new Date(time).toLocaleTimeString([], { hour12: false }));
 
+/** The date and the time of day. */
+export const dateTime = (time) => normalizeTime(new Date(time).toLocaleString([], { hour12: false, dateStyle: "medium", timeStyle: "medium" }));
+
+/** A sentence about the nodes whose part of a response is missing, or "". */
+export const unanswered = (nodes) => (nodes?.length ? ` No response from ${nodes.join(", ")}.` : "");
+
 /** Seconds for people. */
 export function duration(seconds) {
   if (seconds < 60) return `${seconds} s`;

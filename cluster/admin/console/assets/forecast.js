@@ -1,8 +1,6 @@
 // The load of the last 24 hours and the expected load of the next 24 hours, from /v1/forecast.
-import { get } from "./api.js";
 import { chart } from "./chart.js";
 import { $, number, percent, put } from "./dom.js";
-import { paced } from "./pages.js";
 
 const SAMPLE_MS = 300_000;
 
@@ -35,9 +33,12 @@ function draw(forecast) {
   deliveries.show(times, lines("delivered_per_second"), true, present);
 }
 
-/** Reads and shows the forecast. The section stays hidden if the forecast is disabled. */
-export const refreshForecast = paced(60_000, async () => {
-  const forecast = await get("/v1/forecast");
+/**
+ * Reads and shows the forecast. The section stays hidden if the forecast is disabled.
+ * @param {import("./scope.js").Scope} round
+ */
+export async function refreshForecast(round) {
+  const forecast = await round.get("/v1/forecast");
   $("forecast").hidden = forecast.state === "off";
   $("forecast-curves").hidden = !forecast.expected;
   const error = forecast.errors?.find((e) => e.ahead_seconds === 3600)?.connections_percent;
@@ -46,4 +47,4 @@ export const refreshForecast = paced(60_000, async () => {
   if (!forecast.expected) return;
   if (!connections.card.isConnected) $("forecast-curves").append(connections.card, deliveries.card);
   draw(forecast);
-});
+}

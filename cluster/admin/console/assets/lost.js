@@ -1,14 +1,15 @@
 // Groups of clients that were lost in the same way, as hawser why has them.
-import { get } from "./api.js";
 import { $, clock, count, element, number, put, reconcile } from "./dom.js";
-import { paced } from "./pages.js";
+import { Poll } from "./poll.js";
+import { JOURNAL_MS } from "./scope.js";
 
 /** Reads them. Each look reads a part of the journal, so it is a rare one. */
-export const refreshLost = paced(30_000, async () => {
+async function refreshLost(round) {
   let lost;
   try {
-    lost = await get(`/v1/journal/losses?since=${$("lost-since").value}`);
+    lost = await round.get(`/v1/journal/losses?since=${$("lost-since").value}`, JOURNAL_MS);
   } catch (error) {
+    if (error.temporary) throw error;
     $("lost").replaceChildren();
     put($("lost-text"), error.message);
     return;
@@ -23,10 +24,13 @@ export const refreshLost = paced(30_000, async () => {
   const grouped = lost.groups.reduce((sum, g) => sum + g.count, 0);
   const isolated = lost.compared - grouped;
   const rest = isolated > 0 ? ` Not part of any group: ${number(isolated)}.` : "";
-  put($("lost-text"), lost.lost === 0 ? "No connections were lost in this period." : `${count(lost.lost, "connection")} lost in this period.${rest}`);
-});
+  const cut = lost.groups.length > 10 ? ` The largest 10 of ${number(lost.groups.length)} groups are shown.` : "";
+  const total = lost.lost === 0 ? "No connections were lost in this period." : `${count(lost.lost, "connection")} lost in this period.${rest}${cut}`;
+  put($("lost-text"), `${total} As of ${clock(Date.now())}.`);
+}
 
-/** Wires the choice of the time. */
-export function initLost(refused) {
-  $("lost-since").addEventListener("change", () => refreshLost.now().catch(refused));
+/** Keeps the groups current until the scope ends. */
+export function openLost(scope) {
+  const poll = new Poll(scope, refreshLost, { every: 30_000, patience: Infinity, cards: ["lost", "lost-text"] });
+  scope.on($("lost-since"), "change", () => poll.restart());
 }

@@ -1,21 +1,10 @@
 // The table of nodes: weights, drains and their progress.
-import { change } from "./api.js";
-import { $, duration, element, notice, number, percent, put, reconcile } from "./dom.js";
+import { act } from "./action.js";
+import { $, duration, element, number, percent, put, reconcile } from "./dom.js";
+import { scopes } from "./pages.js";
 import { escapeInvisible } from "./text.js";
 
-let changed = () => {};
 const path = (id, rest) => `/v1/nodes/${encodeURIComponent(id)}${rest}`;
-
-/** Runs a change and says how it went. */
-async function act(what, run) {
-  try {
-    const outcome = await run();
-    notice(outcome.outcome === "unchanged" ? `${what}: nothing changed.` : `${what}: done.`);
-  } catch (error) {
-    notice(`${what}: ${error.message}`, true);
-  }
-  changed();
-}
 
 function makeRow(node) {
   const weight = element("input", { testid: `weight-${node.id}` });
@@ -27,31 +16,41 @@ function makeRow(node) {
   const name = element("th", { class: "mono" }, element("span", { text: node.id }), element("span", { class: "badge", testid: `leader-${node.id}` }), element("small"));
   name.scope = "row";
   const progress = element("div", { class: "progress" }, element("progress", { testid: `progress-${node.id}` }), element("small", { testid: `eta-${node.id}` }));
-  const row = element("tr", { testid: `node-${node.id}` }, name, element("td", {}, element("span", { class: "state", testid: `state-${node.id}` }), progress), element("td", {}, form));
+  const row = element("tr", { testid: `node-${node.id}` }, name, element("td", {}, element("span", { class: "state", testid: `state-${node.id}` }), progress), element("td", {}, form, element("small", { class: "unsaved", testid: `unsaved-${node.id}` })));
   for (const column of ["health", "share", "sessions", "version", "settings", "cpu", "age"]) row.append(element("td", { class: "number", testid: `${column}-${node.id}` }));
   row.append(element("td", { class: "actions" }, drain));
-  weight.addEventListener("input", () => (row.edited = true));
+  weight.addEventListener("input", () => {
+    row.edited = true;
+    showWeight(row);
+  });
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     row.edited = false;
-    act(`Set weight of ${node.id}`, () => change("PUT", path(node.id, "/weight"), { weight: weight.valueAsNumber }, row.node.modify_index));
+    act(`Set weight of ${node.id}`, { method: "PUT", path: path(node.id, "/weight"), body: { weight: weight.valueAsNumber }, match: row.node.modify_index });
     weight.blur();
   });
-  drain.addEventListener("click", () => (row.node.state === "draining" ? act(`Undrain ${node.id}`, () => change("POST", path(node.id, "/undrain"))) : openDrain(row.node)));
+  drain.addEventListener("click", () => (row.node.state === "draining" ? act(`Undrain ${node.id}`, { path: path(node.id, "/undrain") }) : openDrain(row.node)));
   return row;
+}
+
+/** What was typed stays until it is set, with the node's real weight beside it. */
+function showWeight(row) {
+  const input = row.querySelector("input");
+  const weight = String(row.node.weight);
+  if (!row.edited && input.value !== weight) input.value = weight;
+  put(row.querySelector(".unsaved"), input.value === weight ? "" : `Not set. The weight is ${weight}.`);
 }
 
 function updateRow(row, node, showsRole) {
   row.node = node;
-  const [name, state, weight, ...rest] = row.children;
+  const [name, state, , ...rest] = row.children;
   put(name.children[1], node.leader ? "leader" : "");
   put(name.children[2], [node.zone, showsRole && node.nats_role === "core" && "core node", node.status?.core_node && `uses ${node.status.core_node}`].filter(Boolean).join(", "));
   put(state.children[0], node.status?.suspect && node.state === "active" ? "suspect" : node.paused_since ? "paused" : node.state);
   state.children[0].dataset.state = state.children[0].textContent;
   state.children[0].title = escapeInvisible(node.status?.suspect || (node.paused_since && "replacing its process for an upgrade; connections stay open") || node.reason || "");
   showProgress(state.children[1], node);
-  const input = weight.querySelector("input");
-  if (!row.edited && document.activeElement !== input) input.value = String(node.weight); // what was typed stays until it is set
+  showWeight(row);
   const status = node.status;
   const cells = [`${node.health_permille / 10}%`, percent(node.share_percent), status ? number(status.sessions) : "–", status ? String(status.version) : "–",
     status ? String(status.settings_version ?? "files") : "–",
@@ -86,7 +85,7 @@ async function openDrain(node) {
   put($("drain-effect"), "");
   $("drain-dialog").showModal();
   try {
-    const tried = await change("POST", path(node.id, "/drain?dry_run=1"));
+    const tried = await scopes.page.renew("drain").send("POST", path(node.id, "/drain?dry_run=1"));
     put($("drain-effect"), `${percent(tried.effect.moved_percent)} of the ring will move to other nodes.`);
   } catch (error) {
     put($("drain-effect"), error.message);
@@ -98,12 +97,11 @@ function confirmDrain() {
   const body = { leave: $("drain-leave").checked, reason: $("drain-reason").value };
   if ($("drain-rate").value) body.rate = $("drain-rate").valueAsNumber;
   if ($("drain-timeout").value) body.timeout_seconds = $("drain-timeout").valueAsNumber;
-  act(`Drain ${id}`, () => change("POST", path(id, "/drain"), body));
+  act(`Drain ${id}`, { path: path(id, "/drain"), body });
 }
 
-/** Wires the dialog; onChange is called after each change. */
-export function initNodes(onChange) {
-  changed = onChange;
+/** Wires the dialog. */
+export function initNodes() {
   $("drain-close").addEventListener("click", () => $("drain-dialog").close());
   $("drain-form").addEventListener("submit", confirmDrain);
 }

@@ -1,45 +1,19 @@
 // The pages behind the tabs: #overview, #sessions/acme/s1. The first part names the page.
-import { $ } from "./dom.js";
+import { $, notice } from "./dom.js";
+import { Scope } from "./scope.js";
 
-const pages = new Map(); // id → { refresh, open }
-let current = "";
+const pages = new Map(); // id → { open, forget }
+
+/** The current lifetimes: signIn ends when the token changes, and page also when the address changes. */
+export const scopes = { signIn: new Scope(), page: new Scope() };
 
 /**
  * Adds a page: the element with that id, and data-page.
  * @param {string} id
- * @param {() => Promise<void>} refresh reads and shows what changes by itself, while the page is seen
- * @param {(path: string[]) => void} [open] is told what stands behind the name in the address
+ * @param {(scope: Scope, path: string[]) => void} open starts the page's reads and streams; path is what stands behind the name in the address
+ * @param {() => void} [forget] drops what the page keeps between visits, because the token has changed
  */
-export const addPage = (id, refresh, open = () => {}) => pages.set(id, { refresh, open });
-
-/**
- * A read that is done again only when its answer is so old, or when it failed: the page asks
- * more often, as events come.
- * @param {number} every in milliseconds
- * @param {() => Promise<void>} read
- * @returns {{ (): Promise<void>, now: () => Promise<void> }} now reads in any case
- */
-export function paced(every, read) {
-  let next = 0;
-  const run = async () => {
-    if (Date.now() < next) return;
-    next = Date.now() + every;
-    try {
-      await read();
-    } catch (error) {
-      next = 0;
-      throw error;
-    }
-  };
-  run.now = () => {
-    next = 0;
-    return run();
-  };
-  return run;
-}
-
-/** Reads what the page that is seen shows. */
-export const refreshPage = () => pages.get(current)?.refresh();
+export const addPage = (id, open, forget = () => {}) => pages.set(id, { open, forget });
 
 /** The address of something on a page. */
 export const address = (page, ...path) => `#${[page, ...path.map(encodeURIComponent)].join("/")}`;
@@ -53,20 +27,39 @@ function decode(part) {
   }
 }
 
-function show(changed) {
+function show() {
+  scopes.page = scopes.signIn.renew("page");
+  notice("");
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
   const [id, ...path] = location.hash.slice(1).split("/").map(decode);
-  current = pages.has(id) ? id : "overview";
+  const current = pages.has(id) ? id : "overview";
   for (const page of document.querySelectorAll("[data-page]")) page.hidden = page.id !== current;
   for (const tab of $("tabs").children) {
     if (tab.hash === `#${current}`) tab.setAttribute("aria-current", "page");
     else tab.removeAttribute("aria-current");
   }
-  pages.get(current).open(path);
-  changed();
+  pages.get(current).open(scopes.page, path);
 }
 
-/** Follows the address; changed is called after each change of the page. */
-export function initPages(changed) {
-  addEventListener("hashchange", () => show(changed));
-  show(changed);
+/** Goes to an address. If that is the current one, its page starts again. */
+export function go(hash) {
+  if (new URL(hash, location.href).hash === location.hash) show();
+  else location.hash = hash;
+}
+
+/** The elements that scripts fill or reveal, as they are before any data has been read. */
+const blank = [...document.querySelectorAll(":is(.brand, #verdict, main, dialog) [id]")].map((target) => ({ target, hidden: target.hidden, text: target.childElementCount ? null : target.textContent }));
+
+/** Ends all requests and streams, removes all data, and opens the current page for the current token. */
+export function startSignIn() {
+  scopes.signIn.end();
+  scopes.signIn = new Scope();
+  for (const { target, hidden, text } of blank) {
+    target.hidden = hidden;
+    if (text !== null) target.textContent = text;
+  }
+  for (const form of document.forms) form.reset();
+  for (const page of pages.values()) page.forget();
+  scopes.signIn.on(window, "hashchange", show);
+  show();
 }

@@ -1,6 +1,7 @@
+// @ts-check
 // The dialog that confirms the purge of a channel.
-import { change } from "./api.js";
-import { $, notice, put } from "./dom.js";
+import { act } from "./action.js";
+import { $, put } from "./dom.js";
 
 const effects = {
   history: "This permanently deletes the channel's stored publications. Clients that resume from an earlier position are notified of a gap.",
@@ -8,27 +9,20 @@ const effects = {
 };
 
 /**
- * Wires the dialog. It returns a function that opens the dialog for a channel.
- * @param {() => void} onPurged called after a successful purge
- * @returns {(path: string, channel: { tenant: string, channel: string, rule: { class: string } }) => void}
+ * Opens the dialog for a channel.
+ * @param {import("./scope.js").Scope} scope
+ * @param {string} path the channel's path in the admin API
+ * @param {{ tenant: string, channel: string, rule: { class: "history" | "state" } }} c
+ * @param {() => void} onDone is called after a successful purge
  */
-export function initPurge(onPurged) {
-  let target = "";
-  $("purge-close").addEventListener("click", () => $("purge-dialog").close());
-  addEventListener("hashchange", () => $("purge-dialog").close());
-  $("purge-form").addEventListener("submit", async () => {
-    try {
-      await change("DELETE", `${target}/messages`);
-      notice("The channel was purged.");
-      onPurged();
-    } catch (error) {
-      notice(`Cannot purge the channel: ${error.message}`, true);
-    }
+export function confirmPurge(scope, path, c, onDone) {
+  const dialog = scope.renew("purge");
+  const describe = () => "The channel was purged.";
+  dialog.on($("purge-close"), "click", () => $("purge-dialog").close());
+  dialog.on($("purge-form"), "submit", () => {
+    act("Purge", { method: "DELETE", path: `${path}/messages`, describe, onDone });
   });
-  return (path, c) => {
-    target = path;
-    put($("purge-name"), `${c.tenant} / ${c.channel}`, true);
-    put($("purge-effect"), effects[c.rule.class]);
-    $("purge-dialog").showModal();
-  };
+  put($("purge-name"), `${c.tenant} / ${c.channel}`, true);
+  put($("purge-effect"), effects[c.rule.class]);
+  $("purge-dialog").showModal();
 }

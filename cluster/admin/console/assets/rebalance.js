@@ -1,13 +1,14 @@
 // Rebalances: plan, move, pause, cancel.
-import { change } from "./api.js";
-import { $, duration, element, notice, number, put } from "./dom.js";
+import { act } from "./action.js";
+import { $, duration, element, number, put } from "./dom.js";
+import { scopes } from "./pages.js";
 
-let changed = () => {};
 let plan = null;
 
 async function makePlan() {
+  forget("Planning…");
   try {
-    plan = await change("POST", "/v1/rebalance/plan", { rate: $("rate").valueAsNumber });
+    plan = await scopes.page.renew("plan").send("POST", "/v1/rebalance/plan", { rate: $("rate").valueAsNumber });
   } catch (error) {
     return forget(error.message, true);
   }
@@ -25,20 +26,12 @@ function forget(text = "", bad = false) {
   $("plan-table").hidden = $("apply").hidden = true;
 }
 
-async function act(what, path, body) {
-  try {
-    await change("POST", path, body);
-    notice(`${what}: done.`);
-  } catch (error) {
-    notice(`${what}: ${error.message}`, true);
-  }
-  changed();
-}
+export { forget as forgetPlan };
 
-async function apply() {
+function apply() {
   const body = { rate: plan.rate, transfers: plan.transfers, reason: "console" };
   forget();
-  await act("Rebalance", "/v1/rebalance", body);
+  act("Rebalance", { path: "/v1/rebalance", body });
 }
 
 /** Shows the rebalance under way, or how the last one ended. */
@@ -57,15 +50,14 @@ export function showRebalance(rebalance) {
   $("cancel").hidden = rebalance.state !== "running" && rebalance.state !== "paused";
 }
 
-/** Wires the section; onChange is called after each change. */
-export function initRebalance(onChange) {
-  changed = onChange;
+/** Wires the section. */
+export function initRebalance() {
   $("plan-form").addEventListener("submit", (event) => {
     event.preventDefault();
     makePlan();
   });
   $("apply").addEventListener("click", apply);
   for (const verb of ["pause", "resume", "cancel"]) {
-    $(verb).addEventListener("click", () => act(`${verb[0].toUpperCase()}${verb.slice(1)} rebalance`, `/v1/rebalance/${verb}`));
+    $(verb).addEventListener("click", () => act(`${verb[0].toUpperCase()}${verb.slice(1)} rebalance`, { path: `/v1/rebalance/${verb}` }));
   }
 }

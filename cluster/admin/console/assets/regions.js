@@ -1,5 +1,4 @@
 // This region and the linked regions, each with the age of its data.
-import { get } from "./api.js";
 import { $, clock, duration, element, number, put, reconcile } from "./dom.js";
 
 const STALE_MS = 15000; // three summaries were missed
@@ -41,9 +40,12 @@ function problemsOf(region) {
   return texts.map((text, i) => ({ key: `${region.name}/${i}`, text }));
 }
 
-/** Shows the regions. The card stays hidden if the cluster has no region name. */
-export async function refreshRegions() {
-  const { regions } = await get("/v1/regions").catch((error) => {
+/**
+ * Shows the regions. The card stays hidden if the cluster has no region name.
+ * @param {import("./scope.js").Scope} round
+ */
+export async function refreshRegions(round) {
+  const { regions } = await round.get("/v1/regions").catch((error) => {
     if (error.reason === "not_found") return { regions: [] }; // the leader runs an older release
     throw error;
   });

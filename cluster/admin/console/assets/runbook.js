@@ -2,6 +2,7 @@
 // Markdown that the runbook uses, as elements and never as HTML.
 import { $, element, put, reveal } from "./dom.js";
 import { address } from "./pages.js";
+import { Poll } from "./poll.js";
 
 /**
  * Returns the anchor of a heading, by GitHub's rule.
@@ -68,26 +69,30 @@ function findSection(text, anchor) {
 
 /**
  * Reads a section from the node.
+ * @param {import("./scope.js").Scope} round
  * @param {string} anchor
  * @returns {Promise<{ title: string, blocks: HTMLElement[] }>}
  */
-async function readSection(anchor) {
-  const text = await fetch("runbook.md").then((response) => (response.ok ? response.text() : "")).catch(() => "");
+async function readSection(round, anchor) {
+  const text = await round.request("runbook.md");
   const at = findSection(text, anchor);
   const sections = text.replace(explicitAnchor, "").split(/^#{2,} (.+)$/m);
   if (at < 0) return { title: "Runbook", blocks: [element("p", { text: `This section is not available on this node. See deploy/RUNBOOK.md#${anchor} in the hawser release.` })] };
   return { title: sections[at], blocks: renderBlocks(sections[at + 1]) };
 }
 
-/** Returns the function that opens the page. */
-export function initRunbook() {
-  let wanted = "";
-  return async (/** @type {string[]} */ [anchor = ""]) => {
-    wanted = anchor;
-    const { title, blocks } = await readSection(anchor);
-    if (wanted !== anchor) return; // another section was opened meanwhile
+/**
+ * Opens the page.
+ * @param {import("./scope.js").Scope} scope
+ * @param {string[]} path
+ */
+export function openRunbook(scope, [anchor = ""]) {
+  put($("runbook-title"), "Runbook");
+  $("runbook-text").replaceChildren();
+  new Poll(scope, async (round) => {
+    const { title, blocks } = await readSection(round, anchor);
     put($("runbook-title"), title);
     $("runbook-text").replaceChildren(...blocks);
     reveal($("runbook-section"));
-  };
+  }, { every: Infinity });
 }

@@ -1,39 +1,34 @@
 // Sessions: search, the timeline of one, and what happens to it now.
-import { change, get } from "./api.js";
+import { act } from "./action.js";
 import { facts } from "./channels.js";
-import { $, bytes, clock, element, notice, number, put, reconcile, reveal } from "./dom.js";
-import { addLine, line, toggle } from "./live.js";
+import { $, bytes, dateTime as day, element, number, put, reconcile, reveal, unanswered } from "./dom.js";
+import { explainUser, showTimeline } from "./journal.js";
+import { line } from "./live.js";
+import { LiveList } from "./livelist.js";
 import { showRefusals } from "./mistakes.js";
-import { address } from "./pages.js";
-import { normalizeTime } from "./text.js";
-import { sessions } from "./verdict.js";
+import { address, go } from "./pages.js";
+import { Poll } from "./poll.js";
 
 const FEW = 50_000; // sessions of which the first are listed unasked: each node looks at all of its own
 
-let open = null; // { tenant, id }
-let listed = false;
+let asked = null; // the last search: { tenant, user }
 
-const path = (rest = "") => `/v1/sessions/${encodeURIComponent(open.tenant)}/${encodeURIComponent(open.id)}${rest}`;
-const channelLinks = (names) => names.map((name) => ({ name, href: address("channels", open.tenant, name) }));
-const day = (text) => normalizeTime(new Date(text).toLocaleString([], { hour12: false, dateStyle: "medium", timeStyle: "medium" }));
+const list = new LiveList({ list: "happenings", button: "follow", status: "happenings-status" });
 
-async function search() {
-  listed = true;
-  const tenant = $("search-tenant").value.trim();
-  const id = $("search-session").value.trim();
-  if (id && tenant) {
-    location.hash = address("sessions", tenant, id);
-    return;
-  }
-  if (id) {
-    put($("search-text"), "Enter a tenant as well. Session IDs are unique only within a tenant.");
-    return;
+const channelLinks = (tenant, names) => names.map((name) => ({ name, href: address("channels", tenant, name) }));
+
+/** Lists the sessions that match the last search, and returns them. */
+async function search(round) {
+  if (!asked && (await round.get("/v1/cluster")).sessions >= FEW) {
+    $("found-table").hidden = true;
+    put($("search-text"), "Search by user, or by tenant and session ID.");
+    return [];
   }
   const query = new URLSearchParams({ limit: "100" });
-  for (const [name, value] of [["tenant", tenant], ["user", $("search-user").value.trim()]]) if (value) query.set(name, value);
-  const page = await get(`/v1/sessions?${query}`);
+  for (const [name, value] of Object.entries(asked ?? {})) if (value) query.set(name, value);
+  const page = await round.get(`/v1/sessions?${query}`);
   $("found-table").hidden = page.sessions.length === 0;
-  const missing = page.unanswered?.length ? ` No response from ${page.unanswered.join(", ")}.` : "";
+  const missing = unanswered(page.unanswered);
   put($("search-text"), `${page.sessions.length === 0 ? "No connected sessions match your search." : page.next ? `Showing the first ${page.sessions.length} sessions. Search to narrow the list.` : `Sessions found: ${number(page.sessions.length)}.`}${missing}`);
   reconcile($("found"), page.sessions, (s) => `${s.tenant} ${s.session}`, (s) => {
     const link = element("a", { class: "mono", text: s.session });
@@ -42,18 +37,38 @@ async function search() {
     name.scope = "row";
     return element("tr", {}, name, ...Array.from({ length: 5 }, (_, i) => element("td", { class: i === 4 ? "number" : i < 3 ? "text" : "" })));
   }, (row, s) => [s.user || "–", s.tenant, s.node, day(s.opened), String(Math.max(0, s.generation - 1))].forEach((text, i) => put(row.children[i + 1], text)));
+  return page.sessions;
 }
 
-/** What the connection has now; without an open session the first ones, once. */
-export async function refreshSession() {
-  if (!open) {
-    if (!listed && sessions < FEW) await search();
-    return;
-  }
-  const asked = open;
+/** Keeps the result of the last search current. For a user, it also tells why the last connection ended. */
+function showSearch(scope, explains) {
+  const user = explains && asked?.user;
+  let why = user && asked.tenant ? explainUser(scope, asked.tenant, user) : undefined;
+  let before;
+  $("why").hidden = !why;
+  new Poll(scope, async (round) => {
+    const found = await search(round);
+    if (!user) return;
+    const now = found.map((s) => `${s.session} ${s.generation}`).join();
+    const tenants = new Set(found.map((s) => s.tenant));
+    if (!why) why = explainUser(scope, tenants.size === 1 ? found[0].tenant : "", user);
+    else if (before !== undefined && before !== now) why.refresh();
+    before = now;
+  }, { every: 4500, patience: 4500, cards: ["search-text", "found-table"] });
+}
+
+function submitSearch() {
+  const [tenant, user, id] = ["search-tenant", "search-user", "search-session"].map((field) => $(field).value.trim());
+  $("search-tenant").setCustomValidity(id && !tenant ? "Enter a tenant as well. Session IDs are unique only within a tenant." : "");
+  if (!$("search-form").reportValidity()) return;
+  if (!id) asked = { tenant, user };
+  go(id ? address("sessions", tenant, id) : address("sessions"));
+}
+
+/** Shows what the connection has now, and returns the session unless it is disconnected. */
+async function refreshSession(round, path) {
   try {
-    const s = await get(path());
-    if (open !== asked) return; // another one was opened meanwhile
+    const s = await round.get(path);
     $("kick").hidden = false;
     showRefusals(s.state?.refusals);
     facts($("session-facts"), {
@@ -61,64 +76,65 @@ export async function refreshSession() {
       Node: s.node,
       Protocol: s.protocol,
       "Connected since": day(s.opened),
-      Channels: s.state?.channels.length ? channelLinks(s.state.channels) : "none",
-      "Catching up": s.state?.catching_up && channelLinks(s.state.catching_up),
+      Channels: s.state?.channels.length ? channelLinks(s.tenant, s.state.channels) : "none",
+      "Catching up": s.state?.catching_up && channelLinks(s.tenant, s.state.catching_up),
       "Send queue": s.state ? bytes(s.state.outbox_bytes) : undefined,
       "Dropped": s.state ? `${number(s.state.dropped)} publications` : undefined,
     });
+    return s;
   } catch (error) {
     if (error.reason !== "not_found") throw error;
-    if (open !== asked) return;
+    showRefusals();
     $("kick").hidden = true;
     facts($("session-facts"), { Status: "disconnected" });
   }
 }
 
-function showTimeline(a) {
-  put($("session-verdict"), a.verdict);
-  $("timeline").replaceChildren(...a.entries.toReversed().map((e) => {
-    const entry = element("li", {}, element("time", { text: day(e.time) }), element("b", { text: e.event }), element("span", { text: e.text }));
-    entry.dataset.event = e.event;
-    return entry;
-  }));
-}
-
 const happening = (e) => line(e.time, element("b", { text: `${e.what} ` }), element("span", { text: [e.channel && `${e.channel}${e.seq ? ` #${e.seq}` : ""}`, e.node && `on ${e.node}`, e.detail].filter(Boolean).join(", ") }));
 
-/** Wires the page. */
-export function initSessions() {
-  const live = toggle("follow", () => `/v1/trace?${new URLSearchParams({ tenant: open.tenant, session: open.id })}`, (e) => addLine($("happenings"), happening(e)));
-  $("search-form").addEventListener("submit", (event) => {
-    event.preventDefault();
-    search().catch((error) => notice(error.message, true));
+function kick(path) {
+  act("Kick", {
+    path: `${path}/kick`,
+    body: { reason: "console" },
+    describe: (kicked) => (kicked.node ? `The session was disconnected from ${kicked.node} and cannot be resumed.` : "The session was not connected. It can no longer be resumed."),
+    warn: (kicked) => kicked.unanswered?.length && `It may still resume on ${kicked.unanswered.join(", ")}, which did not respond.`,
+    onDone: () => ($("kick").hidden = true),
   });
-  $("found").addEventListener("click", (event) => {
+}
+
+function openSession(scope, tenant, id) {
+  const path = `/v1/sessions/${encodeURIComponent(tenant)}/${encodeURIComponent(id)}`;
+  put($("session-title"), `${tenant} / ${id}`);
+  $("session-facts").replaceChildren();
+  $("kick").hidden = true; // until the session is known to be connected
+  scope.on($("kick"), "click", () => kick(path));
+  const compareTimeline = showTimeline(scope, path);
+  new Poll(scope, async (round) => compareTimeline(await refreshSession(round, path)), { cards: ["session-facts", "session-verdict", "session-refusals"] });
+  list.clear();
+  list.follow(scope, `/v1/trace?${new URLSearchParams({ tenant, session: id })}`, (e) => list.add(happening(e)));
+  reveal($("session"));
+}
+
+/** Drops the last search. */
+export const forgetSearch = () => (asked = null);
+
+/** Opens the page, with the session in the address if there is one. */
+export function openSessions(scope, [tenant, id]) {
+  const isOpen = Boolean(tenant && id);
+  scope.on($("search-form"), "submit", (event) => {
+    event.preventDefault();
+    submitSearch();
+  });
+  scope.on($("search-form"), "input", ({ target }) => {
+    $("search-tenant").setCustomValidity("");
+    if (target === $("search-user")) $("search-session").value = ""; // a search is for a user or for a session
+    if (target === $("search-session")) $("search-user").value = "";
+  });
+  scope.on($("found"), "click", (event) => {
     if (event.target.closest("a")?.hash === location.hash) reveal($("session")); // it is open, so the address does not change
   });
-  $("kick").addEventListener("click", async () => {
-    try {
-      const kicked = await change("POST", path("/kick"), { reason: "console" });
-      notice(kicked.node ? `The session was disconnected from ${kicked.node} and cannot be resumed.` : "The session was not connected. It can no longer be resumed.");
-    } catch (error) {
-      notice(error.message, true);
-    }
-  });
-  return async ([tenant, id]) => {
-    live.end();
-    showRefusals();
-    open = tenant && id ? { tenant, id } : null;
-    for (const section of ["session", "session-live"]) $(section).hidden = !open;
-    if (!open) return;
-    put($("session-title"), `${tenant} / ${id}`);
-    put($("session-verdict"), "");
-    $("timeline").replaceChildren();
-    $("happenings").replaceChildren();
-    $("session-facts").replaceChildren();
-    reveal($("session"));
-    const asked = open;
-    const autopsy = await get(path("/autopsy")).catch((error) => ({ verdict: error.message, entries: [] }));
-    if (open !== asked) return; // another one was opened meanwhile, or none
-    showTimeline(autopsy);
-    live.begin();
-  };
+  showRefusals();
+  for (const section of ["session", "session-live"]) $(section).hidden = !isOpen;
+  showSearch(scope, !isOpen);
+  if (isOpen) openSession(scope, tenant, id);
 }

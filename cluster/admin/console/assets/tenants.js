@@ -1,11 +1,11 @@
 // The registered tenants: a list with their usage, and one tenant with its settings.
-import { change, get } from "./api.js";
+import { act } from "./action.js";
 import { facts } from "./channels.js";
-import { $, bytes, count, element, notice, number, put, reconcile, reveal } from "./dom.js";
+import { $, bytes, count, element, number, put, reconcile, reveal } from "./dom.js";
 import { address } from "./pages.js";
+import { Poll } from "./poll.js";
 
 const PAGE = 100; // tenants in the list
-let opened = ""; // name of the open tenant; "" for none
 let cursors = [""]; // the "after" parameter of each page up to the current one
 let next = ""; // the "after" parameter of the next page; "" on the last page
 
@@ -38,10 +38,9 @@ function updateRow(row, { state, settings, usage, differences }) {
   row.children[1].classList.toggle("bad", state !== "active" || atLimit || Boolean(differences));
 }
 
-async function readList() {
-  const query = listQuery();
-  const page = await get(`/v1/tenants?${query}`);
-  if (query !== listQuery()) return; // the user has changed the filter or the page
+/** @param {import("./scope.js").Scope} round */
+async function readList(round) {
+  const page = await round.get(`/v1/tenants?${listQuery()}`);
   next = page.next ?? "";
   reconcile($("tenant-rows"), page.tenants, (t) => t.name, makeRow, updateRow);
   $("tenant-table").hidden = page.tenants.length === 0;
@@ -80,54 +79,65 @@ function showTenant({ state, created, settings, usage, differences = [] }) {
   $("tenant").hidden = false;
 }
 
-async function readTenant() {
-  const name = opened;
-  const tenant = await get(tenantPath(name));
-  if (name === opened) showTenant(tenant);
+/**
+ * Suspends or resumes a tenant.
+ * @param {string} name
+ * @param {"suspend" | "resume"} action
+ * @param {object} [body]
+ */
+function changeState(name, action, body) {
+  const [what, done] = action === "suspend" ? ["Suspend", "suspended"] : ["Resume", "resumed"];
+  act(`${what} tenant ${name}`, {
+    path: `${tenantPath(name)}/${action}`,
+    body,
+    describe: () => `Tenant ${name} was ${done}.`,
+    warn: ({ pending }) => (pending.length ? `The change is not yet in effect on ${pending.join(", ")}.` : undefined),
+  });
 }
 
-/** Reads the list and the open tenant. */
-export const refreshTenants = () => Promise.all([readList(), opened && readTenant()]);
-
-const reload = () => refreshTenants().catch((error) => notice(error.message, true));
-
-/** Suspends or resumes the open tenant. */
-async function act(action, done, body) {
-  const name = opened;
-  try {
-    const { pending } = await change("POST", `${tenantPath(name)}/${action}`, body);
-    notice(`Tenant ${name} was ${done}.${pending.length ? ` The change is not yet in effect on ${pending.join(", ")}.` : ""}`, pending.length > 0);
-  } catch (error) {
-    notice(`Cannot ${action} tenant ${name}: ${error.message}`, true);
-  }
-  await reload();
-}
-
-/** Wires the page. It returns the function that opens an address on the page. */
-export function initTenants() {
-  const showPage = (pages) => {
-    cursors = pages;
-    reload();
-  };
-  $("tenant-prefix").addEventListener("input", () => showPage([""]));
-  $("tenants-next").addEventListener("click", () => next !== cursors.at(-1) && showPage([...cursors, next]));
-  $("tenants-previous").addEventListener("click", () => cursors.length > 1 && showPage(cursors.slice(0, -1)));
-  $("tenant-resume").addEventListener("click", () => act("resume", "resumed", {}));
-  $("tenant-suspend").addEventListener("click", () => {
-    put($("suspend-name"), opened, true);
+/**
+ * @param {import("./scope.js").Scope} scope
+ * @param {string} name
+ */
+function openTenant(scope, name) {
+  put($("tenant-title"), name, true);
+  new Poll(scope, async (round) => {
+    const isFirst = $("tenant").hidden;
+    showTenant(await round.get(tenantPath(name)));
+    if (isFirst) reveal($("tenant"));
+  }, { cards: ["tenant", "tenant-settings-card"] });
+  scope.on($("tenant-resume"), "click", () => changeState(name, "resume"));
+  scope.on($("tenant-suspend"), "click", () => {
+    put($("suspend-name"), name, true);
     $("suspend-reason").value = "";
     $("suspend-dialog").showModal();
   });
-  $("suspend-close").addEventListener("click", () => $("suspend-dialog").close());
-  addEventListener("hashchange", () => $("suspend-dialog").close());
-  $("suspend-form").addEventListener("submit", () => act("suspend", "suspended", { reason: $("suspend-reason").value }));
-  return async ([name = ""]) => {
-    opened = name;
-    $("tenant").hidden = true;
-    $("tenant-settings-card").hidden = true;
-    if (!name) return;
-    put($("tenant-title"), name, true);
-    await reload();
-    if (!$("tenant").hidden) reveal($("tenant"));
+  scope.on($("suspend-close"), "click", () => $("suspend-dialog").close());
+  scope.on($("suspend-form"), "submit", () => changeState(name, "suspend", { reason: $("suspend-reason").value }));
+}
+
+/** Returns to the whole list. */
+export function forgetTenants() {
+  cursors = [""];
+  $("tenant-prefix").value = "";
+}
+
+/**
+ * Opens the list, and the tenant in the address if there is one.
+ * @param {import("./scope.js").Scope} scope
+ * @param {string[]} path
+ */
+export function openTenants(scope, [name]) {
+  const poll = new Poll(scope, readList, { cards: ["tenants-text", "tenant-table"] });
+  /** @param {string[]} pages */
+  const showPage = (pages) => {
+    cursors = pages;
+    poll.restart();
   };
+  scope.on($("tenant-prefix"), "input", () => showPage([""]));
+  scope.on($("tenants-next"), "click", () => next !== cursors.at(-1) && showPage([...cursors, next]));
+  scope.on($("tenants-previous"), "click", () => cursors.length > 1 && showPage(cursors.slice(0, -1)));
+  $("tenant").hidden = true;
+  $("tenant-settings-card").hidden = true;
+  if (name) openTenant(scope, name);
 }

@@ -1,7 +1,5 @@
 // The map of the cluster: who is linked with whom, and how that is.
-import { get } from "./api.js";
 import { $, element, number, put, reconcile, svg } from "./dom.js";
-import { paced } from "./pages.js";
 import { escapeInvisible } from "./text.js";
 
 const MOST = 12; // nodes that are drawn one by one
@@ -85,8 +83,8 @@ function draw() {
 }
 
 /** Reads the topology, and shows it. All nodes are asked. */
-export const refreshTopology = paced(4500, async () => {
-  const topology = condense(await get("/v1/topology"));
+export async function refreshTopology(round) {
+  const topology = condense(await round.get("/v1/topology"));
   for (const side of ["left", "nodes", "right"]) {
     reconcile($(`map-${side}`), topology.parts.filter((p) => columns[p.kind] === side), (p) => p.id, makePart, updatePart);
   }
@@ -97,7 +95,8 @@ export const refreshTopology = paced(4500, async () => {
     item.dataset.state = l.state;
     put(item, `${nameOf(l.from)} → ${nameOf(l.to)}: ${l.text}`);
   });
-});
+  put($("map-text"), broken.length > 10 ? `The first 10 of ${number(broken.length)} unhealthy links are listed.` : "");
+}
 
 /** Draws the lines anew when the boxes move. */
 export function initTopology() {

@@ -1,8 +1,7 @@
 // The curves: what all nodes carried, from /v1/traffic.
-import { get } from "./api.js";
 import { chart } from "./chart.js";
-import { $, bytes, number } from "./dom.js";
-import { paced } from "./pages.js";
+import { $, bytes, number, put, unanswered } from "./dom.js";
+import { Poll } from "./poll.js";
 
 const KEPT = { "5s": 180, "5m": 288 }; // steps
 const LATE = 3; // steps that are read again, as a node may have answered late
@@ -86,24 +85,31 @@ function show(length) {
 }
 
 /** Reads what is new, and shows it. All nodes are asked. */
-export const refreshTraffic = paced(4500, async () => {
-  const asked = step;
+async function refreshTraffic(round) {
   const after = steps.length > LATE ? Math.floor(Date.parse(steps.at(-LATE - 1).time) / 1000) : 0;
-  const news = await get(`/v1/traffic?step=${asked}&after=${after}`);
-  if (asked !== step) return; // the other button was pressed meanwhile
+  const news = await round.get(`/v1/traffic?step=${step}&after=${after}`);
   steps = [...steps.filter((s) => Date.parse(s.time) / 1000 <= after), ...news.steps].slice(-KEPT[step]);
   show(news.step_seconds);
-});
+  put($("curves-text"), news.unanswered?.length ? `The newest samples are incomplete.${unanswered(news.unanswered)}` : "");
+}
+
+let poll;
+
+/** Keeps the charts current until the scope ends. */
+export function openTraffic(scope) {
+  steps = [];
+  $("curves").append(...Object.values(charts).map((c) => c.card));
+  poll = new Poll(scope, refreshTraffic, { every: 4500, patience: 4500, cards: ["curves"] });
+}
 
 /** Wires the choice of the time that is shown. */
-export function initTraffic(refused) {
-  $("curves").append(...Object.values(charts).map((c) => c.card));
+export function initTraffic() {
   for (const button of $("range").children) {
     button.addEventListener("click", () => {
       step = button.value;
       steps = [];
       for (const other of $("range").children) other.setAttribute("aria-pressed", String(other === button));
-      refreshTraffic.now().catch(refused);
+      poll.restart();
     });
   }
 }

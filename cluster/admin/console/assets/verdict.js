@@ -1,10 +1,11 @@
 // Is all well? The findings of hawser doctor, above every page.
-import { get } from "./api.js";
 import { $, count, element, put, reconcile } from "./dom.js";
 import { address } from "./pages.js";
 
-/** How many sessions the cluster has, as far as the page knows. */
-export let sessions = Infinity;
+/** Whether a summary of the cluster comes from its leader. Any other node knows only an earlier state. */
+export const hasLeader = (cluster) => cluster.source.consistency !== "stale";
+
+const MOST = 20; // findings that are listed
 
 /** Sections of the RUNBOOK for what clients notice now. Other findings can wait for an hour. */
 const urgent = new Set(["a-core-node-is-down", "cut-network", "the-link-between-two-nodes-is-broken", "lost-quorum", "nats-loss", "a-node-was-evicted", "a-node-does-not-answer", "a-node-is-not-ready", "disk-full", "the-application-does-not-decide", "a-port-is-unreachable"]);
@@ -21,21 +22,24 @@ function showConsequences(details, consequences = []) {
 }
 
 /** Reads what is wrong, and shows it. */
-export async function refreshVerdict() {
-  const [checkup, cluster] = await Promise.all([get("/v1/checkup"), get("/v1/cluster")]);
+export async function refreshVerdict(round) {
+  const [checkup, cluster] = await Promise.all([round.get("/v1/checkup"), round.get("/v1/cluster")]);
   put($("cluster-id"), cluster.cluster_id);
   put($("source"), `${cluster.source.node} (${cluster.source.consistency})`);
   const faults = checkup.findings;
   const found = [...faults, ...(checkup.unsure ?? []).map((f) => ({ ...f, what: `Inconclusive: ${f.what}` }))];
-  const state = found.some((f) => urgent.has(f.runbook)) ? "failed" : faults.length ? "warning" : found.length ? "unknown" : "ok";
+  const state = found.some((f) => urgent.has(f.runbook)) ? "failed" : faults.length ? "warning" : found.length || !hasLeader(cluster) ? "unknown" : "ok";
   $("verdict").dataset.state = state;
   put($("verdict-text"), state === "ok" ? "The cluster is healthy" : state === "unknown" ? "No problems found, but some checks are inconclusive" : `${faults.length} ${faults.length === 1 ? "problem needs" : "problems need"} attention`);
   const all = Object.values(cluster.nodes).reduce((sum, n) => sum + n, 0);
   const spare = cluster.survives === undefined || all < 2 ? "" : ` The cluster ${cluster.survives ? `can survive the loss of ${count(cluster.survives, "node")}` : "cannot survive the loss of a node"}.`;
-  put($("verdict-figures"), `${cluster.nodes.active ?? 0} of ${all} nodes active, ${count(cluster.sessions, "session")}.${spare}`);
-  sessions = cluster.sessions;
+  const figures = hasLeader(cluster)
+    ? `${cluster.nodes.active ?? 0} of ${all} nodes active, ${count(cluster.sessions, "session")}.${spare}`
+    : `The numbers of active nodes and sessions are unknown, because ${cluster.source.node} has no contact with a leader.`;
   const advice = (checkup.advice ?? []).map((f) => ({ ...f, what: `Advice: ${f.what}` }));
-  reconcile($("findings"), [...found, ...advice].slice(0, 20), (f) => `${f.where} ${f.runbook} ${f.what}`, makeFinding, (item, f) => {
+  const rest = found.length + advice.length > MOST ? ` The first ${MOST} findings are shown. Run hawser doctor to see all of them.` : "";
+  put($("verdict-figures"), figures + rest);
+  reconcile($("findings"), [...found, ...advice].slice(0, MOST), (f) => `${f.where} ${f.runbook} ${f.what}`, makeFinding, (item, f) => {
     put(item.children[0], f.where);
     put(item.children[1], f.what);
     put(item.children[2], "Open the runbook");
