@@ -1,9 +1,11 @@
+// @ts-check
 // The JetStream streams that store history, state and the journal.
 import { $, element, put, reconcile } from "./dom.js";
 
+/** @param {{ name: string }} stream */
 function makeRow(stream) {
   const name = element("th", { class: "mono", text: stream.name });
-  name.scope = "row";
+  name.setAttribute("scope", "row");
   return element("tr", {}, name, element("td", { class: "text" }), element("td", { class: "text" }));
 }
 

@@ -1,3 +1,4 @@
+// @ts-check
 // One section of the runbook, which findings link to: #runbook/disk-full. It renders the part of
 // Markdown that the runbook uses, as elements and never as HTML.
 import { $, element, put, reveal } from "./dom.js";
@@ -13,15 +14,15 @@ const anchorOf = (heading) => heading.toLowerCase().replace(/[^\p{L}\p{N} _-]/gu
 /**
  * Renders code spans, bold text and links. The node does not serve other files, so a link to one shows its path.
  * @param {string} text
- * @returns {(Node | string)[]}
+ * @returns {Node[]}
  */
 function renderInline(text) {
   return text.split(/(`[^`]+`|\*\*[^*]+\*\*|\[[^\]]+\]\([^)]+\))/).flatMap((part, i) => {
-    if (i % 2 === 0) return [part];
+    if (i % 2 === 0) return [new Text(part)];
     if (part.startsWith("`")) return [element("code", { text: part.slice(1, -1) })];
     if (part.startsWith("*")) return [element("b", {}, ...renderInline(part.slice(2, -2)))];
     const [label, target] = part.slice(1, -1).split("](");
-    if (!target.startsWith("#")) return [...renderInline(label), " (", element("code", { text: target }), ")"];
+    if (!target.startsWith("#")) return [...renderInline(label), new Text(" ("), element("code", { text: target }), new Text(")")];
     return [Object.assign(element("a", {}, ...renderInline(label)), { href: address("runbook", target.slice(1)) })];
   });
 }

@@ -1,3 +1,4 @@
+// @ts-check
 // The registered tenants: a list with their usage, and one tenant with its settings.
 import { act } from "./action.js";
 import { facts } from "./channels.js";
@@ -5,26 +6,43 @@ import { $, bytes, count, element, number, put, reconcile, reveal } from "./dom.
 import { address } from "./pages.js";
 import { Poll } from "./poll.js";
 
+/**
+ * A tenant of /v1/tenants.
+ * @typedef {object} Tenant
+ * @property {string} name
+ * @property {string} state
+ * @property {string} created
+ * @property {any} settings
+ * @property {any} usage
+ * @property {{ region: string, message: string }[]} [differences]
+ */
+
 const PAGE = 100; // tenants in the list
 let cursors = [""]; // the "after" parameter of each page up to the current one
 let next = ""; // the "after" parameter of the next page; "" on the last page
 
+/** @param {string} name */
 const tenantPath = (name) => `/v1/tenants/${encodeURIComponent(name)}`;
 
-/** Formats a usage value together with its limit, if there is one. */
+/**
+ * Formats a usage value together with its limit, if there is one.
+ * @type {(used: number, limit?: number) => string}
+ */
 const ofLimit = (used, limit) => (limit ? `${number(Math.round(used))} of ${number(limit)}` : number(Math.round(used)));
 
-const listQuery = () => new URLSearchParams({ limit: String(PAGE), prefix: $("tenant-prefix").value.trim(), after: cursors.at(-1) }).toString();
+const listQuery = () => new URLSearchParams({ limit: String(PAGE), prefix: $("tenant-prefix").value.trim(), after: cursors.at(-1) ?? "" }).toString();
 
+/** @param {Tenant} t */
 function makeRow(t) {
   const link = element("a", { class: "mono", name: t.name, testid: `tenant-link-${t.name}` });
-  link.href = address("tenants", t.name);
+  link.setAttribute("href", address("tenants", t.name));
   const name = element("th", {}, link);
-  name.scope = "row";
+  name.setAttribute("scope", "row");
   const numbers = [0, 1, 2].map(() => element("td", { class: "number" }));
   return element("tr", {}, name, element("td"), element("td", { class: "text" }), ...numbers);
 }
 
+/** @type {(row: HTMLElement, tenant: Tenant) => void} */
 function updateRow(row, { state, settings, usage, differences }) {
   const atLimit = usage.at_limit?.length > 0;
   const cells = [
@@ -50,13 +68,17 @@ async function readList(round) {
   put($("tenants-text"), page.total === 0 ? none : `${count(page.total, "tenant")}.`);
 }
 
-/** Returns a [key, value] pair for each scalar in a JSON value. */
+/**
+ * Returns a [key, value] pair for each scalar in a JSON value.
+ * @type {(key: string, value: unknown) => string[][]}
+ */
 function flatten(key, value) {
   if (Array.isArray(value)) return value.flatMap((item, i) => flatten(`${key}[${i}]`, item));
   if (value === null || typeof value !== "object") return [[key, String(value)]];
   return Object.entries(value).flatMap(([name, item]) => flatten(key ? `${key}.${name}` : name, item));
 }
 
+/** @param {Tenant} tenant */
 function showTenant({ state, created, settings, usage, differences = [] }) {
   const removed = state === "removed";
   const refusals = Object.entries(usage.refused ?? {}).map(([limit, n]) => `${limit}: ${number(n)}`);

@@ -1,3 +1,4 @@
+// @ts-check
 // Text from users, made safe to read: characters that are invisible, or that change the
 // direction of the text around them, are shown as escapes such as \u202e.
 
