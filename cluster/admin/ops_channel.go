@@ -117,7 +117,8 @@ func (s *Server) getChannel(c *call) (any, error) {
 	}
 	details, err := s.deps.Channels.Channel(c.r.Context(), tenant, channel)
 	if err == nil && s.isSuspended(tenant) {
-		details.Notes = slices.Insert(details.Notes, 0, "the tenant is suspended, so its clients and backends are rejected")
+		const note = "the tenant is suspended, so its clients and backends are rejected"
+		details.Notes = slices.Insert(details.Notes, 0, note)
 	}
 	return details, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/adminclient"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -160,7 +161,7 @@ func TestConsoleManyTabs(t *testing.T) {
 	g.awaitStreams(t, 3)
 	first := tabs[0]
 	first.Wait(id("happenings-status"), "Only 3 tabs can watch")
-	first.evaluate(`dispatchEvent(new Event("focus"))`, nil)
+	first.Click(id("session-title"))
 	first.Wait(id("happenings")+" .mark", "may be missing")
 	tabs[4].Wait(id("happenings-status"), "Only 3 tabs can watch")
 	first.Click(id("tab-overview")) // which has no stream
@@ -216,7 +217,11 @@ func TestConsoleWithoutLeader(t *testing.T) {
 	b, f := newBrowser(t), startFleet(t, nil)
 	tab := openConsole(b, f)
 	tab.Wait(id("lead-n3")+":not([hidden])", "")
-	f.Crash("n3")
+	f.Apply(&clusterv1.Command{Body: &clusterv1.Command_SetNodeState{SetNodeState: &clusterv1.SetNodeState{
+		Id:          "n3",
+		Incarnation: f.View().Node("n3").GetIncarnation(),
+		State:       clusterv1.NodeState_NODE_STATE_DOWN,
+	}}})
 	tab.Wait(id("lead-n3")+"[hidden]", "")
 	f.SetLeader("")
 	tab.Wait(id("verdict-figures"), "are unknown, because n1 has no contact with a leader")

@@ -69,7 +69,8 @@ export async function act(what, change) {
   notice(`${what}…`);
   try {
     const result = await send(action, change);
-    const done = change.describe?.(result) ?? `${what}: ${result.outcome === "unchanged" ? "nothing changed" : "done"}.`;
+    const outcome = result.outcome === "unchanged" ? "nothing changed" : "done";
+    const done = change.describe?.(result) ?? `${what}: ${outcome}.`;
     const warning = change.warn?.(result);
     if (warning) complain(`${done} ${warning}`);
     if (!warning && !page.ended) {

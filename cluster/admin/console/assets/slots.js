@@ -47,6 +47,7 @@ export function claimSlot(scope, onChange) {
   });
   scope.on(document, "visibilitychange", () => document.visibilityState === "visible" && claim());
   scope.on(window, "focus", claim);
+  scope.on(window, "pointerdown", () => isHeld || claim());
   // A page that the browser has suspended cannot give way to other tabs.
   scope.on(document, "freeze", withdraw);
   scope.on(document, "resume", claim);
