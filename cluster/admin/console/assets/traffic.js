@@ -15,7 +15,7 @@ const charts = {
   connections: chart({ id: "connections", title: "Connections", format: (v) => number(Math.round(v)), least: 10 }),
   messages: chart({ id: "messages", title: "Messages per second", format: rate, least: 10 }),
   bytes: chart({ id: "bytes", title: "Bytes per second", format: (v) => bytes(v), least: 1000 }),
-  closes: chart({ id: "closes", title: "Disconnects per second, by cause", format: rate, stacked: true }),
+  closes: chart({ id: "closes", title: "Closes per second, by cause", format: rate, stacked: true }),
   latency: chart({ id: "latency", title: "NATS round-trip time", note: "Time for a message to travel from a node through NATS and back, measured once per second", format: (v) => `${v < 10 ? v.toFixed(1) : Math.round(v)} ms`, least: 5 }),
   trouble: chart({ id: "trouble", title: "Rejections and drops per second", note: "Connections rejected during the handshake or authentication, and publications dropped because clients read too slowly", format: rate }),
   publications: chart({ id: "publications", title: "Publications per second", note: "Publications accepted by the application API, and publications received from NATS (counted once per node with a subscriber)", format: rate }),
