@@ -60,22 +60,6 @@ func (c *call) prepare(cmd *clusterv1.Command) error {
 	return err
 }
 
-// raiseCommandSet enables the command set that a feature needs, unless it is enabled already. The
-// feature is a plural noun for the error message.
-func (c *call) raiseCommandSet(set uint32, feature string) (raised bool, err error) {
-	if c.view.State.GetCommandSet() >= set {
-		return false, nil
-	}
-	err = c.prepare(&clusterv1.Command{
-		CommandSet: 1,
-		Body:       &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set}},
-	})
-	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Reason == api.ReasonUnsupported {
-		return false, api.Errorf(api.ReasonUnsupported, "%s require the current release on every node: %s", feature, refusal.Message)
-	}
-	return err == nil, err
-}
-
 // propose submits cmd to the Raft group. It fails if this node is not the leader.
 func (c *call) propose(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Result, error) {
 	v := c.s.voterIfLeader()

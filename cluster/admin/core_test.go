@@ -29,8 +29,8 @@ func (g *rig) reregister(id string, change func(*clusterv1.Node)) {
 
 func wantMesh(t *testing.T, g *rig) {
 	t.Helper()
-	if s := g.cluster.View().State; s.GetCore() != nil || s.GetCommandSet() >= ring.CoreSet {
-		t.Errorf("got the core %v and command set %d, want an unchanged cluster", s.GetCore(), s.GetCommandSet())
+	if core := g.cluster.View().State.GetCore(); core != nil {
+		t.Errorf("got the core %v, want an unchanged cluster", core)
 	}
 }
 
@@ -53,15 +53,15 @@ func TestSetCore(t *testing.T) {
 		t.Errorf("got %q, want a request for a confirmation", e.Message)
 	}
 	o := into[api.Outcome](t, g.ask("n2", "PUT", path+"?dry_run=1", api.Core{Size: 3}))
-	if !o.DryRun || !strings.Contains(o.Message, "downgraded") {
-		t.Errorf("dry run: got %+v, want a warning about downgrades", o)
+	if !o.DryRun || o.Outcome != "ok" || o.Message != "" {
+		t.Errorf("dry run: got %+v, want a change without a warning", o)
 	}
 	wantMesh(t, g)
 
 	core := api.Core{Size: 3, Preferred: []string{"n4"}, Convert: new(true)}
 	if o := into[api.Outcome](t,
-		g.ask("n2", "PUT", path, core, "If-Match", text(index))); !strings.Contains(o.Message, "downgraded") {
-		t.Errorf("got %+v, want a warning about downgrades", o)
+		g.ask("n2", "PUT", path, core, "If-Match", text(index))); o.Outcome != "ok" || o.Message != "" {
+		t.Errorf("got %+v, want a change without a warning", o)
 	}
 	if o := into[api.Outcome](t, g.ask("n2", "PUT", path, core)); o.Outcome != "unchanged" {
 		t.Errorf("repeat: got %+v, want no change", o)
@@ -74,7 +74,7 @@ func TestSetCore(t *testing.T) {
 		t.Errorf("got %+v, want three core nodes and no pending change", s)
 	}
 	c := into[api.Cluster](t, g.ask("n2", "GET", "/v1/cluster", nil))
-	if c.Core == nil || c.Core.Size != 3 || c.CommandSet != ring.CoreSet {
+	if c.Core == nil || c.Core.Size != 3 || c.CommandSet != ring.OldestCommandSet {
 		t.Errorf("got %+v, want three core nodes", c)
 	}
 	for id, want := range map[string]string{"n3": api.RoleClient, "n4": api.RoleCore} {
@@ -110,14 +110,6 @@ func TestSetCoreIsRefused(t *testing.T) {
 	external := newRig(t, nil, "n1")
 	wantReason(t, external.ask("n1", "PUT", "/v1/cluster/core", api.Core{Size: 3}), api.ReasonConflict)
 	wantMesh(t, external)
-
-	mixed := newMeshRig(t, "n1", "n2")
-	mixed.reregister("n2", func(n *clusterv1.Node) { n.CommandSet = ring.CoreSet - 1 })
-	e := wantReason(t, mixed.ask("n1", "PUT", "/v1/cluster/core", api.Core{Convert: new(true)}), api.ReasonUnsupported)
-	if !strings.Contains(e.Message, "n2") {
-		t.Errorf("got %q, want the older node", e.Message)
-	}
-	wantMesh(t, mixed)
 }
 
 func TestFourthNodeEnablesCoreNodes(t *testing.T) {
@@ -200,14 +192,8 @@ func TestChoiceOfVotersIsStored(t *testing.T) {
 		}
 	}
 	change("promote", "n3", "", "/")
-	change("promote?dry_run=1", "n4", "downgraded", "/")
-	g.reregister("n3", func(n *clusterv1.Node) { n.CommandSet = ring.CoreSet })
-	change("promote", "n4", "will undo", "/")
-	if got := g.cluster.View().State.GetCommandSet(); got != ring.CoreSet {
-		t.Errorf("got command set %d before any choice was stored", got)
-	}
-	g.reregister("n3", func(n *clusterv1.Node) { n.CommandSet = ring.CommandSet })
-	change("promote", "n4", "downgraded", "n4/")
+	change("promote?dry_run=1", "n4", "keeps this choice", "/")
+	change("promote", "n4", "keeps this choice", "n4/")
 	change("demote", "n3", "keeps this choice", "n4/n3")
 	change("promote", "n3", "", "n4/")
 	into[api.Outcome](t, g.ask("n2", "PUT", "/v1/cluster/core", api.Core{Size: 3}))

@@ -160,8 +160,8 @@ var clusterOperations = []operation{
 		role:   access.Admin,
 		place:  onLeader,
 		tag:    "cluster",
-		summary: "Enable a newer version of the set of Raft commands, once all nodes have been upgraded. " +
-			"This cannot be undone.",
+		summary: "Enable a newer version of the set of Raft commands, which cannot be undone. " +
+			"The leader enables the version that this release needs by itself.",
 		input:   api.CommandSet{},
 		output:  api.Outcome{},
 		command: true,

@@ -2,8 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -12,8 +10,6 @@ import (
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
-
-const coreFeature = "core nodes"
 
 func (s *Server) getCore(c *call) (any, error) {
 	state, err := s.checkupState(c)
@@ -36,33 +32,13 @@ func (s *Server) setCore(c *call) (any, error) {
 	isConfirmed := c.dryRun() || input.Convert != nil && *input.Convert
 	if c.view.State.GetCore() == nil && !isConfirmed {
 		// The caller should learn of any other obstacle first.
-		return nil, cmp.Or(c.simulateWithCoreSet(cmd), errUnconfirmedConversion)
+		return nil, cmp.Or(c.checkCommands(cmd), errUnconfirmedConversion)
 	}
-	if c.view.State.GetCommandSet() >= ring.CoreSet {
-		return c.submitCommand(cmd)
-	}
-	index, err := c.ifMatch()
-	if err != nil {
-		return nil, err
-	}
-	if have := c.view.State.GetModifyIndex(); index != 0 && index != have {
-		return nil, api.Errorf(api.ReasonPreconditionFailed, "the cluster's modify_index is %d, not %d", have, index)
-	}
-	c.r.Header.Del("If-Match") // raising the command set changes the index
-	if err := c.enableCoreSet(cmd); err != nil {
-		return nil, err
-	}
-	outcome, err := c.submitCommand(cmd)
-	if err == nil {
-		outcome.Message = fmt.Sprintf(
-			"core nodes enable Raft command set %d, so nodes cannot be downgraded to a release without them",
-			ring.CoreSet)
-	}
-	return outcome, err
+	return c.submitCommand(cmd)
 }
 
-var errUnconfirmedConversion error = api.Errorf(api.ReasonInvalid, "the switch to core nodes cannot be undone, "+
-	`and prevents a rollback to releases without them; set "convert" to true to confirm it`)
+var errUnconfirmedConversion error = api.Errorf(api.ReasonInvalid,
+	`the switch to core nodes cannot be undone; set "convert" to true to confirm it`)
 
 // withCoreSize completes a request without a size. The number of core nodes grows if more nodes are preferred.
 func withCoreSize(core api.Core, state *clusterv1.State) api.Core {
@@ -76,20 +52,9 @@ func withCoreSize(core api.Core, state *clusterv1.State) api.Core {
 	return core
 }
 
-// enableCoreSet raises the command set for core nodes, unless one of the commands that follow would
-// fail even then. A refused request must not raise the command set, because that cannot be undone.
-func (c *call) enableCoreSet(following ...*clusterv1.Command) error {
-	if err := c.simulateWithCoreSet(following...); err != nil {
-		return err
-	}
-	_, err := c.raiseCommandSet(ring.CoreSet, coreFeature)
-	return err
-}
-
-// simulateWithCoreSet returns the error of the first command that would fail if core nodes were enabled.
-func (c *call) simulateWithCoreSet(commands ...*clusterv1.Command) error {
-	state := proto.CloneOf(c.view.State)
-	state.CommandSet = max(state.CommandSet, ring.CoreSet)
+// checkCommands returns the error of the first command that would fail if they were applied in order.
+func (c *call) checkCommands(commands ...*clusterv1.Command) error {
+	state := c.view.State
 	for _, cmd := range commands {
 		next, result, err := c.applyToState(state, proto.CloneOf(cmd))
 		if err == nil {
@@ -115,7 +80,8 @@ func (c *call) enableCoreForJoin(input *api.Join, register *clusterv1.Command) e
 		return nil
 	}
 	cmd := setCoreCommand(api.Core{Size: ring.DefaultCoreSize})
-	if err := c.enableCoreSet(cmd, register); err != nil {
+	// A refused join must not cause the switch, because that cannot be undone.
+	if err := c.checkCommands(cmd, register); err != nil {
 		return err
 	}
 	return c.prepare(cmd)
@@ -150,17 +116,6 @@ func (c *call) recordVoterChoice(id string, isVoter bool) (note string, err erro
 		core.NonVoters, note = append(core.NonVoters, id), "the node is a core node; "+kept
 	case !wasChosen:
 		return "", nil
-	}
-	raised, err := c.raiseCommandSet(ring.VoterChoiceSet, "choices of voters")
-	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Reason == api.ReasonUnsupported {
-		return "the leader will undo this change, because " + refusal.Message, nil
-	}
-	if err != nil {
-		return "", err
-	}
-	if raised {
-		note += fmt.Sprintf("; the choice enables Raft command set %d, so nodes cannot be downgraded to 0.4.0",
-			ring.VoterChoiceSet)
 	}
 	return note, c.prepare(&clusterv1.Command{
 		CommandSet: ring.VoterChoiceSet,

@@ -53,8 +53,7 @@ var settingsOperations = []operation{
 		place:  onLeader,
 		tag:    "settings",
 		summary: "Validate new shared settings on every node, store them and wait until they are in effect. " +
-			"The request supports Idempotency-Key. " +
-			"The first change enables Raft command set 4, which releases before 0.4.0 do not support.",
+			"The request supports Idempotency-Key.",
 		input:     api.ChangeSettings{},
 		output:    api.SettingsOutcome{},
 		dry:       true,

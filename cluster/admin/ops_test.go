@@ -101,7 +101,7 @@ func TestEveryOperation(t *testing.T) {
 		{"POST", "/v1/unfreeze", nil},
 		{"PUT", "/v1/config/ring", api.RingConfig{PointsPerWeight100: 200}},
 		{"PUT", "/v1/config/health", api.HealthPolicy{SuspectAfter: 4, Jitter: true}},
-		{"PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: 2}},
+		{"PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: ring.CommandSet}},
 		{"POST", "/v1/tls/tickets/revoke", api.Note{Reason: "a key leaked"}},
 		{"POST", "/v1/tls/tickets/rotate", nil},
 		{"GET", "/v1/tls/tickets", nil},

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -78,8 +77,7 @@ func (s *Server) patchTenant(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var warnings []string
-	result, err := c.changeTenant(name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
+	return c.changeTenant(name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
 		document, err := patchRecord(name, old, patch)
 		if err != nil {
 			return nil, err
@@ -90,15 +88,10 @@ func (s *Server) patchTenant(c *call) (any, error) {
 		}
 		cmd, err := s.putCommand(name, settings, old)
 		if revoke, _ := strconv.ParseBool(c.param(paramRevoke.name)); revoke && err == nil {
-			warnings, err = c.revokeRemoved(cmd.GetPutTenant(), old)
+			cmd.GetPutTenant().Revoke = settingsOf(old).RemovedBy(settingsIn(cmd.GetPutTenant()))
 		}
 		return cmd, err
 	})
-	if err != nil {
-		return nil, err
-	}
-	result.Warnings = append(result.Warnings, warnings...)
-	return result, nil
 }
 
 func (s *Server) suspendTenant(c *call) (any, error) { return c.setSuspended(true) }
@@ -143,9 +136,6 @@ func (c *call) removeTenant(purge bool) (any, error) {
 	name := c.r.PathValue("tenant")
 	c.refreshRegions()
 	return c.changeTenant(name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
-		if c.view.State.GetCommandSet() < ring.TenantSet {
-			return nil, tenantNotFound(name)
-		}
 		if purge && old.GetRemoved() {
 			if err := c.s.checkPurge(old); err != nil {
 				return nil, err
@@ -303,10 +293,6 @@ func (c *call) changeTenant(
 		if err != nil {
 			return err
 		}
-		note, err := c.enableTenants(hasProtocols(&clusterv1.TenantRecord{Document: cmd.GetPutTenant().GetDocument()}))
-		if err != nil {
-			return err
-		}
 		cmd.CommandSet = ring.TenantSet
 		outcome, err := c.submitCommand(cmd)
 		if err != nil {
@@ -318,7 +304,7 @@ func (c *call) changeTenant(
 		} else if err := c.refreshView(placement.Stale); err != nil {
 			return err
 		}
-		result = &api.TenantOutcome{Outcome: outcome.Outcome, Message: note, DryRun: outcome.DryRun}
+		result = &api.TenantOutcome{Outcome: outcome.Outcome, DryRun: outcome.DryRun}
 		describeEffect(result, name, old, c.view)
 		result.Warnings = append(result.Warnings,
 			c.s.findNewWarnings(old, ring.FindTenant(c.view.State.GetTenants(), name))...)
@@ -366,28 +352,6 @@ func (c *call) refreshView(consistency placement.Consistency) error {
 		c.view = view
 	}
 	return err
-}
-
-func hasProtocols(r *clusterv1.TenantRecord) bool {
-	return tenants.FromRecord(r).EncodeProtocols() != nil
-}
-
-// enableTenants raises the command set if it does not include tenants yet, and returns a note
-// for the operator. In a dry run, it changes only the request's view.
-//
-// Settings for client protocols need no new command. They still require a later set, which keeps out
-// the releases that would ignore the implied channel rules or discard the settings in an edit.
-func (c *call) enableTenants(withProtocols bool) (note string, err error) {
-	set, first, feature := uint32(ring.TenantSet), "tenant", "tenants"
-	if withProtocols {
-		set, first, feature = ring.SettingsSet, "Pusher app of a tenant", "Pusher apps of tenants"
-	}
-	if raised, err := c.raiseCommandSet(set, feature); err != nil || !raised {
-		return "", err
-	}
-	return fmt.Sprintf(
-		"the first %s enables Raft command set %d, so nodes cannot be downgraded to a release without %s",
-		first, set, feature), nil
 }
 
 // distributeTenants returns the nodes on which the committed changes are not in effect yet.

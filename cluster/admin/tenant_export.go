@@ -2,7 +2,6 @@ package admin
 
 import (
 	"io"
-	"slices"
 	"strconv"
 
 	"google.golang.org/protobuf/proto"
@@ -54,10 +53,7 @@ func (s *Server) importTenants(c *call) (any, error) {
 	if len(records) == 0 {
 		return result, nil
 	}
-	err = c.withTenantLock(func() (err error) {
-		if result.Message, err = c.enableTenants(slices.ContainsFunc(records, hasProtocols)); err != nil {
-			return err
-		}
+	err = c.withTenantLock(func() error {
 		records = tenants.KeepRevoked(c.view.State, records)
 		// Check the whole import first, so that a conflict does not leave it partly applied.
 		outcome, err := c.dryRunCommand(c.importCommand(records))

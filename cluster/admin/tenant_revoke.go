@@ -1,11 +1,7 @@
 package admin
 
 import (
-	"errors"
-	"fmt"
-
 	"hawser/cluster/admin/api"
-	"hawser/cluster/ring"
 	"hawser/cluster/tenants"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -31,29 +27,4 @@ func (c *call) checkRevoked(put *clusterv1.PutTenant, old *clusterv1.TenantRecor
 			"%s was revoked and can never be used again; the settings are probably outdated", name)
 	}
 	return nil
-}
-
-// revokeRemoved makes a command revoke the credentials that it removes. During an upgrade
-// it only returns a warning, because removing a leaked credential must always be possible.
-func (c *call) revokeRemoved(put *clusterv1.PutTenant, old *clusterv1.TenantRecord) (warnings []string, err error) {
-	removed := settingsOf(old).RemovedBy(settingsIn(put))
-	if len(removed) == 0 {
-		return nil, nil
-	}
-	raised, err := c.raiseCommandSet(ring.RevocationSet, "permanent revocations")
-	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Reason == api.ReasonUnsupported {
-		return []string{
-			"the credential is removed, but a restore or an outdated file could bring it back, because " +
-				refusal.Message,
-		}, nil
-	}
-	put.Revoke = removed
-	if raised {
-		warnings = []string{
-			fmt.Sprintf(
-				"the first revoked credential enables Raft command set %d, so nodes cannot be downgraded to 0.4.0",
-				ring.RevocationSet),
-		}
-	}
-	return warnings, err
 }

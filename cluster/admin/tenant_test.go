@@ -68,8 +68,11 @@ func TestTenantChanges(t *testing.T) {
 	}
 	wantReason(t, ask("PUT", "/acme", `null`), api.ReasonBadRequest)
 	wantReason(t, ask("PUT", "/acme", `{"pool":"`+strings.Repeat("a", tenants.MaxSettingsBytes)+`"}`), api.ReasonTooLarge)
-	if dry := into[api.TenantOutcome](t, ask("POST", "?dry_run=1", acme)); dry.Tenant.Name != "acme" || g.cluster.View().State.GetCommandSet() != 1 {
-		t.Errorf("got %+v and command set %d; a refused request or a dry run must not raise it", dry, g.cluster.View().State.GetCommandSet())
+	if dry := into[api.TenantOutcome](t, ask("POST", "?dry_run=1", acme)); dry.Tenant.Name != "acme" || dry.Message != "" {
+		t.Errorf("got %+v, want the tenant without a note", dry)
+	}
+	if stored := g.cluster.View().State.GetTenants(); len(stored) > 0 {
+		t.Errorf("got the tenants %v after refused requests and a dry run", stored)
 	}
 
 	added := into[api.TenantOutcome](t, ask("POST", "", acme, "Idempotency-Key", "k"))
@@ -135,30 +138,13 @@ func TestTenantRoles(t *testing.T) {
 	wantReason(t, g.ask("n1", "POST", "/v1/tenants-export", nil, bearer("operator")...), api.ReasonForbidden)
 }
 
-func TestTenantsNeedCurrentNodes(t *testing.T) {
-	g := newRig(t, nil, "n1")
-	g.cluster.Apply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{Id: "old", Incarnation: 1, CommandSet: 2}}}})
-	if got := wantReason(t, g.ask("n1", "POST", "/v1/tenants", acme), api.ReasonUnsupported); !strings.Contains(got.Message, "node old") {
-		t.Errorf("got %q, want the name of the old node", got.Message)
-	}
-}
-
-func TestTenantAppsNeedCurrentNodes(t *testing.T) {
+func TestTenantAppHidesSecrets(t *testing.T) {
 	const app = `{"pusher":{"id":"1","key":"k","secret":"hidden","previous_secret":"hidden2","webhook_url":"https://app.example/?hidden"}}`
 	g := newRig(t, nil, "n1")
-	register := func(set uint32) {
-		node := &clusterv1.Node{Id: "old", Incarnation: uint64(set), CommandSet: set}
-		g.cluster.Apply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: node}}})
-	}
-	register(3)
 	into[api.TenantOutcome](t, g.ask("n1", "POST", "/v1/tenants", acme))
-	if got := wantReason(t, g.ask("n1", "PATCH", "/v1/tenants/acme", app), api.ReasonUnsupported); !strings.Contains(got.Message, "node old") {
-		t.Errorf("got %q, want the name of the old node", got.Message)
-	}
-	register(4)
 	got := into[api.TenantOutcome](t, g.ask("n1", "PATCH", "/v1/tenants/acme", app)).Tenant.Settings["pusher"]
-	if set := g.cluster.View().State.GetCommandSet(); set != 4 || got == nil || strings.Contains(fmt.Sprint(got), "hidden") {
-		t.Errorf("got command set %d and the app %v, want 4 and no secrets", set, got)
+	if got == nil || strings.Contains(fmt.Sprint(got), "hidden") {
+		t.Errorf("got the app %v, want one without secrets", got)
 	}
 }
 

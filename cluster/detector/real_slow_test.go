@@ -152,7 +152,7 @@ func startCluster(t *testing.T) []*node {
 		n.control()
 		propose(t, nodes, &clusterv1.Command{
 			Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: &clusterv1.Node{
-				Id: n.id, Incarnation: 1, PeerAddr: voters[i].Addr, Weight: 100, CommandSet: 1, VoterEligible: true,
+				Id: n.id, Incarnation: 1, PeerAddr: voters[i].Addr, Weight: 100, CommandSet: ring.CommandSet, VoterEligible: true,
 			}}},
 		})
 	}

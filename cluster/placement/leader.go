@@ -97,7 +97,7 @@ func (g *Group) updateLeadership(previous leadership) leadership {
 }
 
 // establishLeadership applies all entries from earlier terms. If the cluster does not have
-// an ID yet, establishLeadership also proposes the bootstrap command.
+// an ID yet, establishLeadership also proposes the bootstrap command. It then raises the command set.
 func (g *Group) establishLeadership(term uint64) error {
 	ctx, cancel := context.WithTimeout(g.ctx, establishTimeout)
 	defer cancel()
@@ -113,6 +113,9 @@ func (g *Group) establishLeadership(term uint64) error {
 		if err := g.proposeBootstrap(ctx); err != nil {
 			return err
 		}
+	}
+	if err := g.raiseCommandSet(ctx); err != nil {
+		return err
 	}
 	g.leading.Store(true)
 	g.setHeartbeatTimeout(max(g.cfg.HeartbeatTimeout, 2*g.cfg.LeaseTimeout))

@@ -294,7 +294,7 @@ func (c *testCluster) registerAs(node string, incarnation uint64, zone string) {
 			AdminUrl:      "http://" + addr,
 			Zone:          zone,
 			Weight:        100,
-			CommandSet:    1,
+			CommandSet:    ring.CommandSet,
 			VoterEligible: true,
 		},
 	}}})

@@ -43,6 +43,9 @@ func (g *Group) Propose(ctx context.Context, command *clusterv1.Command) (*clust
 	switch {
 	case err == nil:
 		g.proposals.decided.Add(1)
+		if g.IsLeader() {
+			_ = g.raiseCommandSet(ctx) // the next command or the next leader tries again
+		}
 	case errors.Is(err, ErrUnknownOutcome):
 		g.proposals.unknown.Add(1)
 	default:
@@ -117,7 +120,7 @@ func (g *Group) precheck(command *clusterv1.Command) *clusterv1.Result {
 	agreed := max(g.View().State.GetCommandSet(), 1)
 	if wants := command.GetCommandSet(); wants > agreed {
 		return g.newRejection(clusterv1.Code_CODE_UNSUPPORTED, fmt.Sprintf("the command requires command set %d, but the cluster uses %d; "+
-			"upgrade every voter, then raise the command set", wants, agreed))
+			"upgrade or remove the nodes that last ran an older release", wants, agreed))
 	}
 	if !ring.Known(command) {
 		return g.newRejection(clusterv1.Code_CODE_INVALID, "the command is empty or is not supported by the leader's version")

@@ -164,13 +164,12 @@ func TestRestoreTenants(t *testing.T) {
 	if _, _, err := Restore(w.state, backup); err == nil || !strings.Contains(err.Error(), "gone") {
 		t.Errorf("a name that belongs to another tenant: got %v", err)
 	}
-	if _, _, err := Restore(newWorld(t, "old").state, backup); err == nil || !strings.Contains(err.Error(), "node old") {
-		t.Errorf("a cluster with an old node: got %v", err)
+	_, _, err = Restore(newWorld(t, "old").state, backup)
+	if err == nil || !strings.Contains(err.Error(), "command set") {
+		t.Errorf("a cluster whose command set has no tenants: got %v", err)
 	}
-	fresh, n := newWorld(t), node("new")
-	n.CommandSet = TenantSet
-	fresh.do(&clusterv1.RegisterNode{Node: n})
-	if fresh.state, _, err = Restore(fresh.state, backup); err != nil || fresh.state.GetCommandSet() != TenantSet || !fresh.tenant("reused").GetRemoved() {
+	fresh := tenantWorld(t)
+	if fresh.state, _, err = Restore(fresh.state, backup); err != nil || !fresh.tenant("reused").GetRemoved() {
 		t.Errorf("a new cluster: got %v, %v", fresh.state, err)
 	}
 }

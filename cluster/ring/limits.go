@@ -10,8 +10,7 @@ package ring
 //	5 SetCore with a choice of voters; revoked credentials in PutTenant and in the documents of ChangeSettings
 const CommandSet = 5
 
-// RevocationSet is the command set that a cluster enables before it stores a revoked credential. Earlier
-// releases would accept the credential again.
+// RevocationSet is the command set that introduced revoked credentials.
 const RevocationSet = 5
 
 // Limits on the values in the cluster state. They determine which log entries are accepted,

@@ -14,7 +14,7 @@ import (
 const (
 	// OldestMinorVersion identifies the oldest release that can run in one cluster with this one, which is 0.7.0.
 	OldestMinorVersion = 7
-	// OldestCommandSet is the command set of that release.
+	// OldestCommandSet is the command set of that release. The leader enables it in every cluster.
 	OldestCommandSet = 5
 )
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -104,25 +103,13 @@ func checkTenantTotals(records []*clusterv1.TenantRecord) outcome {
 	return done
 }
 
-// restoreTenants imports the tenants of a backup into s, which the caller owns. It raises the
-// command set if necessary.
+// restoreTenants imports the tenants of a backup into s, which the caller owns.
 func restoreTenants(s, backup *clusterv1.State) error {
 	if len(backup.GetTenants()) == 0 {
 		return nil
 	}
 	ch := &change{index: s.GetModifyIndex() + 1, state: s}
-	// From SettingsSet on, the documents may contain Pusher apps, which older nodes must not ignore.
-	if set := min(max(backup.GetCommandSet(), TenantSet), SettingsSet); s.GetCommandSet() < set {
-		if o := ch.setCommandSet(set); !o.ok() {
-			return fmt.Errorf("the backup contains tenants, but %s", o.message)
-		}
-	}
-	// A cluster with older nodes cannot store the list. The backup's tenants have none of these credentials.
-	restoresRevoked := len(backup.GetRevoked()) > 0
-	if restoresRevoked && s.GetCommandSet() < RevocationSet {
-		restoresRevoked = ch.setCommandSet(RevocationSet).ok()
-	}
-	if restoresRevoked {
+	if len(backup.GetRevoked()) > 0 {
 		if o := ch.revoke(backup.GetRevoked()); !o.ok() {
 			return errors.New(o.message)
 		}

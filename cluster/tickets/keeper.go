@@ -52,7 +52,6 @@ type Keeper struct {
 	deps          Deps
 	wake          chan struct{}         // signals a new secret to Run; capacity 1, never closed
 	unwrapFailure *conditions.Condition // reported if this node cannot decrypt some of the ticket keys
-	upgradeNeeded *conditions.Condition // reported if some nodes must be upgraded before ticket keys can be shared
 
 	vault      atomic.Pointer[vault] // replaced by SetSecret
 	generation atomic.Uint64         // generation number of the keys last passed to Deps.Use
@@ -67,10 +66,6 @@ func New(d Deps) (*Keeper, error) {
 	k := &Keeper{deps: d, wake: make(chan struct{}, 1),
 		unwrapFailure: d.Log.New(conditions.Kind{
 			Began: "cannot resume TLS sessions from other nodes; set the same auth.resume_secret on all nodes",
-			Grace: conditions.DefaultGrace,
-		}),
-		upgradeNeeded: d.Log.New(conditions.Kind{
-			Began: "TLS session tickets are not shared yet; a node must be upgraded first",
 			Grace: conditions.DefaultGrace,
 		}),
 	}
@@ -154,10 +149,6 @@ func (k *Keeper) proposeDue(ctx context.Context, now time.Time) {
 	if state.GetClusterId() == "" || !v.isShared {
 		return
 	}
-	if state.GetCommandSet() < ring.TicketSet {
-		k.raiseCommandSet(ctx, state)
-		return
-	}
 	keys := v.nextKeySet(state, now, len(k.Behind(state)) == 0)
 	if keys == nil {
 		return
@@ -165,28 +156,6 @@ func (k *Keeper) proposeDue(ctx context.Context, now time.Time) {
 	if k.propose(ctx, setKeysCommand(keys)) {
 		k.deps.Log.Info("TLS session ticket keys changed",
 			"generation", keys.GetGeneration(), "sealing", keys.GetKeys()[0].GetId(), "keys", len(keys.GetKeys()))
-	}
-}
-
-// raiseCommandSet raises the cluster's command set to ring.TicketSet once every running
-// node supports it.
-func (k *Keeper) raiseCommandSet(ctx context.Context, state *clusterv1.State) {
-	for _, n := range state.GetNodes() {
-		if ring.IsUp(n) && n.GetCommandSet() < ring.TicketSet {
-			k.upgradeNeeded.Report(fmt.Errorf("tickets: node %s is running %s", n.GetId(), n.GetProgram()))
-			return
-		}
-	}
-	k.upgradeNeeded.Report(nil)
-	enable := &clusterv1.Command{
-		CommandSet: 1,
-		Body: &clusterv1.Command_SetCommandSet{
-			SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TicketSet},
-		},
-	}
-	if k.propose(ctx, enable) {
-		k.deps.Log.Info("shared TLS session tickets enabled; nodes can no longer be downgraded to a release without this feature",
-			"command_set", ring.TicketSet)
 	}
 }
 

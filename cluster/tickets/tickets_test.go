@@ -41,6 +41,8 @@ type server struct {
 func newCluster(t *testing.T, secrets ...string) *cluster {
 	c := &cluster{t: t, now: time.Now()}
 	c.do(&clusterv1.Command{Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}}})
+	c.do(&clusterv1.Command{Body: &clusterv1.Command_SetCommandSet{
+		SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.OldestCommandSet}}})
 	files := peertest.NewCA(t).Files(t, "edge")
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
@@ -139,7 +141,6 @@ func TestRotation(t *testing.T) {
 	c := newCluster(t, secret, secret, secret)
 	c.tell(c.nodes...)
 	c.want("each with keys of its own", false)
-	c.lead(0) // raises the command set
 	c.lead(0) // creates the first key
 	c.tell(c.nodes...)
 	c.want("with a key", true)
@@ -186,7 +187,6 @@ func TestRotation(t *testing.T) {
 func TestKeysEnd(t *testing.T) {
 	c := newCluster(t, secret, secret)
 	c.lead(0)
-	c.lead(0)
 	first := c.state.GetTicketKeys().GetKeys()[0].GetId()
 	c.lead(RotateEvery)
 	c.lead(FollowWait) // n2 has received no updates
@@ -218,7 +218,6 @@ func TestKeysEnd(t *testing.T) {
 func TestOtherSecret(t *testing.T) {
 	c := newCluster(t, secret, "another secret, as of a node that was set up by hand")
 	c.lead(0)
-	c.lead(0)
 	c.tell(c.nodes...)
 	c.want("with two secrets", false)
 	if b := newBrowser(); b.resumes(t, c.nodes[1]) || !b.resumes(t, c.nodes[1]) {
@@ -237,22 +236,8 @@ func TestOtherSecret(t *testing.T) {
 	}
 }
 
-// TestOlderNode verifies that no keys are proposed while an older node is running, because
-// the unknown command would halt that node.
-func TestOlderNode(t *testing.T) {
-	c := newCluster(t, secret)
-	c.do(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{
-		Node: &clusterv1.Node{Id: "old", Incarnation: 1, Weight: 100, CommandSet: 1, Program: "0.1.0"}}}})
-	before := c.index
-	c.lead(0)
-	if c.index != before || c.state.GetCommandSet() != 1 {
-		t.Errorf("got command set %d after %d commands, want no change", c.state.GetCommandSet(), c.index-before)
-	}
-}
-
 func TestSecretArrivesAndChanges(t *testing.T) {
 	c := newCluster(t, "", "")
-	c.lead(0)
 	c.lead(0)
 	if c.state.GetTicketKeys() != nil {
 		t.Fatal("a leader without a secret has created a key")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -103,24 +102,12 @@ func (c *Client) ImportTenants(ctx context.Context, export []byte, opts ...Optio
 }
 
 // RevokeTenantCredentials is like PatchTenant, but the credentials that the patch removes never become valid
-// again. If the cluster's release cannot guarantee that, they are only removed, and the result has a warning.
+// again.
 func (c *Client) RevokeTenantCredentials(
 	ctx context.Context,
 	name string,
 	patch any,
 	opts ...Option,
 ) (*api.TenantOutcome, error) {
-	outcome, err := call[api.TenantOutcome](ctx, c, http.MethodPatch, tenantPath(name),
-		url.Values{"revoke": {"1"}}, patch, opts)
-	refused, isResponse := errors.AsType[*api.Error](err)
-	if !isResponse || refused.Unknown != api.UnknownOption {
-		return outcome, err
-	}
-	outcome, err = c.PatchTenant(ctx, name, patch, opts...)
-	if err == nil {
-		outcome.Warnings = append(outcome.Warnings,
-			"the credential is removed, but a restore or an outdated file could bring it back, "+
-				"because a node runs an older release")
-	}
-	return outcome, err
+	return call[api.TenantOutcome](ctx, c, http.MethodPatch, tenantPath(name), url.Values{"revoke": {"1"}}, patch, opts)
 }

@@ -103,7 +103,7 @@ func TestCalls(t *testing.T) {
 	outcome(c.Unfreeze(ctx))
 	outcome(c.SetRingConfig(ctx, api.RingConfig{PointsPerWeight100: 200}))
 	outcome(c.SetHealthPolicy(ctx, api.HealthPolicy{SuspectAfter: 5}))
-	outcome(c.SetCommandSet(ctx, 1))
+	outcome(c.SetCommandSet(ctx, ring.CommandSet))
 	outcome(c.SetPin(ctx, api.Pin{Tenant: "acme", Session: "s1", Node: "n2"}))
 	if l := must[api.Lookup](t)(c.Lookup(ctx, "acme", "s1", 2)); l.Pinned != "n2" || len(l.Owners) != 2 {
 		t.Errorf("lookup: got %+v", l)

@@ -59,6 +59,9 @@ func New(ids ...string) *Cluster {
 	c.mustApply(&clusterv1.Command{
 		Body: &clusterv1.Command_Bootstrap{Bootstrap: &clusterv1.Bootstrap{ClusterId: "c1"}},
 	})
+	state := proto.CloneOf(c.view.State)
+	state.CommandSet = ring.OldestCommandSet // a real leader raises it before it takes office
+	c.view = c.view.Next(state)
 	for _, id := range ids {
 		c.mustApply(&clusterv1.Command{
 			Body: &clusterv1.Command_RegisterNode{

@@ -210,8 +210,6 @@ type Edge struct {
 	// handshake. Default node. With "node", a session ticket is valid only on the node that issued
 	// it. With "cluster", the ticket is valid on every node, and the leader rotates the ticket
 	// keys. To use "cluster", set it on all nodes and give them the same auth.resume_secret.
-	// Shared tickets take effect once every node runs a release that supports them. After that,
-	// nodes cannot be downgraded to an older release.
 	TLSTickets TLSTickets `yaml:"tls_tickets" enum:"node,cluster"`
 	// EBPF selects whether the node uses eBPF to determine why client TCP connections
 	// failed. Default auto. The results appear in the output of "hawser session autopsy".

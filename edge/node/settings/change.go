@@ -84,7 +84,7 @@ func (c *change) store(ctx context.Context) error {
 		c.outcome.Outcome = "unchanged"
 		return nil
 	}
-	if err := cmp.Or(c.checkReleases(), c.checkRevoked(d.Text), checkPlaceholders(d.Text)); err != nil {
+	if err := cmp.Or(c.checkRevoked(d.Text), checkPlaceholders(d.Text)); err != nil {
 		return err
 	}
 	if v.IsStored {
@@ -210,37 +210,6 @@ func dropsRules(current, next config.Config) bool {
 		})
 }
 
-// commandSet returns the Raft command set that the change requires.
-func (c *change) commandSet() uint32 {
-	if len(c.outcome.Revoked) > 0 {
-		return ring.RevocationSet
-	}
-	return ring.SettingsSet
-}
-
-// checkReleases also covers stopped nodes, because they could not start with the new command set.
-func (c *change) checkReleases() error {
-	for _, n := range c.state.GetNodes() {
-		if n.GetCommandSet() < ring.SettingsSet {
-			return api.Errorf(api.ReasonConflict,
-				"nothing was changed, because node %s runs an older release (%s) without stored settings; "+
-					"upgrade or remove that node first",
-				n.GetId(), n.GetProgram())
-		}
-		if n.GetCommandSet() < c.commandSet() {
-			return api.Errorf(api.ReasonConflict,
-				"nothing was changed, because node %s runs an older release (%s) that cannot revoke credentials; "+
-					`apply the settings without "revoke" now, and again with "revoke" after the upgrade`,
-				n.GetId(), n.GetProgram())
-		}
-	}
-	if len(c.outcome.Revoked) > 0 && c.state.GetCommandSet() < ring.RevocationSet {
-		c.warn("the first revoked credential enables Raft command set %d, so nodes cannot be downgraded to 0.4.0",
-			ring.RevocationSet)
-	}
-	return nil
-}
-
 func (c *change) warn(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(c.outcome.Warnings, text) {
 		c.outcome.Warnings = append(c.outcome.Warnings, text)
@@ -341,16 +310,10 @@ func refusalOf(all responses) error {
 
 func (c *change) commit(ctx context.Context, plan *settings.Plan) error {
 	hash := c.state.GetSettingsHash()
-	if c.state.GetCommandSet() < c.commandSet() {
-		enable := &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: c.commandSet()}}
-		if err := c.propose(ctx, &clusterv1.Command{CommandSet: 1, Body: enable}); err != nil {
-			return err
-		}
-	}
 	for _, step := range plan.Commands() {
 		step.IfHash = hash
 		err := c.propose(ctx, &clusterv1.Command{
-			CommandSet: ring.SettingsSet,
+			CommandSet: ring.RevocationSet, // a version may list revoked credentials
 			Body:       &clusterv1.Command_ChangeSettings{ChangeSettings: step},
 		})
 		if err != nil {

@@ -155,9 +155,6 @@ func (s *Service) Link(ctx context.Context, url, text string) (*api.RegionOutcom
 	if l := findID(s.Links(), t.id); l != nil {
 		return &api.RegionOutcome{Outcome: "unchanged", Region: l.GetRegion()}, nil
 	}
-	if err := s.enable(ctx); err != nil { // do not use up the token if the link cannot be stored
-		return nil, err
-	}
 	l := &clusterv1.RegionLink{Id: t.id, OwnKey: s.publicKey(t.id), PeerKey: t.key, CreatedMs: s.deps.Now().UnixMilli(), Seed: address}
 	if err := s.introduce(ctx, l, t); err != nil {
 		return nil, err
@@ -306,19 +303,8 @@ func (s *Service) update(ctx context.Context, change func(*clusterv1.Regions) er
 	if err := change(after); err != nil || proto.Equal(before, after) {
 		return err
 	}
-	if err := s.enable(ctx); err != nil {
-		return err
-	}
 	after.Generation++
 	return s.commit(ctx, &clusterv1.Command{CommandSet: ring.RegionSet, Body: &clusterv1.Command_SetRegions{SetRegions: &clusterv1.SetRegions{Regions: after}}})
-}
-
-// enable raises the cluster's command set if necessary.
-func (s *Service) enable(ctx context.Context) error {
-	if s.deps.State().GetCommandSet() >= ring.RegionSet {
-		return nil
-	}
-	return s.commit(ctx, &clusterv1.Command{CommandSet: 1, Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.RegionSet}}})
 }
 
 func (s *Service) commit(ctx context.Context, c *clusterv1.Command) error {

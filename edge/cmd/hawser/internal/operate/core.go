@@ -35,7 +35,7 @@ func newClusterCore(p command.Process) *cobra.Command {
 			"and any choice that you have made with hawser raft promote or demote ends. The command shows the\n" +
 			"progress and waits until the change is complete. Interrupting it does not cancel the change.\n\n" +
 			"If every node runs a NATS server, the command converts the cluster. The conversion requires --yes,\n" +
-			"because it cannot be undone and prevents a rollback to releases without core nodes.\n\n" +
+			"because it cannot be undone.\n\n" +
 			"See deploy/manual/operate/core-nodes.md.",
 		Example: "  hawser cluster core\n" +
 			"  hawser cluster core 5\n" +

@@ -33,13 +33,13 @@ func TestClusterCore(t *testing.T) {
 	wantOutput(t, f, "cluster core 4", command.ExitUsage, "must be 3 or 5")
 	wantOutput(t, f, "cluster core n9", command.ExitFailed, "n9")
 	wantOutput(t, f, "cluster core 3", command.ExitUsage, "--yes")
-	wantOutput(t, f, "cluster core 3 --dry-run", command.ExitOK, "nothing was changed", "cannot be downgraded")
+	wantOutput(t, f, "cluster core 3 --dry-run", command.ExitOK, "nothing was changed")
 	if core := f.View().State.GetCore(); core != nil {
 		t.Fatalf("got the core %v without a confirmation", core)
 	}
 
 	wantOutput(t, f, "cluster freeze", command.ExitOK, "ok")
-	wantOutput(t, f, "cluster core n6 --yes --wait-limit=0", command.ExitOK, "cannot be downgraded",
+	wantOutput(t, f, "cluster core n6 --yes --wait-limit=0", command.ExitOK,
 		"is 6 instead of 3, and no role changes until the ring is unfrozen")
 	wantOutput(t, f, "cluster core n6 --wait-limit=1ms", command.ExitFailed, "the change continues")
 	wantOutput(t, f, "cluster unfreeze", command.ExitOK, "ok")

@@ -15,7 +15,6 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/admin/checkup"
-	"hawser/cluster/ring"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
 	"hawser/proto/names"
@@ -55,7 +54,7 @@ func newDoctor(p command.Process) *cobra.Command {
 		if state.Cluster.Leader != "" {
 			c.Advice = append(c.Advice, fetchRetiredAdvice(cmd.Context(), r)...)
 		}
-		report := doctorReport{Checkup: c, Regions: fetchRegions(cmd.Context(), r, state)}
+		report := doctorReport{Checkup: c, Regions: fetchRegions(cmd.Context(), r)}
 		table := func(w io.Writer) { report.table(w, state) }
 		if err := r.Out.Write(cmd.OutOrStdout(), report, table); err != nil || c.OK {
 			return err
@@ -83,10 +82,7 @@ func (d doctorReport) table(w io.Writer, s *clusterReport) {
 }
 
 // fetchRegions returns nil if the cluster has no links or does not respond.
-func fetchRegions(ctx context.Context, r *remote.Access, s *clusterReport) (all []api.Region) {
-	if s.Cluster.CommandSet < ring.RegionSet {
-		return nil
-	}
+func fetchRegions(ctx context.Context, r *remote.Access) (all []api.Region) {
 	// The findings do not depend on this request.
 	_ = r.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
 		regions, err := c.Regions(ctx)
