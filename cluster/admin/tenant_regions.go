@@ -101,8 +101,6 @@ func (s *Server) warnOfRegions(name string, r *clusterv1.TenantRecord, isNew boo
 			warnings = append(warnings, text)
 		case isNew && remote.Knowledge == tenants.Unheard:
 			warnings = append(warnings, fmt.Sprintf("region %s has not reported its tenants; make the same change there, and run hawser doctor when the link is up", remote.Region))
-		case isNew && remote.Knowledge == tenants.Unreported:
-			warnings = append(warnings, fmt.Sprintf("region %s runs a release that does not report its tenants, so a difference cannot be detected; make the same change there", remote.Region))
 		}
 	}
 	return warnings

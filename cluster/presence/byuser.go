@@ -85,14 +85,6 @@ func (r *mirroredRoll) addMissingUsers() {
 	}
 }
 
-// markUnsigned corrects the user that a session represents, if a region that ran release 0.3.0 has
-// reported the session's data without its origin.
-func (l *userList) markUnsigned(session string, id identity) {
-	if i, listed := l.index[id.user()]; listed && l.members[i].Session == session && !l.members[i].Unsigned {
-		l.members[i] = forClient(id.toRollMember(session))
-	}
-}
-
 // updateUsers applies a change that has already been applied to the members to the user list,
 // and adds the users who have joined or left to the change. A user whose session is replaced by
 // another session in the same change is not reported.

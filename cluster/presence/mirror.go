@@ -201,9 +201,6 @@ func (r *mirroredRoll) put(session string, id, was identity, had bool, ch *chang
 		r.reportLeave(session, was, ch)
 		had = false
 	}
-	if had && r.byUser != nil && id.isUnsigned() {
-		r.byUser.markUnsigned(session, id)
-	}
 	switch {
 	case !had:
 		r.users.add(id.user())

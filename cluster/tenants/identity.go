@@ -15,8 +15,8 @@ type Registration struct {
 	Removed bool
 	// Identity is the same in all regions that have registered the same tenant. It is FirstIdentity,
 	// or the time in Unix milliseconds at which some region gave the name to this tenant. It is never
-	// greater than Created. It is 0 for a successor that was registered outside a named region, or by
-	// release 0.3.0.
+	// greater than Created. It is 0 for a successor that was registered outside a named region, or whose
+	// stored record has no identity.
 	Identity int64
 }
 
@@ -68,8 +68,7 @@ type Knowledge uint8
 
 // Values of Knowledge.
 const (
-	Unheard    Knowledge = iota // the region has not responded since the node started
-	Unreported                  // the region runs a release that does not report its tenants
+	Unheard Knowledge = iota // the region has not responded since the node started
 	Reported
 )
 
@@ -86,8 +85,6 @@ func (r Remote) Agrees(own Registration) bool {
 	switch {
 	case r.Knowledge == Unheard || own.Removed || r.Removed:
 		return false
-	case r.Knowledge == Unreported:
-		return own.Identity <= FirstIdentity
 	case own.IsActive() && r.IsActive():
 		return isSameTenant(own, r.Registration)
 	}
@@ -107,10 +104,6 @@ func (r Remote) Explain(self, name string, own Registration) string {
 		return ""
 	}
 	text := fmt.Sprintf("tenant %s is not shared with region %s, because ", name, r.Region)
-	if r.Knowledge == Unreported {
-		return text + fmt.Sprintf("the name was reused in %s, and %s runs a release that does not report its tenants; "+
-			"remove the earlier tenant in %[2]s and add the new one, and then run hawser tenant match %[3]s %[2]s in %[1]s", self, r.Region, name)
-	}
 	// The region "ahead" has the only tenant or the later tenant.
 	ahead, behind, other := self, r.Region, r.Registration
 	if !own.IsActive() || r.IsActive() && r.rank() > own.rank() {
@@ -151,8 +144,6 @@ func (r Remote) Match(name string, own Registration) (identity int64, err error)
 	switch {
 	case r.Knowledge == Unheard:
 		return 0, fmt.Errorf("region %s has not reported its tenants; run hawser region ls to see the state of the link", r.Region)
-	case r.Knowledge == Unreported:
-		return 0, nil
 	case !r.IsActive():
 		return 0, fmt.Errorf("tenant %s is not registered in region %s; run hawser tenant add %[1]s there", name, r.Region)
 	case r.rank() > own.Created:

@@ -42,10 +42,6 @@ func TestRegistrationsAgree(t *testing.T) {
 			}
 		}
 	}
-	old := Remote{Knowledge: Unreported}
-	if !old.Agrees(Registration{}) || !old.Agrees(first(5)) || !old.Agrees(reused(10, 0)) || old.Agrees(reused(10, 10)) {
-		t.Error("a region without a list must get exactly the names that have not been given an identity")
-	}
 	if (Remote{}).Agrees(Registration{}) {
 		t.Error("a region that has not responded agrees")
 	}

@@ -91,5 +91,5 @@ func (rg *Regions) CutOffCheck() func(tenant, channel string) bool {
 // isCutOff reports whether the subscribers of a shared channel are missing publications of another
 // region. Whoever changes its result must call System.RecheckChannels.
 func (rg *Regions) isCutOff(tenant, channel string) bool {
-	return rg.homes.IsCutOff(tenant, channel) || rg.missesBroadcasts(tenant, channel)
+	return rg.homes.IsCutOff(tenant, channel) || rg.missesBroadcasts(channel)
 }

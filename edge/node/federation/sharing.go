@@ -111,13 +111,20 @@ func (rg *Regions) StartBroadcast(context.Context) (stop func(), err error) {
 
 // missesBroadcasts reports whether a shared channel without a home may lack the publications of
 // another region.
-func (rg *Regions) missesBroadcasts(tenant, channel string) bool {
-	return rg.broadcast.Interrupted(tenant) && rg.sharing.Load().IsBroadcast(channel)
+func (rg *Regions) missesBroadcasts(channel string) bool {
+	return rg.broadcast.Interrupted() && rg.sharing.Load().IsBroadcast(channel)
 }
 
 // sharingTroubles reports the regions that disagree with this node about which channels without
-// history are shared.
+// history are shared, or whose release cannot share them.
 func (rg *Regions) sharingTroubles() (all []*clusterv1.Trouble) {
+	for _, region := range rg.broadcast.Outdated() {
+		all = append(all, &clusterv1.Trouble{
+			Runbook: checkup.SharingRunbook,
+			What: "publications without history are not exchanged with region " + region +
+				", because its release is too old; upgrade every node of that region",
+		})
+	}
 	for _, region := range rg.broadcast.Mismatched() {
 		all = append(all, &clusterv1.Trouble{
 			Runbook: checkup.SharingRunbook,

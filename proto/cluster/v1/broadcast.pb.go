@@ -26,7 +26,7 @@ const (
 )
 
 // BroadcastBatch is the unit of the stream from one node to a node of another region. Each batch
-// is preceded by its size as a varint. Release 0.4.0 knows only the fields up to "last".
+// is preceded by its size as a varint.
 //
 // Times are the uptime of the sending process, in milliseconds.
 type BroadcastBatch struct {
@@ -34,8 +34,7 @@ type BroadcastBatch struct {
 	Publications []*BroadcastPublication `protobuf:"bytes,1,rep,name=publications,proto3" json:"publications,omitempty"`
 	// True if publications of any tenant may have been lost before this batch.
 	Missed bool `protobuf:"varint,2,opt,name=missed,proto3" json:"missed,omitempty"`
-	// The tenants whose publications the sender has dropped since the previous batch. It is used
-	// only if one of the nodes runs release 0.4.0, and replaces "losses" in that case.
+	// Unused. See "losses".
 	DroppedTenants []string `protobuf:"bytes,3,rep,name=dropped_tenants,json=droppedTenants,proto3" json:"dropped_tenants,omitempty"`
 	// True if the sender is stopping and has sent everything. The recipient closes the stream.
 	Last bool `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`

@@ -49,7 +49,7 @@ type Deps struct {
 	Admits func(tenant string) bool
 	// CheckTenant returns an error unless a region has the same tenant as this region. It must not block.
 	CheckTenant func(region, tenant string) error
-	// Changed is called when an interruption starts or ends for any tenant. See Service.Interrupted.
+	// Changed is called when an interruption starts or ends. See Service.Interrupted.
 	Changed func()
 	// IsNotifying reports whether some subscribers have yet to be told of a change. It must not block.
 	IsNotifying func() bool
@@ -71,8 +71,8 @@ type Service struct {
 	stop      func()
 	loops     sync.WaitGroup
 
-	streams      atomic.Int64                 // number of goroutines that read a stream
-	interruption atomic.Pointer[interruption] // never nil; replaced by followLoop
+	streams       atomic.Int64 // number of goroutines that read a stream
+	isInterrupted atomic.Bool  // written by Resume and followLoop
 
 	mu          sync.Mutex
 	outlets     map[regions.Address]*outlet
@@ -83,8 +83,8 @@ type Service struct {
 	sentAt      time.Time            // time of the latest publication, or zero
 	needsLinks  bool                 // a link that has never been up counts as an interruption
 	closing     bool
-	unreachable map[string]bool      // the linked regions that are down
-	lostAt      map[string]time.Time // time of the latest loss, by tenant or under allTenants
+	unreachable map[string]bool      // the linked regions that are down or outdated
+	lostAt      time.Time            // time of the latest loss, or zero if its interruption has ended
 	mismatchAt  map[string]time.Time // by linked region; see Mismatched
 	stats       map[string]*Stats    // by linked region
 }
@@ -115,7 +115,7 @@ type Stats struct {
 
 // New returns a Service that queues publications until Open is called.
 func New(d Deps) *Service {
-	s := &Service{
+	return &Service{
 		deps:        d,
 		process:     rand.Uint64(),
 		began:       time.Now(),
@@ -126,12 +126,9 @@ func New(d Deps) *Service {
 		early:       new(queue),
 		reachedAt:   map[string]time.Time{},
 		unreachable: map[string]bool{},
-		lostAt:      map[string]time.Time{},
 		mismatchAt:  map[string]time.Time{},
 		stats:       map[string]*Stats{},
 	}
-	s.interruption.Store(&interruption{})
-	return s
 }
 
 // Open starts the goroutines. The caller must call Close.
@@ -139,14 +136,11 @@ func (s *Service) Open() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.openedAt = time.Now()
 	stopAccepting := s.deps.Links.Accept(serviceName, s.receive)
-	// Never listens alone, which would identify release 0.4.0.
-	stopLegacy := s.deps.Links.Accept(legacyServiceName, s.receiveLegacy)
 	stopWatching := s.deps.Links.Watch(func(regions.Peer) { wakeup.Send(s.changed) })
 	s.loops.Go(func() { s.followLoop(ctx) })
 	s.stop = func() {
 		stopWatching()
 		cancel()
-		stopLegacy()
 		stopAccepting()
 		s.loops.Wait()
 	}
@@ -274,7 +268,7 @@ func (s *Service) followLoop(ctx context.Context) {
 		}
 		peers := s.deps.Links.Peers()
 		s.locked(func() { s.applyPeers(ctx, peers) })
-		if hasLosses := s.updateInterruption(); hasLosses {
+		if hasLoss := s.updateInterruption(); hasLoss {
 			expiry.Reset(noticeTime / 4)
 		}
 	}
@@ -304,7 +298,7 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 	s.unreachable = map[string]bool{}
 	for _, p := range peers {
 		if p.Up && wasUnreachable[p.Region] {
-			s.lostAt[allTenants] = time.Now() // the interruption continues while the region's nodes open their streams
+			s.lostAt = time.Now() // the interruption continues while the region's nodes open their streams
 		}
 		linked[p.Region], up[p.Region] = true, p.Up
 		s.statsOf(p.Region)
@@ -321,6 +315,9 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 		}
 	}
 	for to, o := range s.outlets {
+		if o.isOutdated && reachable[to] {
+			s.unreachable[to.Region] = true
+		}
 		isAbsent := up[to.Region] && !reachable[to]
 		switch {
 		case linked[to.Region] && !isAbsent:

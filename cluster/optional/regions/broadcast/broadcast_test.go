@@ -123,11 +123,11 @@ func (n *node) want(t *testing.T, events ...string) {
 	n.got = nil
 }
 
-func (n *node) wantInterrupted(t *testing.T, tenant string, want bool) {
+func (n *node) wantInterrupted(t *testing.T, want bool) {
 	t.Helper()
 	synctest.Wait()
-	if got := n.Interrupted(tenant); got != want {
-		t.Errorf("%s: Interrupted(%q) = %v, want %v", n.links.Self(), tenant, got, want)
+	if got := n.Interrupted(); got != want {
+		t.Errorf("%s: Interrupted() = %v, want %v", n.links.Self(), got, want)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestEveryNodeReceivesOnceAndInOrder(t *testing.T) {
 		pass(time.Second)
 		for _, n := range others {
 			n.want(t, events...)
-			n.wantInterrupted(t, "t", false)
+			n.wantInterrupted(t, false)
 		}
 		sender.publish("suspended-in-west", "only north")
 		others[0].want(t)
@@ -171,12 +171,12 @@ func TestPartition(t *testing.T) {
 		synctest.Wait()
 		east.publish("t", "during")
 		pass(time.Minute)
-		east.wantInterrupted(t, "t", true)
-		west.wantInterrupted(t, "t", true)
+		east.wantInterrupted(t, true)
+		west.wantInterrupted(t, true)
 		w.Heal("east", "west")
-		east.wantInterrupted(t, "t", true)
+		east.wantInterrupted(t, true)
 		pass(2 * noticeTime)
-		west.wantInterrupted(t, "t", false)
+		west.wantInterrupted(t, false)
 		east.publish("t", "after")
 		west.want(t, "during", "after")
 		west.wantGaps(t)
@@ -198,10 +198,10 @@ func TestInterruptionOutlastsItsNotices(t *testing.T) {
 		west.busy.Store(true)
 		east.ReportLoss()
 		pass(5 * noticeTime)
-		west.wantInterrupted(t, "t", true)
+		west.wantInterrupted(t, true)
 		west.busy.Store(false)
 		pass(noticeTime)
-		west.wantInterrupted(t, "t", false)
+		west.wantInterrupted(t, false)
 	})
 }
 
@@ -211,18 +211,18 @@ func TestUpgradeDuringPartition(t *testing.T) {
 		startNode(t, w, "east", "e1")
 		w.Cut("east", "west")
 		west := startNode(t, w, "west", "w1", resume, func(s *Service) {
-			if !s.Interrupted("t") {
+			if !s.Interrupted() {
 				t.Error("the subscribers are not interrupted while they are being adopted")
 			}
 		})
 		pass(2 * sweepInterval)
 		w.Heal("east", "west")
-		west.wantInterrupted(t, "t", true)
+		west.wantInterrupted(t, true)
 		if n := west.changes.Load(); n != 0 {
 			t.Errorf("the interruption changed %d times during the partition", n)
 		}
 		pass(2 * noticeTime)
-		west.wantInterrupted(t, "t", false)
+		west.wantInterrupted(t, false)
 	})
 }
 
@@ -237,7 +237,7 @@ func TestUpgradeKeepsEarlyPublications(t *testing.T) {
 		w.Heal("east", "west")
 		pass(2 * noticeTime)
 		east.want(t, "early")
-		west.wantInterrupted(t, "t", false)
+		west.wantInterrupted(t, false)
 		if st := west.Stats()[0]; st.Dropped != 0 {
 			t.Errorf("got %+v, want nothing dropped", st)
 		}
@@ -255,7 +255,7 @@ func TestLateLink(t *testing.T) {
 			east := startNode(t, w, "east", "e1")
 			east.publish("t", "early")
 			pass(delay)
-			east.wantInterrupted(t, "t", true)
+			east.wantInterrupted(t, true)
 			w.Heal("east", "west")
 			pass(time.Second)
 			west.want(t, want...)
@@ -279,13 +279,13 @@ func TestNodesStop(t *testing.T) {
 		w1.stop()
 		e2.publish("t", "c")
 		w2.want(t, "a", "b", "c")
-		w2.wantInterrupted(t, "t", false)
-		e3.wantInterrupted(t, "t", false)
+		w2.wantInterrupted(t, false)
+		e3.wantInterrupted(t, false)
 
 		e2.links.Stop()
-		w2.wantInterrupted(t, "t", true)
+		w2.wantInterrupted(t, true)
 		pass(2 * noticeTime)
-		w2.wantInterrupted(t, "t", false)
+		w2.wantInterrupted(t, false)
 		w2.wantGaps(t)
 	})
 }
@@ -304,7 +304,7 @@ func TestFloodAffectsOneTenantOnOneNode(t *testing.T) {
 		east.publish("quiet", "hello")
 		close(stall)
 		slow.wantGaps(t, "loud/room")
-		slow.wantInterrupted(t, "quiet", false)
+		slow.wantInterrupted(t, false)
 		fast.wantGaps(t)
 		fast.want(t, append(slices.Repeat([]string{"flood"}, 24), "hello")...)
 		i, dropped := slices.Index(slow.got, "hello"), east.Stats()[0].Dropped
@@ -320,11 +320,11 @@ func TestReportLoss(t *testing.T) {
 		east, west := startNode(t, w, "east", "e1"), startNode(t, w, "west", "w1")
 		pass(2 * sweepInterval)
 		east.ReportLoss()
-		west.wantInterrupted(t, "t", true)
+		west.wantInterrupted(t, true)
 		west.wantGaps(t)
-		east.wantInterrupted(t, "t", false)
+		east.wantInterrupted(t, false)
 		pass(2 * noticeTime)
-		west.wantInterrupted(t, "t", false)
+		west.wantInterrupted(t, false)
 	})
 }
 
@@ -363,6 +363,6 @@ func TestInvalidStream(t *testing.T) {
 		if _, err := stream.Read(make([]byte, 1)); err == nil {
 			t.Error("the stream is still open")
 		}
-		west.wantInterrupted(t, "t", true)
+		west.wantInterrupted(t, true)
 	})
 }

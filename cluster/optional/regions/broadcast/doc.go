@@ -20,8 +20,7 @@
 //  4. A queue records the channel of each publication that it drops, and the next batch reports a gap there.
 //  5. A recipient reports a gap on all channels if a sender has forgotten its outlet.
 //  6. A recipient ignores the publications and the losses from before it had subscribers.
-//
-// The file legacy.go contains the exceptions for release 0.4.0.
+//  7. A node that cannot number its batches is refused, and causes an interruption. See [Service.Outdated].
 //
 // # Goroutines
 //

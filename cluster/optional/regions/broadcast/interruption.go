@@ -1,35 +1,19 @@
 package broadcast
 
 import (
-	"maps"
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/wakeup"
 )
 
-const (
-	// noticeTime is how long an interruption lasts after a loss. It lasts up to maxNoticeTime while
-	// subscribers are being notified, because the remaining ones would otherwise be skipped.
-	noticeTime, maxNoticeTime = 2 * time.Second, time.Minute
-	// maxLostTenants limits the number of tenants whose losses are tracked separately. A further
-	// loss interrupts all tenants.
-	maxLostTenants = 4096
-	allTenants     = ""
-)
+// noticeTime is how long an interruption lasts after a loss. It lasts up to maxNoticeTime while
+// subscribers are being notified, because the remaining ones would otherwise be skipped.
+const noticeTime, maxNoticeTime = 2 * time.Second, time.Minute
 
-// interruption is the immutable set of affected tenants. It can contain allTenants.
-type interruption map[string]bool
-
-// Interrupted reports whether this node's subscribers in a tenant may be missing publications from
+// Interrupted reports whether this node's subscribers may be missing publications from
 // another region. It takes no lock, and returns false if s is nil.
-func (s *Service) Interrupted(tenant string) bool {
-	if s == nil {
-		return false
-	}
-	affected := *s.interruption.Load()
-	return affected[allTenants] || affected[tenant]
-}
+func (s *Service) Interrupted() bool { return s != nil && s.isInterrupted.Load() }
 
 // Resume continues from the cursors of the previous process after an in-place upgrade. It also starts an
 // interruption, because the streams ended with that process. The interruption lasts until the links are
@@ -40,50 +24,38 @@ func (s *Service) Resume(cursors []*clusterv1.BroadcastCursor) {
 	for _, c := range cursors {
 		s.cursorOf(sender{c.Region, c.Process}).number.Store(c.Number)
 	}
-	s.locked(func() { s.needsLinks, s.lostAt[allTenants] = true, time.Now() })
-	s.interruption.Store(&interruption{allTenants: true})
+	s.locked(func() { s.needsLinks, s.lostAt = true, time.Now() })
+	s.isInterrupted.Store(true)
 	wakeup.Send(s.changed)
 }
 
-// recordLoss starts an interruption for the given tenants.
-func (s *Service) recordLoss(region string, tenants ...string) {
-	now := time.Now()
+// recordLoss starts an interruption.
+func (s *Service) recordLoss(region string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if st := s.stats[region]; st != nil {
 		st.Losses++
 	}
-	for _, tenant := range tenants {
-		if len(s.lostAt) >= maxLostTenants {
-			tenant = allTenants
-		}
-		s.lostAt[tenant] = now
-	}
+	s.lostAt = time.Now()
 	wakeup.Send(s.changed)
 }
 
-// updateInterruption recomputes the set of affected tenants, and reports whether any loss has not
-// expired yet.
-func (s *Service) updateInterruption() (hasLosses bool) {
-	next, length := interruption{}, noticeTime
+// updateInterruption starts or ends the interruption, and reports whether a loss has not expired yet.
+func (s *Service) updateInterruption() (hasLoss bool) {
+	isInterrupted, length := false, noticeTime
 	if s.deps.IsNotifying() {
 		length = maxNoticeTime
 	}
 	s.locked(func() {
-		for tenant := range s.lostAt { // a loss is reported at least once, even if this goroutine is late
-			if s.Interrupted(tenant) && time.Since(s.lostAt[tenant]) >= length {
-				delete(s.lostAt, tenant)
-			} else {
-				next[tenant] = true
-			}
+		// A loss is reported at least once, even if this goroutine is late.
+		if s.Interrupted() && time.Since(s.lostAt) >= length {
+			s.lostAt = time.Time{}
 		}
-		hasLosses = len(next) > 0
-		if len(s.unreachable) > 0 || next[allTenants] {
-			next = interruption{allTenants: true}
-		}
+		hasLoss = !s.lostAt.IsZero()
+		isInterrupted = hasLoss || len(s.unreachable) > 0
 	})
-	if before := s.interruption.Swap(&next); !maps.Equal(*before, next) {
+	if s.isInterrupted.Swap(isInterrupted) != isInterrupted {
 		s.deps.Changed()
 	}
-	return hasLosses
+	return hasLoss
 }

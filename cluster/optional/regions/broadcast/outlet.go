@@ -35,10 +35,13 @@ type outlet struct {
 	pending chan struct{} // signals work; capacity 1, never closed
 	done    chan struct{} // closed by sendLoop
 
+	hasUnnumbered bool // the latest result of offersUnnumbered; owned by sendLoop
+
 	// Guarded by service.mu.
 	queue       queue
 	window      window
 	hasNumbered bool      // a batch has been added to the window
+	isOutdated  bool      // see Service.Outdated
 	absentSince time.Time // zero unless the node is unreachable although its region is up
 	stats       *Stats
 }
@@ -86,7 +89,7 @@ func (o *outlet) sendLoop(ctx context.Context) {
 		} else if time.Since(refusedSince) >= maxUnaccepted {
 			wait = slowRedialInterval
 			s.locked(func() {
-				if o.queue.Len() > 0 {
+				if o.queue.Len() > 0 && !o.isOutdated {
 					s.mismatchAt[o.to.Region] = s.sentAt
 				}
 			})
@@ -108,24 +111,19 @@ func (o *outlet) sendLoop(ctx context.Context) {
 // serveStream opens a stream and writes to it until it ends. It returns an error only if it cannot open one.
 func (o *outlet) serveStream(ctx context.Context) error {
 	stream, err := o.service.deps.Links.Dial(ctx, o.to, serviceName)
-	if errors.Is(err, regions.ErrNoListener) {
-		return o.serveLegacyStream(ctx)
-	}
+	isRefused := errors.Is(err, regions.ErrNoListener)
+	// The refusal must follow the offer, because a starting node may begin to listen between the two attempts.
+	o.service.locked(func() { o.isOutdated = isRefused && o.hasUnnumbered })
+	o.hasUnnumbered = isRefused && o.offersUnnumbered(ctx)
 	if err == nil {
-		o.writeNumbered(ctx, stream)
+		o.writeStream(ctx, stream)
 	}
 	return err
 }
 
-// writeNumbered repeats the unacknowledged batches, and then writes new ones until the stream ends.
-func (o *outlet) writeNumbered(ctx context.Context, stream net.Conn) {
+// writeStream repeats the unacknowledged batches, and then writes new ones until the stream ends. It closes the stream.
+func (o *outlet) writeStream(ctx context.Context, stream net.Conn) {
 	o.service.locked(o.window.rewind)
-	o.writeStream(ctx, stream, o.nextBatch)
-}
-
-// writeStream writes batches until the stream ends, and closes it. It holds service.mu while it calls
-// next, which returns nil if there is nothing to write.
-func (o *outlet) writeStream(ctx context.Context, stream net.Conn, next func() *clusterv1.BroadcastBatch) {
 	ctx, cancel := context.WithCancel(ctx)
 	var reader sync.WaitGroup
 	defer reader.Wait()
@@ -137,7 +135,7 @@ func (o *outlet) writeStream(ctx context.Context, stream net.Conn, next func() *
 	})
 	for ctx.Err() == nil {
 		var batch *clusterv1.BroadcastBatch
-		o.service.locked(func() { batch = next() })
+		o.service.locked(func() { batch = o.nextBatch() })
 		if batch == nil {
 			select {
 			case <-o.pending:

@@ -11,6 +11,8 @@ import (
 )
 
 const (
+	// allTenants stands for every tenant in a loss.
+	allTenants          = ""
 	maxQueueBytes       = 32 << 20
 	maxPublicationBytes = 8 << 20
 	// batchBytes is the size at which a batch is complete. It bounds the time for which a batch

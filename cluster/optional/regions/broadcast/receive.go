@@ -23,28 +23,21 @@ const (
 	minDelay = 100 * time.Millisecond
 )
 
-// receive delivers and acknowledges the batches of one node of another region.
+// receive delivers and acknowledges the batches of one node of another region. A stream that ends without a last
+// batch is a possible loss, because its sender may have crashed.
 func (s *Service) receive(from regions.Address, stream net.Conn) {
-	s.receiveLoop(from.Region, stream, func(batch *clusterv1.BroadcastBatch) {
-		s.applyOnce(from.Region, batch)
-		if batch.WantsAck {
-			_, _ = stream.Write(binary.BigEndian.AppendUint64(nil, batch.Number)) // after a failure, a read fails too
-		}
-	})
-}
-
-// receiveLoop passes the batches of a stream to handle. A stream that ends without a last batch is a
-// possible loss, because its sender may have crashed.
-func (s *Service) receiveLoop(region string, stream net.Conn, handle func(*clusterv1.BroadcastBatch)) {
 	s.streams.Add(1)
 	defer s.streams.Add(-1)
 	for reader := bufio.NewReader(stream); ; {
 		batch := new(clusterv1.BroadcastBatch)
 		if (protodelim.UnmarshalOptions{MaxSize: maxBatchBytes}).UnmarshalFrom(reader, batch) != nil {
-			s.recordLoss(region, allTenants)
+			s.recordLoss(from.Region)
 			return
 		}
-		handle(batch)
+		s.applyOnce(from.Region, batch)
+		if batch.WantsAck {
+			_, _ = stream.Write(binary.BigEndian.AppendUint64(nil, batch.Number)) // after a failure, a read fails too
+		}
 		if batch.Last {
 			return
 		}
@@ -64,7 +57,7 @@ func (s *Service) applyOnce(region string, batch *clusterv1.BroadcastBatch) {
 	if batch.Missed && wasForgotten {
 		s.reportGap(region, allTenants, "")
 	} else if batch.Missed {
-		s.recordLoss(region, allTenants)
+		s.recordLoss(region)
 	}
 	for _, loss := range batch.Losses {
 		isShared := loss.Tenant == allTenants || s.sharesTenant(region, loss.Tenant)

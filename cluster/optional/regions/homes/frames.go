@@ -52,7 +52,7 @@ const (
 	methodPublishRaw    = clusterv1.HomeMethod_HOME_METHOD_PUBLISH_RAW
 	methodSync          = clusterv1.HomeMethod_HOME_METHOD_SYNC
 	methodUpdate        = clusterv1.HomeMethod_HOME_METHOD_UPDATE
-	methodDependent     = clusterv1.HomeMethod_HOME_METHOD_DEPENDENT_UPDATE
+	methodDependent     = clusterv1.HomeMethod_HOME_METHOD_DEPENDENT_UPDATE // 0.7.0 sends it for some updates
 	methodRead          = clusterv1.HomeMethod_HOME_METHOD_READ
 	methodCheckpoint    = clusterv1.HomeMethod_HOME_METHOD_CHECKPOINT
 	methodPublishAfter  = clusterv1.HomeMethod_HOME_METHOD_PUBLISH_AFTER

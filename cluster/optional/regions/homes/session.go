@@ -99,7 +99,7 @@ func (c *session) monitorHealth(outage bool) {
 }
 
 func (c *session) sendStatus(outage bool) {
-	e := &clusterv1.HomeEvent{Kind: kindStatus, NumberedUpdates: true}
+	e := &clusterv1.HomeEvent{Kind: kindStatus, NumberedUpdates: true} // release 0.7.0 requires the field
 	if outage {
 		e.Error = wireError(status.ErrUnusable)
 	}

@@ -61,7 +61,7 @@ func (s *Service) Update(tenant string, u *clientv1.Update, session, user string
 	case r == nil:
 		s.states.Update(tenant, u, session, user, cancelOnly, done)
 	default:
-		r.uplink.call(r, &clusterv1.HomeRequest{Method: numberingOf(u).method(), Tenant: tenant, Channel: u.Channel, Update: u, Session: session, User: user, CancelOnly: cancelOnly}, withPosition(done))
+		r.uplink.call(r, &clusterv1.HomeRequest{Method: methodUpdate, Tenant: tenant, Channel: u.Channel, Update: u, Session: session, User: user, CancelOnly: cancelOnly}, withPosition(done))
 	}
 }
 

@@ -66,7 +66,6 @@ type uplink struct {
 	lastID    uint64
 	calls     map[uint64]*call
 	connected bool
-	isOlder   bool      // the connected node ignores the numbers of updates
 	down      error     // why the last dial failed; calls fail while it is not nil
 	downSince time.Time // zero while connected
 	outage    bool      // the home has reported unavailable streams
@@ -83,13 +82,12 @@ type uplink struct {
 
 // call is a request that is waiting for its response.
 type call struct {
-	rule      *rule
-	method    clusterv1.HomeMethod
-	numbering numbering
-	tenant    string
-	channel   string
-	deadline  time.Time
-	done      func(*clusterv1.HomeEvent, error) // nil after the deadline; the event is nil after an error
+	rule     *rule
+	method   clusterv1.HomeMethod
+	tenant   string
+	channel  string
+	deadline time.Time
+	done     func(*clusterv1.HomeEvent, error) // nil after the deadline; the event is nil after an error
 }
 
 func newUplink(s *Service, region string) *uplink {
@@ -214,9 +212,6 @@ func (u *uplink) reset(down, why error) {
 func (u *uplink) fail(c *call, why error) {
 	if done := c.done; done != nil {
 		c.done = nil
-		if u.connected && u.isOlder {
-			why = c.numbering.errorFromOlderHome(why)
-		}
 		u.later(func() { done(nil, withOutcome(why, c.method)) })
 	}
 }
@@ -226,7 +221,7 @@ func (u *uplink) handle(id uint64, e *clusterv1.HomeEvent) {
 	defer u.unlock()
 	switch c, f := u.calls[id], u.byID[id]; {
 	case e.Kind == kindStatus:
-		u.outage, u.isOlder = e.Error != nil, !e.NumberedUpdates
+		u.outage = e.Error != nil
 	case e.Kind == kindResult && c != nil:
 		delete(u.calls, id)
 		u.out.finish(c.tenant)
@@ -272,7 +267,7 @@ func (u *uplink) enqueue(r *rule, q *clusterv1.HomeRequest, body []byte, done fu
 	if q.Method == methodPurge {
 		timeout += slowTimeout
 	}
-	u.calls[u.lastID] = &call{rule: r, method: q.Method, numbering: numberingOf(q.Update), tenant: q.Tenant, channel: q.Channel, deadline: time.Now().Add(timeout), done: done}
+	u.calls[u.lastID] = &call{rule: r, method: q.Method, tenant: q.Tenant, channel: q.Channel, deadline: time.Now().Add(timeout), done: done}
 	return u.lastID, nil
 }
 

@@ -46,12 +46,15 @@ func (p *peer) compare() *differences {
 }
 
 // Trouble describes the tenants that differ between the regions, or returns "". It explains the first
-// tenant and names some of the others, because a heartbeat has little room.
+// tenant and names some of the others, because a heartbeat has little room. A refused region takes precedence.
 func (s *Service) Trouble() (text string) {
 	const maxListed = 5
 	var others []string
 	omitted := 0
 	for _, p := range s.sortedPeers() {
+		if err := p.checkRelease(); err != nil {
+			return err.Error()
+		}
 		d := p.compare()
 		names := d.names
 		if text == "" && d.err != nil {

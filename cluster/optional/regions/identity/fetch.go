@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -63,6 +64,15 @@ func (p *peer) lookUp(region, name string) tenants.Remote {
 	return tenants.Remote{Region: region, Knowledge: l.knowledge, Registration: l.byName[name]}
 }
 
+// checkRelease returns an error if the region is refused because of its release. It accepts a nil peer.
+func (p *peer) checkRelease() error {
+	if p == nil || !p.list.Load().isOutdated {
+		return nil
+	}
+	return fmt.Errorf("nothing is shared with region %s, because its release is too old; "+
+		"upgrade every node of that region", p.region)
+}
+
 // request schedules a fetch, preferably from the given node. If done is not nil, it is called when
 // that fetch has succeeded or failed.
 func (p *peer) request(node string, done func()) {
@@ -89,6 +99,8 @@ func (p *peer) fetchLoop(ctx context.Context) {
 	},
 		"region", p.region)
 	defer differing.Report(nil)
+	refused := s.deps.Log.New(conditions.Kind{Began: "a linked region is refused"}, "region", p.region)
+	defer refused.Report(nil)
 	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
 	for wasOpen := false; ; {
@@ -112,11 +124,12 @@ func (p *peer) fetchLoop(ctx context.Context) {
 		}
 		p.list.Store(after)
 		differing.Report(p.compare().err)
+		refused.Report(p.checkRelease())
 		if after.knowledge != before.knowledge || !bytes.Equal(after.header.GetDigest(), before.header.GetDigest()) {
 			s.deps.Changed()
 		}
-		if !wasOpen && s.gate.isOpen(p.region) {
-			wasOpen = true
+		if isOpen := s.gate.isOpen(p.region); isOpen != wasOpen {
+			wasOpen = isOpen
 			s.gate.notify(p.region)
 		}
 		for _, done := range waiters {
@@ -144,10 +157,10 @@ func (p *peer) fetch(ctx context.Context, have *remoteList, first string) (_ *re
 			failure = err
 		}
 	}
-	if failure != nil || have.knowledge == tenants.Unreported {
+	if failure != nil || have.isOutdated {
 		return have, failure
 	}
-	return &remoteList{knowledge: tenants.Unreported}, nil
+	return &remoteList{isOutdated: true}, nil
 }
 
 func (p *peer) ask(ctx context.Context, node string, have *remoteList) (*remoteList, error) {

@@ -41,6 +41,9 @@ func (g *gate) convert(p regions.Peer) regions.Peer {
 		p.Generation++
 	case p.Up:
 		p.Up, p.Nodes, p.Cause = false, nil, "the regions have not compared their tenants yet"
+		if err := g.service.peer(p.Region).checkRelease(); err != nil {
+			p.Cause = err.Error()
+		}
 	}
 	return p
 }
@@ -74,7 +77,7 @@ func (g *gate) Watch(changed func(regions.Peer)) (stop func()) {
 	}
 }
 
-// notify tells the watchers that the gate has opened for a region.
+// notify tells the watchers that the gate has opened or closed for a region.
 func (g *gate) notify(region string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

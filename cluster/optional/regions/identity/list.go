@@ -76,6 +76,8 @@ type remoteList struct {
 	knowledge tenants.Knowledge
 	header    *clusterv1.Registrations // has no entries
 	byName    map[string]tenants.Registration
+	// isOutdated is true if no node of the region serves the list. Its tenants are then unheard, so the gate is closed.
+	isOutdated bool
 }
 
 var errInvalidList = errors.New("identity: the response is not a valid list of tenants")

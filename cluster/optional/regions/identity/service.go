@@ -45,7 +45,7 @@ type Service struct {
 }
 
 // New returns a Service that responds to other regions. It must be called before the links start,
-// because a node that does not respond is taken for an earlier release. Call stop after they end.
+// because a node that does not respond is taken for an outdated release. Call stop after they end.
 func New(d Deps) (s *Service, stop func()) {
 	s = &Service{deps: d, ownChanged: make(chan struct{}, 1), peersChanged: make(chan struct{}, 1)}
 	s.gate = &gate{Links: d.Links, service: s, watchers: map[*func(regions.Peer)]bool{}}

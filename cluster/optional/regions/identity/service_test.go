@@ -113,25 +113,25 @@ func TestLaggingNodeDoesNotReplaceTheList(t *testing.T) {
 	})
 }
 
-// Release 0.3.0 has no listener for the list.
-func TestRegionWithAnEarlierRelease(t *testing.T) {
+// An outdated release has no listener for the list.
+func TestOutdatedRegionIsRefused(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
+		const advice = "region west, because its release is too old"
 		w := new(regionstest.Network)
 		w.Add("west", "n1")
 		east := start(t, w, "east", "n1")
 		east.store(acme)
-		east.wantCheck(t, "west", "plain", nil)
+		east.wantCheck(t, "west", "plain", regions.ErrDown)
+		east.wantCheck(t, "west", "acme", regions.ErrDown)
+		link, finding := east.Links().Peer("west"), east.Trouble()
+		if link.Up || !strings.Contains(link.Cause, advice) || !strings.Contains(finding, advice) {
+			t.Errorf("got the link %+v and the finding %q, want a refusal", link, finding)
+		}
+
+		start(t, w, "west", "n2").store(acme)
 		east.wantCheck(t, "west", "acme", nil)
 		if got := east.Trouble(); got != "" || !east.Links().Peer("west").Up {
-			t.Errorf("the link does not work as before: %q", got)
-		}
-		east.store(acme, reused)
-		east.wantCheck(t, "west", "globex", regions.ErrTenantDiffers)
-
-		start(t, w, "west", "n2").store() // one upgraded node is enough
-		east.wantCheck(t, "west", "acme", regions.ErrTenantDiffers)
-		if got := east.Trouble(); !strings.Contains(got, "tenant acme is not shared with region west") || !strings.Contains(got, "globex with region west") {
-			t.Errorf("got the finding %q", got)
+			t.Errorf("the link does not work after the upgrade: %q", got)
 		}
 	})
 }
