@@ -60,8 +60,7 @@ func (n *node) wantCheck(t *testing.T, region, tenant string, want error) {
 }
 
 var (
-	acme   = &tenants.Tenant{Name: "acme", Created: 5}
-	reused = &tenants.Tenant{Name: "globex", Created: 10, Successor: true, Settings: tenants.Settings{Identity: 10}}
+	acme = &tenants.Tenant{Name: "acme", Created: 5}
 )
 
 func TestLinkIsDownUntilTheTenantsAreKnown(t *testing.T) {
