@@ -429,7 +429,7 @@ func (s *story) timeIn(w words, key string) time.Time {
 }
 
 func (s *story) code(name string) cause.Code {
-	for _, row := range cause.Table {
+	for _, row := range cause.All() {
 		if row.Name == name {
 			return row.Code
 		}

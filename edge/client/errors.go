@@ -96,7 +96,7 @@ func errorFrom(e *clientv1.Error) error {
 
 // DisconnectError describes why a connection ended or a connection attempt failed.
 type DisconnectError struct {
-	// Cause is the entry for Code in cause.Table. If no close frame was received, Cause is
+	// Cause is the entry for Code in cause.All. If no close frame was received, Cause is
 	// the PeerLost entry.
 	Cause cause.Cause
 	// Code is the close code as received, even if this version of the package does not
@@ -172,7 +172,7 @@ func newDisconnectError(code cause.Code, reason string, err error) *DisconnectEr
 func lostPeer(err error) *DisconnectError { return newDisconnectError(cause.PeerLost, "", err) }
 
 // newViolationError returns the error for a protocol violation by the server. The reconnect
-// advice in cause.Table is meant for the side that violated the protocol. The client
+// advice in cause.All is meant for the side that violated the protocol. The client
 // ignores that advice and retries, because the likely cause is a faulty proxy.
 func newViolationError(code cause.Code, err error) *DisconnectError {
 	d := newDisconnectError(code, "", err)

@@ -81,10 +81,8 @@ type Cause struct {
 	Sentence string // human-readable description and remedy
 }
 
-// Table lists the close causes that a client can see, plus NodeLost, sorted by code. Newer
-// causes are not included, because an array's length is part of its type and adding entries
-// would break compatibility. Use the All function to get every cause.
-var Table = [...]Cause{
+// table lists every cause, sorted by code.
+var table = []Cause{
 	{ClientClosed, "client_closed", Client, Stop, true, "The client closed the connection normally."},
 	{ClientGone, "client_gone", Client, Retry, true,
 		"The page was closed or the app was suspended. The client reconnects when it is active again."},
@@ -116,6 +114,7 @@ var Table = [...]Cause{
 		"The token has expired or was revoked. Refresh tokens before they expire, or reconnect with a new token."},
 	{Forbidden, "forbidden", Server, Stop, true,
 		"The client is not allowed to connect, for example because its user is blocked."},
+	{TenantRemoved, "tenant_removed", Server, Stop, true, "An operator removed the tenant."},
 	{PongTimeout, "pong_timeout", Server, Retry, true,
 		"The client did not respond to a ping within edge.pong_timeout. It may have crashed, " +
 			"been suspended or lost its network."},
@@ -123,26 +122,21 @@ var Table = [...]Cause{
 	{Kicked, "kicked", Server, Stop, true, "An operator or the backend ended the session."},
 	{SlowConsumer, "slow_consumer", Server, Retry, true,
 		"The client read too slowly, so its send queue exceeded edge.outbox_bytes."},
+	{TenantSuspended, "tenant_suspended", Server, Retry, true,
+		"An operator suspended the tenant. Reconnect after the suggested delay."},
 	{RateLimited, "rate_limited", Server, Retry, true,
 		"The client kept exceeding the edge.rate_messages limit after receiving 429 errors."},
 	{SessionLimit, "session_limit", Server, Stop, true,
 		"The user exceeded auth.max_sessions_per_user, and this was the user's oldest session. " +
 			"Reconnecting will end another of the user's sessions."},
+	{TenantLimit, "tenant_limit", Server, Retry, true,
+		"The tenant has reached a limit on connections. The error names the limit. " +
+			"Reconnect after the suggested delay."},
 	{ConnectTimeout, "connect_timeout", Server, Retry, true,
 		"The client did not send the \"connect\" command or complete a required login within edge.connect_timeout."},
 	{NodeLost, "node_lost", Network, Retry, false,
 		"The node crashed, hung or lost contact with the cluster. Another node recorded the disconnect, " +
 			"so the connection may have lasted longer than reported."},
-}
-
-// newer lists the causes that are not in Table.
-var newer = []Cause{
-	{TenantRemoved, "tenant_removed", Server, Stop, true, "An operator removed the tenant."},
-	{TenantSuspended, "tenant_suspended", Server, Retry, true,
-		"An operator suspended the tenant. Reconnect after the suggested delay."},
-	{TenantLimit, "tenant_limit", Server, Retry, true,
-		"The tenant has reached a limit on connections. The error names the limit. " +
-			"Reconnect after the suggested delay."},
 	{AuthUnavailable, "auth_unavailable", Server, Retry, false,
 		"The client could not be authenticated because the connect hook failed or the token keys were unavailable. " +
 			"The client received code 1013."},
@@ -150,17 +144,13 @@ var newer = []Cause{
 		"A Pusher, Centrifugo or raw client was disconnected to tell it that it may have missed publications."},
 }
 
-var all = slices.SortedFunc(slices.Values(slices.Concat(Table[:], newer)), func(a, b Cause) int {
-	return int(a.Code) - int(b.Code)
-})
-
 // All returns every cause, sorted by code.
-func All() []Cause { return slices.Clone(all) }
+func All() []Cause { return slices.Clone(table) }
 
 // Of returns the description of the close code c. A client may send any code in its close
 // frame, so unknown codes map to ClientClosed.
 func Of(c Code) Cause {
-	for _, row := range all {
+	for _, row := range table {
 		if row.Code == c {
 			return row
 		}

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// TestTable verifies the properties of Table on which the code, the documentation, the
+// TestTable verifies the properties of the table on which the code, the documentation, the
 // metrics and the SDKs rely.
 func TestTable(t *testing.T) {
 	names, codes := map[string]bool{}, map[Code]bool{}
 	label := regexp.MustCompile(`^[a-z]+(_[a-z0-9]+)*$`)
-	for _, row := range Table {
+	for _, row := range table {
 		if codes[row.Code] || names[row.Name] {
 			t.Errorf("%d %s: the code or the name is there twice", row.Code, row.Name)
 		}
@@ -35,7 +35,7 @@ func TestTable(t *testing.T) {
 			t.Errorf("%s: too long for a close frame", row.Name)
 		}
 	}
-	if !slices.IsSortedFunc(Table[:], func(a, b Cause) int { return int(a.Code) - int(b.Code) }) {
+	if !slices.IsSortedFunc(table, func(a, b Cause) int { return int(a.Code) - int(b.Code) }) {
 		t.Error("the table is not in the order of its codes")
 	}
 }
@@ -43,7 +43,7 @@ func TestTable(t *testing.T) {
 // TestOnWire verifies that OnWire is set for exactly the codes that RFC 6455 §7.4 allows in
 // a close frame.
 func TestOnWire(t *testing.T) {
-	for _, row := range Table {
+	for _, row := range table {
 		if got := sendable(row.Code); got != row.OnWire {
 			t.Errorf("%d %s: OnWire is %v, RFC 6455 says %v", row.Code, row.Name, row.OnWire, got)
 		}
@@ -64,7 +64,7 @@ func sendable(c Code) bool {
 }
 
 func TestOf(t *testing.T) {
-	for _, row := range Table {
+	for _, row := range table {
 		if got := Of(row.Code); got != row {
 			t.Errorf("Of(%d): got %+v, want %+v", row.Code, got, row)
 		}

@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"time"
 
 	"hawser/proto/cause"
@@ -53,13 +55,10 @@ func (c *accounts) Observe(e *event.Event) {
 	}
 }
 
+var causes = cause.All()
+
 func isCause(name string) bool {
-	for _, row := range cause.Table {
-		if row.Name == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(causes, func(c cause.Cause) bool { return c.Name == name })
 }
 
 // checkCounters verifies a node's connection counters. The counters are not read

@@ -9,7 +9,7 @@ import (
 
 // End describes why an attempt failed or its connection ended.
 type End struct {
-	Code        cause.Code    // a code listed in cause.Table
+	Code        cause.Code    // a code listed in cause.All
 	Advice      cause.Advice  // whether and how to reconnect
 	RetryAfter  time.Duration // minimum delay requested by the server
 	URL         string        // redirect URL from the server; empty to use the configured URLs
@@ -30,7 +30,7 @@ func (e End) tokenReason() TokenReason {
 	return TokenRejected
 }
 
-// EndOf returns the End for a close code, based on cause.Table. An unknown code may come
+// EndOf returns the End for a close code, based on cause.All. An unknown code may come
 // from a newer server or a proxy, so it is treated as PeerLost and the client retries. The
 // same applies to ClientGone, which hawser never sends to clients.
 func EndOf(code cause.Code) End {

@@ -241,7 +241,7 @@ func TestStep(t *testing.T) {
 
 func TestStepFollowsTheTable(t *testing.T) {
 	want := map[cause.Advice]State{cause.Retry: Suspended, cause.Token: Suspended, cause.Stop: Failed}
-	for _, row := range cause.Table {
+	for _, row := range cause.All() {
 		m := Machine{state: Connected, attempt: 1, CanRenew: true, MaxRejections: 2}
 		if m, _ = m.Step(lostBy(1, row.Code, 0)); m.state != want[row.Advice] {
 			t.Errorf("%v: got %v, want %v", row.Name, m.state, want[row.Advice])
