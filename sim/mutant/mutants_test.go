@@ -1526,7 +1526,7 @@ var mutants = []mutant{
 		name:   "trust-comparing",
 		breaks: "a replica that may have missed the election counts as intact",
 		file:   "cluster/fabric/streams/census.go",
-		old:    "r.IsComparing && !w.HasNoVerdict() && !isAccountedFor",
+		old:    "r.IsComparing && !isAccountedFor",
 		new:    "false",
 		wants:  "TestOutcomes",
 		tries:  on(testsTier, "cluster/fabric/streams"),

@@ -52,7 +52,7 @@ func (e evidence) judge() ruling {
 	agreesWithTrusted, lacksOfTrusted := e.compare(streams.Trusted)
 	agreesWithOriginal, lacksOfOriginal := e.compare(streams.Original)
 	_, lacksOfCopied := e.compare(streams.Copied)
-	hasUnjudgedPeer := e.anyPeer(func(w streams.Witness) bool { return w.HasNoVerdict() })
+	hasForeignPeer := e.anyPeer(func(w streams.Witness) bool { return w.IsForeign() })
 	hasDamagedPeer := e.anyPeer(func(w streams.Witness) bool { return w.Report.Verdict == streams.Damaged })
 	switch {
 	case agreesWithTrusted, agreesWithOriginal && !lacksOfTrusted:
@@ -61,7 +61,7 @@ func (e evidence) judge() ruling {
 		return rulingWait
 	case lacksOfTrusted:
 		return rulingCondemn
-	case !lacksOfOriginal && (e.isOriginal || hasUnjudgedPeer):
+	case !lacksOfOriginal && (e.isOriginal || hasForeignPeer):
 		return rulingTrust
 	case !e.isLeader:
 		return rulingWait
@@ -79,7 +79,7 @@ func (e evidence) judge() ruling {
 func chooseSuccessor(peers []streams.Witness) string {
 	for _, best := range []streams.Verdict{streams.Trusted, "", streams.Original, streams.Unproven, streams.Copied} {
 		for _, w := range peers {
-			if w.IsInContact && !w.Report.IsCopying && w.Report.Verdict == best && (w.Err == nil || w.HasNoVerdict()) {
+			if w.IsInContact && !w.Report.IsCopying && w.Report.Verdict == best && (w.Err == nil || w.IsForeign()) {
 				return w.Server
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/streams"
 )
@@ -28,7 +29,7 @@ func TestRulings(t *testing.T) {
 		copied    = peerWith("c", streams.Copied)
 		fuller    = peerWith("c", streams.Copied, 6)
 		damaged   = peerWith("d", streams.Damaged)
-		older     = peerWith("e", "")
+		foreign   = streams.Witness{IsInContact: true, Err: nats.ErrNoResponders}
 		down      = streams.Witness{Err: context.DeadlineExceeded}
 	)
 	for _, c := range []struct {
@@ -48,7 +49,7 @@ func TestRulings(t *testing.T) {
 		{"all have lost power, as leader", evidence{isLeader: true, peers: peers{copied, copied}}, rulingTrust, rulingTrust},
 		{"all have lost power, and one has more", evidence{isLeader: true, peers: peers{fuller, copied}}, rulingWait, rulingCondemn},
 		{"all have lost power, as follower", evidence{peers: peers{copied, copied}}, rulingWait, rulingWait},
-		{"the previous release", evidence{peers: peers{older, older}}, rulingTrust, rulingTrust},
+		{"servers that no node embeds", evidence{peers: peers{foreign, foreign}}, rulingWait, rulingTrust},
 	} {
 		finally := c.evidence.judge()
 		c.evidence.isPatient = true

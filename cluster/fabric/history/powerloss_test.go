@@ -34,7 +34,7 @@ func TestAnnouncedLossEndsEpoch(t *testing.T) {
 	check(err)
 	t.Cleanup(connection.Close)
 	var report atomic.Value
-	report.Store(`{}`)
+	report.Store(`{"verdict":"trusted"}`)
 	_, err = connection.Subscribe(streams.ReplicaSubject("hw", "n1"), func(m *nats.Msg) {
 		_ = m.Respond([]byte(report.Load().(string)))
 	})
@@ -64,7 +64,7 @@ func TestAnnouncedLossEndsEpoch(t *testing.T) {
 	verify() // creates the stream
 	for _, subject := range []string{streams.LossSubject("hw"), streams.RenewalSubject("hw")} {
 		before := verify()
-		report.Store(`{"loss":"` + subject + `"}`)
+		report.Store(`{"verdict":"trusted","loss":"` + subject + `"}`)
 		check(connection.Publish(subject, []byte(s.Name)))
 		testkit.Eventually(t, "the node distrusts the epoch", func() bool { return !h.Verified() })
 		if verify() == before {

@@ -7,28 +7,27 @@ import (
 
 // A census counts the reports of a stream's replicas.
 type census struct {
-	record          LossRecord
-	replicas        int
-	isMoving        bool // replicas are being added, and these have acknowledged nothing
-	needsComparison bool // see ReplicaReport.IsComparing
+	record   LossRecord
+	replicas int
+	isMoving bool // replicas are being added, and these have acknowledged nothing
 
-	intact, suspect, silent, comparing int
-	uncompared                         int // the replicas that are intact unless their comparison with the leader fails
-	overloaded                         int // the replicas that are out of contact, but may only have a full link
-	harmless                           int // the replicas whose loss followed the election
-	assumed                            int // the intact replicas on servers that no node embeds
-	late                               int // the replicas without a loss that were started after the election
-	hasSuspectVoter                    bool
-	isLeaderIntact                     bool
-	leader                             *Witness // nil until the leader has been counted
-	ids                                []string // of all reported losses
+	intact, suspect, silent int
+	uncompared              int // the replicas that are intact unless their comparison with the leader fails
+	overloaded              int // the replicas that are out of contact, but may only have a full link
+	harmless                int // the replicas whose loss followed the election
+	assumed                 int // the intact replicas on servers that no node embeds
+	late                    int // the replicas without a loss that were started after the election
+	hasSuspectVoter         bool
+	isLeaderIntact          bool
+	leader                  *Witness // nil until the leader has been counted
+	ids                     []string // of all reported losses
 }
 
 func (c *census) add(w Witness) {
 	r := w.Report
 	isAccountedFor := slices.Contains(c.record.IDs, r.Loss)
 	switch {
-	case w.Err != nil && !w.isForeign():
+	case w.Err != nil && !w.IsForeign():
 		if w.IsInContact {
 			c.silent++
 		} else if w.hasRoute() {
@@ -41,13 +40,13 @@ func (c *census) add(w Witness) {
 		c.hasSuspectVoter = c.hasSuspectVoter || !r.IsLate
 	case r.IsStarting && !isAccountedFor:
 		c.silent++
-	case r.IsComparing && !w.HasNoVerdict() && !isAccountedFor:
+	case r.IsComparing && !isAccountedFor:
 		c.uncompared++ // the replica may have missed the election, and may have messages that the leader lacks
 	default:
 		c.intact++
 		c.isLeaderIntact = c.isLeaderIntact || w.IsLeader
 	}
-	if w.isForeign() {
+	if w.IsForeign() {
 		c.assumed++
 	}
 	if w.IsLeader {
@@ -57,9 +56,6 @@ func (c *census) add(w Witness) {
 		c.ids = append(c.ids, r.Loss)
 	} else if r.IsLate && !r.IsStarting { // it has been counted as intact or uncompared
 		c.late++
-	}
-	if r.IsComparing && w.HasNoVerdict() { // any other replica serves no reads meanwhile
-		c.comparing++
 	}
 }
 
@@ -90,7 +86,7 @@ func (c *census) isConclusive() bool {
 	worst := *c
 	worst.suspect++
 	worst.hasSuspectVoter = true
-	return worst.isProven(true) && !c.needsComparison && c.leader != nil
+	return worst.isProven(true) && c.leader != nil
 }
 
 // isProofLate reports whether the running replicas that have yet to report could prove the epoch. The copy of a stream
@@ -105,7 +101,7 @@ func (c *census) isProofLate() bool {
 // isOverdue reports whether an inquiry has waited long enough for a late proof. It waits for the leader's report without a
 // limit, because no node can use the stream without that report, even in a new epoch.
 func (c *census) isOverdue(waited time.Duration) bool {
-	hasLeaderReport := c.leader.Err == nil || c.leader.isForeign()
+	hasLeaderReport := c.leader.Err == nil || c.leader.IsForeign()
 	return waited >= proofPatience && hasLeaderReport
 }
 
@@ -122,8 +118,6 @@ const (
 func (c *census) outcome(isPatient bool) outcome {
 	isValid := c.isProven(isPatient) || c.suspect+c.silent == 0
 	switch {
-	case isValid && c.needsComparison && c.comparing > 0 && isPatient:
-		return askAgain
 	case isValid:
 		return keepEpoch
 	case c.suspect+c.countUseless() < quorum(c.replicas) && isPatient:

@@ -15,7 +15,6 @@ func TestOutcomes(t *testing.T) {
 		intact    = Witness{IsInContact: true}
 		lost      = Witness{IsInContact: true, Report: ReplicaReport{Loss: "new"}}
 		accounted = Witness{IsInContact: true, Report: ReplicaReport{Loss: "old"}}
-		comparing = Witness{IsInContact: true, Report: ReplicaReport{IsComparing: true}}
 		foreign   = Witness{IsInContact: true, Err: nats.ErrNoResponders}
 		late      = Witness{IsInContact: true, Report: ReplicaReport{IsComparing: true, Verdict: Unproven}}
 		starting  = Witness{IsInContact: true, Report: ReplicaReport{IsStarting: true, IsComparing: true, Verdict: Unproven}}
@@ -72,9 +71,9 @@ func TestOutcomes(t *testing.T) {
 		{"the epoch has changed", []Witness{accounted, accounted, lost}, false, keepEpoch, keepEpoch},
 		{"no reports", []Witness{silent, silent, intact}, false, askAgain, keepEpoch},
 		{"new replicas", []Witness{lost, intact, intact}, true, askAgain, renewEpoch},
-		{"a replica may be ahead", []Witness{intact, intact, comparing}, false, askAgain, keepEpoch},
+		{"a replica may be ahead", []Witness{intact, intact, late}, false, keepEpoch, keepEpoch},
 	} {
-		count := census{replicas: len(c.replicas), isMoving: c.isMoving, needsComparison: true}
+		count := census{replicas: len(c.replicas), isMoving: c.isMoving}
 		count.record.IDs = []string{"old"}
 		for i, w := range c.replicas {
 			w.IsLeader = i == 0

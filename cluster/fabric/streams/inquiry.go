@@ -31,8 +31,7 @@ type Inquiry struct {
 	// Immutable after the first call to Run.
 	Prefix string
 	Log    *conditions.Log
-	// IsReader makes Run also wait until the leader's replica is trusted, and until no replica can respond with
-	// messages that the leader has lost.
+	// IsReader makes Run also wait until the leader's replica is trusted.
 	IsReader bool
 
 	isReset, readsDirectly, hasLeaderReads atomic.Bool
@@ -119,9 +118,9 @@ func (q *Inquiry) runRound(
 		outcome = askAgain
 	}
 	if q.IsReader {
-		mayLackRoute := count.leader.isForeign() && time.Since(q.began) < reportTimeout
+		mayLackRoute := count.leader.IsForeign() && time.Since(q.began) < reportTimeout
 		q.isPassed = outcome == keepEpoch && count.leader.IsTrusted() && !mayLackRoute
-		q.readsDirectly.Store(count.leader.HasNoVerdict())
+		q.readsDirectly.Store(count.leader.IsForeign())
 		if q.isPassed {
 			q.hasLeaderReads.Store(count.leader.Report.HasLeaderReads)
 		}
@@ -152,7 +151,6 @@ func (q *Inquiry) poll(ctx context.Context, connection *nats.Conn, info *jetstre
 		replicas: len(witnessesOf(info, "")),
 		isMoving: info.Cluster != nil && info.Cluster.Desired != nil,
 	}
-	count.needsComparison = q.IsReader && q.term.since != 0 && q.term.since == count.record.ElectedAt
 	query := ReplicaQuery{Stream: info.Config.Name, ElectedAt: count.record.ElectedAt, Term: q.term.since, HasLoss: !q.IsReader}
 	if query.Term != 0 {
 		query.Tenure = time.Since(q.electedBy)
@@ -167,7 +165,7 @@ func (q *Inquiry) poll(ctx context.Context, connection *nats.Conn, info *jetstre
 }
 
 // ReadSubject returns the subject on which the named stream receives a Query. Only trusted replicas respond, unless
-// q is nil or the stream's leader has no verdicts. The subject of NATS's direct gets, below api, is returned then.
+// q is nil or no node embeds the stream's leader. The subject of NATS's direct gets, below api, is returned then.
 func (q *Inquiry) ReadSubject(api, stream string) string {
 	if q == nil || q.readsDirectly.Load() {
 		return api + "DIRECT.GET." + stream

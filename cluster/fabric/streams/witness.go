@@ -22,7 +22,7 @@ const reportTimeout = time.Second
 // A Verdict states whether a replica is a complete past state of its stream. Only Trusted means yes.
 type Verdict string
 
-// The verdicts. A server of release 0.6.0 reports none.
+// The verdicts.
 const (
 	Unproven Verdict = "unproven" // the replica has shown nothing yet
 	Original Verdict = "original" // it agrees with its own saved count, but has not been compared with the others
@@ -109,17 +109,14 @@ type Witness struct {
 	Err    error // why there is no report
 }
 
-// isForeign reports whether the replica is on a running server that no node embeds.
-func (w *Witness) isForeign() bool { return errors.Is(w.Err, nats.ErrNoResponders) && w.IsInContact }
+// IsForeign reports whether the replica is on a running server that no node embeds. It has no verdict.
+func (w *Witness) IsForeign() bool { return errors.Is(w.Err, nats.ErrNoResponders) && w.IsInContact }
 
 // hasRoute reports whether the query could be sent to the replica's server, even if no response has arrived.
 func (w *Witness) hasRoute() bool { return !errors.Is(w.Err, nats.ErrNoResponders) }
 
-// HasNoVerdict reports whether the replica is on a running server that does not judge its replicas.
-func (w *Witness) HasNoVerdict() bool { return w.isForeign() || w.Err == nil && w.Report.Verdict == "" }
-
 // IsTrusted reports whether the replica is trusted, or must be used without a verdict.
-func (w *Witness) IsTrusted() bool { return w.Report.Verdict == Trusted || w.HasNoVerdict() }
+func (w *Witness) IsTrusted() bool { return w.Report.Verdict == Trusted || w.IsForeign() }
 
 // witnessesOf lists the replicas of a stream. A stream without a cluster is on the connected server.
 func witnessesOf(info *jetstream.StreamInfo, connected string) []Witness {
