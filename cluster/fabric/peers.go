@@ -139,6 +139,9 @@ func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 	if w.f.role.RecordHeartbeat(node, h.IsClient, hasServer && h.Disk != peers.DiskSuspended, m.Data) {
 		w.f.checkChannels() // this node stayed connected to NATS, so no reconnect will trigger this check
 	}
+	if h.Process == "" {
+		return // the process of a refused release can still connect, and must not count as a broken link
+	}
 	w.update(func(t *peers.Table) { t.Receive(h, time.Now()) })
 	w.f.absence.Receive(h)
 }

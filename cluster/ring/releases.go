@@ -2,7 +2,6 @@ package ring
 
 import (
 	"fmt"
-	"regexp"
 
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -18,13 +17,18 @@ const (
 	OldestCommandSet = 5
 )
 
-// outdatedVersion matches the versions of the older releases that have the same command set. The others
-// are recognized by their command sets, because some of them report no usable version.
-var outdatedVersion = regexp.MustCompile(`^v0\.[56]\.`)
+// IsOutdatedVersion reports whether a version such as "v0.7.0+0123456789ab" precedes the oldest release that can run
+// in one cluster with this one. It returns false for any other form of version.
+func IsOutdatedVersion(version string) bool {
+	var minor int
+	_, err := fmt.Sscanf(version, "v0.%d.", &minor)
+	return err == nil && minor < OldestMinorVersion
+}
 
 // IsOutdated reports whether n was registered by a release that cannot run in one cluster with this one.
+// The oldest releases are recognized by their command sets, because they may report no usable version.
 func IsOutdated(n *clusterv1.Node) bool {
-	return n != nil && (n.GetCommandSet() < OldestCommandSet || outdatedVersion.MatchString(n.GetProgram()))
+	return n != nil && (n.GetCommandSet() < OldestCommandSet || IsOutdatedVersion(n.GetProgram()))
 }
 
 // OutdatedError returns the error for a node that runs such a release. It names the steps to take.

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,12 @@ import (
 // are not up to date. A pod that does not respond has the state "silent", or "down" if the cluster knows it.
 type pods []string
 
+// versions holds the version of each revision that does not run the previous release.
+var versions = map[string]string{
+	"released": "v0.6.0+0123456789ab", "unnumbered": "devel", "untagged": "v0.0.0-20260101000000-0123456789ab",
+	"later": "v0.10.0", "stable": "v1.0.0",
+}
+
 func (p pods) RoundTrip(r *http.Request) (*http.Response, error) {
 	state := p[r.URL.Host[len("pod-")]-'0']
 	revision, problem, _ := strings.Cut(state, " ")
@@ -28,10 +35,8 @@ func (p pods) RoundTrip(r *http.Request) (*http.Response, error) {
 	case state == "silent" || state == "down":
 		return nil, errors.New("connection refused")
 	case r.URL.Path == metricsPath:
-		fmt.Fprintln(w, commonMetric, 0)
-		if revision != "released" {
-			fmt.Fprintln(w, newerMetric, 0)
-		}
+		version := cmp.Or(versions[revision], "v0.7.0")
+		fmt.Fprintf(w, "hawser_node_info{engine=\"epoll\",node=\"n\",version=%q} 1\n", version)
 		return w.Result(), nil
 	default:
 		w.Header().Set(RevisionHeader, revision)
@@ -142,6 +147,9 @@ func TestCheckFirstStop(t *testing.T) {
 		{pods{"old"}, ""},
 		{pods{"released", "released", "released"}, "upgrade every node to 0.7.0 first"},
 		{pods{"old", "silent", "released"}, "pod-2 runs hawser 0.6.0 or earlier"},
+		{pods{"unnumbered"}, "pod-0 runs hawser 0.6.0 or earlier"},
+		{pods{"untagged"}, "pod-0 runs hawser 0.6.0 or earlier"},
+		{pods{"old", "later", "stable"}, ""},
 		{pods{"silent", "old", "old"}, "cannot spare pod-2"},
 		{pods{"old", "old unready", "old unready"}, "pod-1 is not ready"},
 		{pods{"silent", "old behind", "old behind"}, "cannot spare pod-2"},

@@ -1,25 +1,25 @@
 package rollout
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
 	"hawser/cluster/ring"
 )
 
-// A node exports its metrics to every caller, even if it serves no admin API. A build without a Git tag may
-// report no usable version there, so the release is inferred from the names of the metrics.
 const (
+	// A node exports its metrics to every caller, even if it serves no admin API.
 	metricsPath = "/metrics"
-	// Every release exports commonMetric. Release 0.7.0 added newerMetric to the same collector.
-	commonMetric, newerMetric = "hawser_fabric_foreign_total", "hawser_fabric_replica_repairs_total"
-	// maxMetricsBytes is far more than the metrics that precede these two in a response.
+	// maxMetricsBytes is far more than the metrics that precede the version in a response.
 	maxMetricsBytes = 16 << 20
 )
+
+// versionLabel finds the version in the metrics of every release.
+var versionLabel = regexp.MustCompile(`(?m)^hawser_node_info\{.*\bversion="([^"]*)"`)
 
 // IsOutdated reports whether the node at an admin URL runs a release that cannot share a cluster with this one.
 // It returns false if the node does not respond.
@@ -34,7 +34,12 @@ func IsOutdated(ctx context.Context, web *http.Client, adminURL string) bool {
 	}
 	defer response.Body.Close()
 	metrics, err := io.ReadAll(io.LimitReader(response.Body, maxMetricsBytes))
-	return err == nil && bytes.Contains(metrics, []byte(commonMetric)) && !bytes.Contains(metrics, []byte(newerMetric))
+	match := versionLabel.FindSubmatch(metrics)
+	if err != nil || match == nil {
+		return false
+	}
+	version := string(match[1])
+	return !strings.HasPrefix(version, "v") || ring.IsOutdatedVersion(version) // the oldest releases may have no number
 }
 
 // checkReleases returns an error if one of the peers runs an outdated release.

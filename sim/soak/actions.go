@@ -59,7 +59,6 @@ func (r *run) perform(ctx context.Context, s Step) error {
 	}
 	if disruptive {
 		defer r.ledger.Except(r.disruption(s))()
-		defer r.exceptOlderRelease(s)()
 	}
 	s, err := r.aimAtTarget(ctx, s)
 	if err != nil {

@@ -34,7 +34,6 @@ type run struct {
 	// Immutable once the clients have started.
 	config        Config
 	dir           string
-	lacksCatchUp  bool // the nodes run a release before 0.5.0
 	certificate   testbed.Certificate
 	tls           *tls.Config // for clients; nil without TLS
 	regions       []*region
@@ -129,9 +128,6 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	defer r.clients.stop()
 	defer r.traffic.stop()
 	if err := r.open(ctx); err != nil {
-		return nil, fmt.Errorf("soak: %w", err)
-	}
-	if err := r.detectRelease(ctx); err != nil {
 		return nil, fmt.Errorf("soak: %w", err)
 	}
 	if err := r.connect(ctx); err != nil {
@@ -285,7 +281,6 @@ func (r *run) measureStep(ctx context.Context, s Step) error {
 	defer r.acting.Store(false)
 	_ = awaitOnline(ctx, r.permitted()) // a dropped client may still be away
 	before := r.countUndelivered(ctx)
-	defer r.exceptOlderRelease(s)()
 	if err := r.performStep(ctx, s); err != nil {
 		return err
 	}

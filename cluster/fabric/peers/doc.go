@@ -35,9 +35,5 @@
 //  6. It is linked with another client node as soon as it receives that node's heartbeat.
 //  7. It confirms a publication only when its core node has received it, so its failure is no risk to others.
 //
-// A process of release 0.3.0 or earlier is refused as a member, but its NATS server still connects, and
-// it sends heartbeats without any content. It is never linked, and it must neither count as a broken
-// link nor keep a node from starting.
-//
 // The package uses no clock, goroutine or I/O.
 package peers

@@ -8,11 +8,9 @@ import (
 // ID identifies a process.
 type ID struct {
 	Node string `json:"node"`
-	// Process is a random name. It is empty for a node of an older release.
+	// Process is a random name.
 	Process string `json:"process,omitempty"`
 }
-
-func (id ID) isLegacy() bool { return id.Process == "" }
 
 func compareIDs(a, b ID) int {
 	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Process, b.Process))

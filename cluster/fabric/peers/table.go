@@ -404,7 +404,7 @@ func (t *Table) relay(h Heard, now time.Time) {
 	if isNewest && h.Announcement != nil && !bytes.Equal(h.Announcement, p.last.Announcement) {
 		p.last.Announcement, t.announcements = h.Announcement, nil
 	}
-	if s.Uptime > p.relayed.Uptime || s.isLegacy() {
+	if s.Uptime > p.relayed.Uptime {
 		p.relayed, p.relayedAt = s, now
 	}
 }

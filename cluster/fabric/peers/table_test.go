@@ -536,20 +536,6 @@ func TestStartBesideDeadProcesses(t *testing.T) {
 	}
 }
 
-func TestOlderRelease(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	table := NewTable(Config{Self: ID{"n1", "a"}, Interval: interval, Timeout: timeout, Clustered: true}, now)
-	table.Observe(Surroundings{Members: map[string]bool{"n2": true, "n3": true}, Connected: true}, now)
-	table.Receive(Heartbeat{Status: Status{ID: ID{Node: "n2"}}}, now)
-	if err := table.State().Err; err == nil || !strings.Contains(err.Error(), "n3") {
-		t.Errorf("got %v, want to wait for n3", err)
-	}
-	table.Receive(Heartbeat{Status: Status{ID: ID{Node: "n3"}}}, now)
-	if s := table.State(); s.Err != nil || len(table.Linked()) > 0 {
-		t.Errorf("got %v and the links %v, want to accept without waiting for barriers", s.Err, table.Linked())
-	}
-}
-
 // TestRandomFaults verifies that the accepting nodes become fully connected and stay the same, and
 // that all nodes accept again after the repair.
 func TestRandomFaults(t *testing.T) {

@@ -283,7 +283,7 @@ func (t *Table) isRunning(p *peer, now time.Time) bool {
 
 // checkLink reports whether the link with a peer is broken, and records what the node may have missed.
 func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
-	if p.linked || p.id.isLegacy() || !t.isRunning(p, now) {
+	if p.linked || !t.isRunning(p, now) {
 		p.unlinkedAt, p.hasAccepted = time.Time{}, false
 	} else if p.unlinkedAt.IsZero() {
 		p.unlinkedAt = now
@@ -359,16 +359,15 @@ func (t *Table) checkPeers(now time.Time) error {
 	hasWitness := false // an accepting peer has listed all nodes that are accepting
 	for _, p := range t.peers {
 		sentAt := t.start.Add(p.echo)
-		sendsNoEcho := p.id.isLegacy() || t.isFellowClient(p)
 		isOnlyRelayed := p.heardAt.IsZero() && now.Sub(p.relayedAt) <= t.cfg.Timeout
 		switch {
 		case p.echo != 0 && now.Sub(sentAt) <= t.cfg.Timeout && !sentAt.Before(t.since):
 			hasWitness = hasWitness || p.last.Accepting
-		case sendsNoEcho && p.heard:
+		case t.isFellowClient(p) && p.heard: // it sends no echo
 		case !t.isRunning(p, now) && !isOnlyRelayed: // it has failed, as far as any node knows
 		case p.latest().Accepting && slices.Contains(t.state.Broken, p.id.Node):
 			return t.brokenError(p)
-		case p.latest().Accepting, p.id.isLegacy(), now.Sub(p.foundAt) < t.cfg.Timeout:
+		case p.latest().Accepting, now.Sub(p.foundAt) < t.cfg.Timeout:
 			// A peer that is starting too will be linked soon.
 			missing = append(missing, p.id.Node)
 		}

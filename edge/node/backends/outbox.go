@@ -55,7 +55,7 @@ func NewOutbox(env component.Env, deps OutboxDeps) *Outbox {
 		Cluster:   path.Join(cfg.Cluster.Name, cfg.Region.Name),
 		ClusterID: deps.Member.ClusterID,
 		Node:      env.Node,
-		ReleaseOf: func(node string) pgoutbox.Release { return releaseOf(deps.Member.View().Node(node)) },
+		IsMember:  func(node string) bool { return deps.Member.View().Node(node) != nil },
 		Execute:   deps.API.Execute,
 		Channels:  deps.Channels,
 		States:    deps.States,
@@ -66,19 +66,6 @@ func NewOutbox(env component.Env, deps OutboxDeps) *Outbox {
 	ob.worker.SetRules(streamRules(cfg))
 	metrics.Register(env.Registry, ob.worker.Stats)
 	return ob
-}
-
-// ownersCommandSet is the command set of the first release that records the outbox's owner.
-const ownersCommandSet = 5
-
-func releaseOf(member *clusterv1.Node) pgoutbox.Release {
-	switch {
-	case member == nil:
-		return pgoutbox.NoMember
-	case member.GetCommandSet() < ownersCommandSet:
-		return pgoutbox.EarlierRelease
-	}
-	return pgoutbox.CurrentRelease
 }
 
 // streamRules returns the rules that assign the channels to streams, in this region or in their home.

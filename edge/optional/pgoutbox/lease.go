@@ -17,7 +17,7 @@ type lease struct {
 	owner owner // zero if none is recorded
 
 	exists              bool
-	name, node, process string // name is the cluster's, and is all that release 0.4.0 compares
+	name, node, process string // name is the cluster's
 	expiresUnix         float64
 	isLive              bool
 }

@@ -8,16 +8,6 @@ import (
 	"time"
 )
 
-// Release tells how a node with a given ID relates to this cluster.
-type Release int
-
-// The results of Deps.ReleaseOf.
-const (
-	NoMember       Release = iota
-	EarlierRelease         // a member that runs release 0.4.0, which knows only the cluster's name
-	CurrentRelease
-)
-
 // ErrInUse is the error of TakeOver while another cluster holds the lease.
 var ErrInUse = errors.New("another cluster is running the outbox")
 
@@ -40,7 +30,7 @@ func (w *Worker) newClaim(former lease) claim {
 	return claim{owner: own, node: w.deps.Node, process: own.id + " " + w.process, former: former}
 }
 
-// isFromCluster reports whether a node of this release has written the lease for the cluster with that ID.
+// isFromCluster reports whether the lease names the cluster with that ID.
 func (l lease) isFromCluster(id string) bool { return strings.HasPrefix(l.process, id+" ") }
 
 // compete reads the lease, and takes it if this node should. It returns a foreignError if the outbox
@@ -81,7 +71,7 @@ func (w *Worker) provesStranger(c claim) bool {
 	case l.isFromCluster(c.owner.id):
 		return l.node == c.node
 	}
-	return w.deps.ReleaseOf(l.node) != EarlierRelease
+	return true
 }
 
 // foreignError explains why the outbox is not this cluster's.
@@ -89,8 +79,8 @@ type foreignError string
 
 func (e foreignError) Error() string { return string(e) + "; " + takeOverAdvice }
 
-// checkOwner returns a foreignError unless the outbox is this cluster's or nobody's. An outbox of
-// release 0.4.0 has no recorded owner, and belongs to the cluster whose member held the lease last.
+// checkOwner returns a foreignError unless the outbox is this cluster's or nobody's. An outbox
+// without a recorded owner belongs to the cluster whose member held the lease last.
 func (w *Worker) checkOwner(c claim, isStranger bool) error {
 	l, isRecorded := c.former, c.former.owner.id != ""
 	name := c.owner.name
@@ -103,20 +93,20 @@ func (w *Worker) checkOwner(c claim, isStranger bool) error {
 			"the table belongs to cluster %q with the ID %s, but this cluster has the ID %s",
 			name, l.owner.id, c.owner.id))
 	case !l.exists:
-	case l.name != name: // it was moved to a cluster that runs release 0.4.0
+	case l.name != name: // it was moved to a cluster that does not record itself as the owner
 		return foreignError(fmt.Sprintf("the table belongs to cluster %q, not to %q", l.name, c.owner.name))
 	case isOwnLease && isStranger:
 		return foreignError(fmt.Sprintf(
 			"the table belongs to a machine that runs a copy of the data directory of node %q", l.node))
 	case isRecorded || isOwnLease: // the table is this cluster's
-	case isStranger || w.deps.ReleaseOf(l.node) == NoMember:
+	case isStranger || !w.deps.IsMember(l.node):
 		return foreignError(fmt.Sprintf("the table belongs to node %q of another cluster with the name %q",
 			l.node, l.name))
 	}
 	return nil
 }
 
-// reportIntruder reports that a node of release 0.4.0, which ignores the owner, has had the lease.
+// reportIntruder reports that a node that ignores the recorded owner has had the lease.
 func (w *Worker) reportIntruder(node string) {
 	w.deps.Log.Warn("a node of another cluster has run rows of the outbox; remove outbox.url from that cluster",
 		"other_node", node)

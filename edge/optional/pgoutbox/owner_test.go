@@ -14,16 +14,11 @@ import (
 	"hawser/tests/testkit"
 )
 
-// as returns a world whose workers are the node n1 of a cluster that also has the members "old" and "new".
+// as returns a world whose workers are the node n1 of a cluster that also has the member "new".
 func (w world) as(id, name string) world {
-	members := map[string]pgoutbox.Release{
-		"n1":  pgoutbox.CurrentRelease,
-		"new": pgoutbox.CurrentRelease,
-		"old": pgoutbox.EarlierRelease,
-	}
 	w.adjust = func(d *pgoutbox.Deps) {
 		d.Cluster, d.Node, d.ClusterID = name, "n1", func() string { return id }
-		d.ReleaseOf = func(node string) pgoutbox.Release { return members[node] }
+		d.IsMember = func(node string) bool { return node == "n1" || node == "new" }
 	}
 	return w
 }
@@ -96,7 +91,6 @@ func TestOwnerOfReleasedOutbox(t *testing.T) {
 	}{
 		{"this node before its upgrade", "n1", false, true},
 		{"a member before its upgrade", "new", false, true},
-		{"a member during a rolling upgrade", "old", true, true},
 		{"another cluster that is down", "other", false, false},
 		{"another cluster", "other", true, false},
 		{"another cluster with this node's ID", "n1", true, false},
@@ -114,10 +108,6 @@ func TestOwnerOfReleasedOutbox(t *testing.T) {
 				release()
 				w.wantUntouched(t)
 				return
-			}
-			if c.isLive {
-				w.wantUntouched(t)
-				release()
 			}
 			testkit.Eventually(t, "the worker is active", func() bool { return worker.Stats().Active })
 			got := w.db.Text(t,

@@ -90,8 +90,8 @@ func (w *Worker) Problems() (all []string) {
 			"the outbox may have run rows twice (%d since the node started); the latest is %s", s.Unverified, s.doubt)))
 	}
 	if time.Since(s.intruderAt) < doubtTime {
-		all = append(all, shorten(fmt.Sprintf("the outbox may have lost rows to node %q of another cluster, "+
-			"which runs release 0.4.0; remove outbox.url from that cluster", s.intruder)))
+		all = append(all, shorten(fmt.Sprintf("the outbox may have lost rows to node %q of another cluster; "+
+			"remove outbox.url from that cluster", s.intruder)))
 	}
 	return all
 }

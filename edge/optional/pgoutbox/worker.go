@@ -40,7 +40,7 @@ type Deps struct {
 	// ClusterID returns the generated ID that identifies the outbox's owner, or "" until it is known.
 	ClusterID func() string
 	Node      string
-	ReleaseOf func(node string) Release
+	IsMember  func(node string) bool
 	Execute   func(context.Context, api.Command) (unreached []string, failure *clientv1.Error)
 	Channels  Channels
 	States    api.States

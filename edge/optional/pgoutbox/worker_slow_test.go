@@ -139,7 +139,7 @@ func (w world) launchWorker(
 			api.Access{Rules: rules}).Execute,
 		ClusterID: func() string { return "c1" },
 		Node:      rand.Text(),
-		ReleaseOf: func(string) pgoutbox.Release { return pgoutbox.EarlierRelease },
+		IsMember:  func(string) bool { return true },
 		Channels:  f,
 		States:    f,
 		IsReady:   func() bool { beforeStep(); return true },

@@ -37,15 +37,11 @@ type reply struct {
 	Release     string `json:"release"`
 	Refusal     string `json:"refusal,omitempty"`
 	Unsupported bool   `json:"unsupported,omitempty"`
-	// Raw is always true. Without it, a node of 0.5.0 would report that this binary is too old, instead of
-	// showing the refusal, which names the steps to take.
-	Raw bool `json:"raw,omitempty"`
-	// CommandSet is the highest Raft command set that the binary supports. Releases before 0.5.0 omit it.
+	// CommandSet is the highest Raft command set that the binary supports.
 	CommandSet uint32 `json:"command_set,omitempty"`
 }
 
-// isOutdated reports whether the binary is older than the previous release. Releases 0.5.0 to 0.7.0 differ
-// only in their versions.
+// isOutdated reports whether the binary is older than the previous release. The oldest ones report no command set.
 func (r reply) isOutdated() bool {
 	return r.CommandSet == 0 || strings.HasPrefix(r.Release, "v0.5.") || strings.HasPrefix(r.Release, "v0.6.")
 }
@@ -120,7 +116,7 @@ func Answer(in io.Reader, out io.Writer, release string, commandSet uint32, chec
 	if err := json.NewDecoder(in).Decode(&r); err != nil {
 		return fmt.Errorf("--%s is used only by a running node: %w", CheckFlag, err)
 	}
-	answer := reply{Release: release, CommandSet: commandSet, Raw: true}
+	answer := reply{Release: release, CommandSet: commandSet}
 	if err := check(r); err != nil {
 		answer.Unsupported = errors.Is(err, ErrUnsupported)
 		answer.Refusal = strings.TrimPrefix(err.Error(), ErrUnsupported.Error()+": ")
