@@ -25,8 +25,8 @@ type Identity struct {
 	// Token is a digest of the cluster.join_token that the node used for its last
 	// registration. If the node is removed, it cannot rejoin with that token.
 	Token string `json:"token,omitempty"`
-	// CheckedVersion is ring.OldestMinorVersion of the release that last ran the node. Releases 0.5.0 to
-	// 0.7.0 write 4 to 6 when they start, and earlier ones remove the field. See checkRunningReleases.
+	// CheckedVersion is ring.OldestMinorVersion of the release that last ran the node. A release that
+	// does not know the field removes it. See checkRunningReleases.
 	CheckedVersion uint32 `json:"checked_set,omitempty"`
 }
 

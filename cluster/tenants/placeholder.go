@@ -41,7 +41,7 @@ func (s Settings) CheckPlaceholders() error {
 }
 
 // IsSuspended reports whether an operator has suspended the tenant, or one of its secrets is a
-// placeholder, which releases up to 0.6.0 could store.
+// placeholder, which an older stored record may contain.
 func (t *Tenant) IsSuspended() bool { return t.Suspended || t.placeholderKey != "" }
 
 // DescribePlaceholders names the first tenant that uses a placeholder as a secret, and counts the others. It

@@ -13,7 +13,7 @@ import (
 
 // countsFile has the last count of each trusted replica, as JSON. It also names itself by a fileID, and is replaced
 // by a new file at each start and each change. A restored copy therefore names another file, whether the restore has
-// replaced the file or has overwritten it. Release 0.6.0 and earlier neither read nor change the file.
+// replaced the file or has overwritten it. An older data directory has no such file.
 const countsFile = "hawser.counts"
 
 // A fileID tells a file from its copies. It survives a reboot, a change of the owner, and the move of its

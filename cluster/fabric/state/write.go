@@ -19,8 +19,8 @@ const (
 	// compactionPause is how long a node does not try to compact a log after NATS has refused
 	// the snapshot as too large.
 	compactionPause = 10 * time.Second
-	// maxRewriteAge is half of the default retention. A watched channel is rewritten at this age even if its rule
-	// retains it longer, because the leader may still have the default, as during an upgrade from 0.4.0.
+	// maxRewriteAge is half of the default retention of release 0.7.0. A watched channel is rewritten at this age even
+	// if its rule retains it longer, because the leader may run that release.
 	maxRewriteAge = 360 * time.Hour
 )
 

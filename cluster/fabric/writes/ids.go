@@ -16,12 +16,14 @@ import (
 // deduplicates across all channels of a stream, so different arguments must produce
 // different IDs.
 //
-// Release 0.2.0 uses the format of DottedKeyID for every key. KeyID keeps that format
-// whenever it is unambiguous. During an upgrade, old and new nodes then produce the same
-// ID, so a retry is stored only once. A key such as "17.paid" is ambiguous, because its
-// first token could be part of the channel name. Such a key is separated from the channel
-// name by a space, which is not valid in subjects. The space is also used for a key that contains
-// one, and for every channel name that the release does not accept.
+// KeyID uses the format of DottedKeyID whenever it is unambiguous. The format must not
+// change, because stored messages have these IDs, and the nodes of two releases must agree
+// on them so that a retry is stored only once.
+//
+// A key such as "17.paid" is ambiguous, because its first token could be part of the channel
+// name. Such a key is separated from the channel name by a space, which is not valid in
+// subjects. The space is also used for a key that contains one, and for every channel name
+// that names.CheckDotted rejects.
 func KeyID(tenant, channel, key string) string {
 	first, _, dotted := strings.Cut(key, ".")
 	isAmbiguous := dotted && names.IsToken(first) || strings.Contains(key, " ")

@@ -24,7 +24,7 @@ func Of(form string) string {
 // A Credential holds the fingerprints of the forms of a secret, an API key or a public key.
 type Credential struct {
 	// Recorded lists the fingerprints that a revocation stores. The first is that of the configured
-	// form, which is the only one that release 0.5.0 stores and looks for.
+	// form, which is the only one in the oldest stored revocations.
 	Recorded []string
 	others   []string // further forms in which the credential may have been revoked
 }

@@ -41,7 +41,7 @@ type Head struct {
 	Floor   uint64 `json:"floor"`
 	Through uint64 `json:"through"`
 	// Linked is the sequence number from which the buckets omit no message's predecessor in its channel,
-	// unless that predecessor is at or below Floor. It is 0 if unknown, because release 0.4.0 drops it.
+	// unless that predecessor is at or below Floor. It is 0 if unknown, as in a head of the first format.
 	Linked uint64 `json:"linked,omitempty"`
 	// Time is no later than the timestamps of the messages after Through.
 	Time time.Time `json:"time,omitzero"`
