@@ -68,7 +68,8 @@ func TestTenantChanges(t *testing.T) {
 	}
 	wantReason(t, ask("PUT", "/acme", `null`), api.ReasonBadRequest)
 	wantReason(t, ask("PUT", "/acme", `{"pool":"`+strings.Repeat("a", tenants.MaxSettingsBytes)+`"}`), api.ReasonTooLarge)
-	if dry := into[api.TenantOutcome](t, ask("POST", "?dry_run=1", acme)); dry.Tenant.Name != "acme" || dry.Message != "" {
+	dry := into[api.TenantOutcome](t, ask("POST", "?dry_run=1", acme))
+	if dry.Tenant.Name != "acme" || dry.Message != "" {
 		t.Errorf("got %+v, want the tenant without a note", dry)
 	}
 	if stored := g.cluster.View().State.GetTenants(); len(stored) > 0 {

@@ -33,7 +33,9 @@ func TestLeaderRaisesCommandSet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, "the state is restored", func() bool { return g.View().State.GetCommandSet() == ring.TicketSet })
+	testkit.Eventually(t, "the state is restored", func() bool {
+		return g.View().State.GetCommandSet() == ring.TicketSet
+	})
 	c.do(setWeight("n1", 50))
 	wantSet("while the record of an older release is active", ring.TicketSet)
 	newer := setWeight("n1", 60)

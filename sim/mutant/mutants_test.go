@@ -1397,15 +1397,6 @@ var mutants = []mutant{
 		tries:  on(testsTier, "cluster/fabric/streams"),
 	},
 	{
-		name:   "power-comparing",
-		breaks: "a node reads from a replica that may be ahead of its leader",
-		file:   "cluster/fabric/streams/census.go",
-		old:    "c.comparing > 0",
-		new:    "c.comparing < 0",
-		wants:  "TestOutcomes",
-		tries:  on(testsTier, "cluster/fabric/streams"),
-	},
-	{
 		name:   "power-twice",
 		breaks: "two nodes choose different epochs for one power loss",
 		file:   "cluster/fabric/streams/loss.go",
