@@ -58,7 +58,7 @@ func (c *clients) Kick(context.Context, string, string) (*api.Kicked, error) {
 // Autopsy implements admin.Sessions.
 func (c *clients) Autopsy(_ context.Context, tenant, session string) (*api.Autopsy, error) {
 	return &api.Autopsy{Tenant: tenant, Session: session, Verdict: "the session is connected to n1", Entries: []api.AutopsyEntry{
-		{Time: longAgo.Add(-time.Hour), Event: "opened", Node: "n3", Generation: 1, Text: "opened on n3 from 203.0.113.7 by hawser-js 0.2.0"},
+		{Time: longAgo.Add(-time.Hour), Event: "opened", Node: "n3", Generation: 1, Text: "opened on n3 from 203.0.113.7 by hawser-js 1.2.0"},
 		{Time: longAgo.Add(-time.Minute), Event: "closed", Node: "n3", Generation: 1, Cause: "peer_lost", EndedBy: "unacked", Text: "lost: sent data was not acknowledged"},
 		{Time: longAgo, Event: "moved", Node: "n1", Generation: 3, From: "n3", Text: "resumed on n1"}}}, nil
 }
