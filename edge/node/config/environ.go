@@ -169,20 +169,6 @@ func WithoutEnvFile(environ []string, path string) []string {
 	return append(own, envFileMark)
 }
 
-// WithEnvFile returns environ followed by all variables of an environment file, which a service manager gives
-// to a node. It ignores a file that it cannot read, because Load reports that.
-func WithEnvFile(environ []string, path string) []string {
-	text, err := textfile.Read(path)
-	if path == "" || err != nil {
-		return environ
-	}
-	all := slices.Clone(environ)
-	for _, v := range parseEnvFile(text) {
-		all = append(all, v.Name+"="+v.Value)
-	}
-	return all
-}
-
 // addEnvFile adds the settings from an environment file, if the file exists. The file may be
 // unreadable only if environ can still contain its settings.
 func (l *loader) addEnvFile(path string, environ []string) {

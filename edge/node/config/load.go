@@ -37,14 +37,14 @@ var adminEnvs = []string{AdminEnv, AdminTokenEnv, AdminCAEnv, AdminCertEnv, Admi
 // Sources lists the inputs of Load. Each source, from Base to Flags, overrides the sources
 // before it.
 type Sources struct {
-	Base    Config               // Default or Dev
-	File    string               // path of the YAML file; "" for none
-	Input   io.Reader            // if set, it provides the YAML text, and File only names it in errors
-	EnvFile string               // path of the environment file (see EnvFile); "" for none
-	Environ []string             // os.Environ(); only HAWSER_*, OTEL_* and PORT are read
-	Flags   map[string]string    // raw flag values by Key.Path
-	Warn    func(string)         // receives warnings; may be nil
-	Inspect func(lines []string) // receives the text of the YAML file, including its comments; may be nil
+	Base    Config            // Default or Dev
+	File    string            // path of the YAML file; "" for none
+	Input   io.Reader         // if set, it provides the YAML text, and File only names it in errors
+	EnvFile string            // path of the environment file (see EnvFile); "" for none
+	Environ []string          // os.Environ(); only HAWSER_*, OTEL_* and PORT are read
+	Flags   map[string]string // raw flag values by Key.Path
+	Warn    func(string)      // receives warnings; may be nil
+
 	// If true, the configuration is for other machines, so Load only parses values and does not read secret files.
 	Foreign bool
 	// WithoutStored makes Load ignore the copy of the stored settings in node.data_dir.
@@ -79,9 +79,6 @@ func collect(s Sources) *loader {
 	}
 	if s.File != "" {
 		l.addFile(s.File, s.Input)
-	}
-	if s.Inspect != nil {
-		s.Inspect(l.lines)
 	}
 	l.addEnvFile(s.EnvFile, s.Environ)
 	l.addEnviron(s.Environ)

@@ -7,12 +7,6 @@ import (
 	"strings"
 )
 
-// A translation starts with one of these comments, which shows for which release it was written.
-const (
-	Heading    = "# Translated according to the rules of Centrifugo" // since 0.5.0
-	OldHeading = "# Translated from a configuration of Centrifugo"   // in 0.4.0
-)
-
 // fields is a YAML mapping: a list of keys with their formatted values.
 type fields [][2]string
 
@@ -51,7 +45,7 @@ func (f fields) join(separator string) string {
 
 func (t *translation) format() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s.\n", Heading, t.path("6", "5"))
+	fmt.Fprintf(&b, "# Translated according to the rules of Centrifugo %s.\n", t.path("6", "5"))
 	for _, note := range t.Notes {
 		fmt.Fprintf(&b, "# %s\n", note)
 	}

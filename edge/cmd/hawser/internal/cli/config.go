@@ -21,8 +21,7 @@ func newConfig(p command.Process) *cobra.Command {
 }
 
 func newConfigCheck(p command.Process) *cobra.Command {
-	var lines []string
-	s := &command.Sources{Base: config.Default(), Environ: p.Environ, Inspect: func(all []string) { lines = all }}
+	s := &command.Sources{Base: config.Default(), Environ: p.Environ}
 	cmd := &cobra.Command{
 		Use:   "check [file]",
 		Short: "Validate a configuration file",
@@ -31,7 +30,7 @@ func newConfigCheck(p command.Process) *cobra.Command {
 			"the configuration refers to. If there is a node.env file next to the configuration file, it is\n" +
 			"checked too. If the node has stored settings, they replace the shared keys of the file; to validate\n" +
 			"new shared settings, use \"hawser config apply --dry-run\".\n\n" +
-			"A note names a change in behavior that can affect programs that were written for an earlier\n" +
+			"A note names a change in behavior that can affect programs that were written for the previous\n" +
 			"release and this configuration. Only this command prints these notes.\n\n" +
 			"The exit code is 0 if the configuration is valid, and 2 otherwise.",
 		Example: "  hawser config check /etc/hawser/hawser.yml",
@@ -55,7 +54,7 @@ func newConfigCheck(p command.Process) *cobra.Command {
 					"hawser: warning: the node has no shared settings, such as the auth section, "+
 						"so it serves clients only if its cluster has stored them with hawser config apply")
 			}
-			for _, change := range listChanges(cfg, lines, config.WithEnvFile(p.Environ, config.EnvFile(s.Path()))) {
+			for _, change := range listChanges(cfg) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "hawser: note:", change)
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: ok\n", cmp.Or(s.Path(), "defaults and environment"))

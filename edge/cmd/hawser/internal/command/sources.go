@@ -20,8 +20,8 @@ type Sources struct {
 	Environ []string
 	Adapt   func(*config.Config)      // optional callback that modifies the configuration before Check is called
 	Check   func(config.Config) error // optional additional validation
-	Inspect func(lines []string)      // see config.Sources.Inspect
-	Foreign bool                      // skip reading secret files, because the configuration is for other machines
+
+	Foreign bool // skip reading secret files, because the configuration is for other machines
 	// See config.Sources.
 	WithoutStored bool
 	Uses          func(paths []string)
@@ -82,7 +82,7 @@ func (s *Sources) Settings() config.Sources {
 	s.warnings = nil
 	return config.Sources{Base: s.Base, File: file, EnvFile: config.EnvFile(file), Environ: s.Environ, Flags: s.Flags, Foreign: s.Foreign,
 		WithoutStored: s.WithoutStored, Uses: s.Uses,
-		Inspect: s.Inspect, Warn: func(note string) { s.warnings = append(s.warnings, note) }}
+		Warn: func(note string) { s.warnings = append(s.warnings, note) }}
 }
 
 // Warnings returns the warnings about cfg, its files and the environment.
