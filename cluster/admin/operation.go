@@ -107,8 +107,6 @@ func operationTable() []operation {
 
 // checkQuery validates the query parameters. It rejects unknown parameters, so that a
 // misspelled dry_run cannot cause a real change.
-//
-// The commands of release 0.3.0 and earlier match the prefix "unknown parameter ".
 func (o *operation) checkQuery(r *http.Request) *api.Error {
 	known := o.allParameters()
 	values := r.URL.Query()

@@ -139,8 +139,6 @@ func (s *Server) registerRoutes() {
 }
 
 // noRoute responds with 405 for an unsupported method and 404 for an unknown path.
-//
-// The commands of release 0.3.0 and earlier match the prefix "no such path ".
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) {
 	c := s.newCall(&operation{id: "none"}, w, r)
 	if allowed := s.methodsOf(r); len(allowed) > 0 {

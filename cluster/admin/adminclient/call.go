@@ -237,7 +237,6 @@ func readError(response *http.Response) error {
 			f.Error.Message = "this port uses TLS; change the admin URL from http:// to https://"
 		}
 	}
-	convertOlderError(&f.Error)
 	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After"))
 	return &responseError{&f.Error, time.Duration(max(0, seconds)) * time.Second}
 }

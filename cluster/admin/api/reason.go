@@ -113,7 +113,7 @@ type Error struct {
 	LeaderURL string `json:"leader_url,omitempty"`
 	// Unknown is "operation" if the node does not know the request's path or method, and "option"
 	// if it does not know a parameter or a field. If the request is correct, the node runs an
-	// older release. Release 0.3.0 and earlier omit this field.
+	// older release.
 	Unknown Unknown `json:"unknown,omitempty"`
 }
 

@@ -89,7 +89,7 @@ func Root(p Process, commands ...*cobra.Command) *cobra.Command {
 			"To get started, run: hawser dev",
 	}, commands...)
 	root.SilenceUsage, root.SilenceErrors = true, true // the Run function prints errors itself
-	root.SetArgs(escapeSessionIDs(root, normalizeSimFlags(root, p.Args)))
+	root.SetArgs(p.Args)
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
 	root.SetErr(p.Stderr)

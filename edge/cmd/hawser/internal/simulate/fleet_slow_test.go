@@ -18,12 +18,8 @@ func TestSimFleet(t *testing.T) {
 	if first.Code != command.ExitOK || !strings.HasPrefix(first.Stdout, "MODELLED") {
 		t.Fatalf("exit %d:\n%s%s", first.Code, first.Stdout, first.Stderr)
 	}
-	short := make([]string, len(tiny))
-	for i, word := range tiny {
-		short[i] = strings.Replace(word, "--", "-", 1)
-	}
-	if again := run(short...); again.Stdout != first.Stdout {
-		t.Errorf("with one dash: exit %d:\n%s%s", again.Code, again.Stdout, again.Stderr)
+	if again := run(tiny...); again.Stdout != first.Stdout {
+		t.Errorf("the second run differs: exit %d:\n%s%s", again.Code, again.Stdout, again.Stderr)
 	}
 }
 
