@@ -74,7 +74,6 @@ var states = []struct {
 	{"weight 0", Status{Percent: 0}, "up 0%\n", 200, 200, nil},
 	{"saturated", Status{Saturated: true, Percent: 100}, "up 0%\n", 503, 200,
 		map[string]string{headerState: "saturated"}},
-	{"after an older release", Status{Undrain: true, Percent: 100}, "ready up 100%\n", 200, 200, nil},
 }
 
 // client returns a client for HTTP/1.1 or unencrypted HTTP/2.

@@ -13,8 +13,6 @@ type Status struct {
 	// that another node has capacity. It is false if no node has capacity, so that load
 	// balancers keep all nodes in rotation. It is also true while an overload delays the node's deliveries.
 	Saturated bool
-	// Undrain makes the agent check cancel HAProxy's drain state. See MayHaveDrained.
-	Undrain bool
 	// Percent is the node's weight in the placement ring, adjusted for health, as a
 	// percentage of the highest weight.
 	Percent int
@@ -62,15 +60,11 @@ func (s Status) loadPercent() int {
 // manual). A node that should not receive new clients reports weight 0 instead of "drain",
 // because only the operator should change the administrative state.
 func (s Status) agentLine() string {
-	line := "up 0%\n"
 	switch s.State() {
 	case Unhealthy:
-		line = "down\n"
+		return "down\n"
 	case Ready:
-		line = "up " + strconv.Itoa(s.Percent) + "%\n"
+		return "up " + strconv.Itoa(s.Percent) + "%\n"
 	}
-	if s.Undrain {
-		return "ready " + line
-	}
-	return line
+	return "up 0%\n"
 }

@@ -91,7 +91,6 @@ func (s *trackingStage) openBalancers(
 		Listeners:      s.listeners,
 		Addrs:          s.addrs,
 		LocalNodes:     s.options.localNodes,
-		Previous:       s.standing.LastRing().Node(s.env.Node),
 		Member:         s.member,
 		Leader:         &s.leader,
 		Fabric:         s.nats,

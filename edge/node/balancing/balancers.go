@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,8 +31,6 @@ type Deps struct {
 	Addrs     machine.Addrs
 	// LocalNodes holds the listeners of all nodes in this process. It is nil if this is the only one.
 	LocalNodes map[string]Listeners
-	// Previous is this node's record in the last stored placement ring. It may be nil.
-	Previous *clusterv1.Node
 
 	Member         *membership.Member
 	Leader         *membership.Leader
@@ -58,9 +55,7 @@ type Balancers struct {
 	dropped *prometheus.CounterVec
 	probe   *balancer.Probe // nil if edge.balancer_listen is not set or the machine is simulated
 
-	server *balancer.Server // set by Start; nil if edge.balancer_listen is not set
-	// Whether to ask HAProxy to take this node out of drain mode; see balancer.MayHaveDrained.
-	undrains   atomic.Bool
+	server     *balancer.Server // set by Start; nil if edge.balancer_listen is not set
 	capacities capacities
 }
 
@@ -96,7 +91,6 @@ func New(env component.Env, deps Deps) *Balancers {
 			ProxyFrom: machine.ParseNetworks(cfg.Edge.ProxyProtocolFrom),
 			Responses: func() uint64 { return b.deps.Edge().Responses() },
 		}
-		b.undrains.Store(balancer.MayHaveDrained(cfg.Node.DataDir, deps.Previous.GetProgram()))
 	}
 	return b
 }
@@ -123,7 +117,6 @@ func (b *Balancers) Start(ctx context.Context) (stop func(), err error) {
 	})
 	if b.probe != nil {
 		b.env.Life.Go(func() { b.probe.Run(ctx) })
-		b.env.Life.Go(func() { b.endUndrain(ctx, cfg.Node.DataDir) })
 	}
 	b.server = server
 	return func() { server.Close() }, nil
@@ -139,25 +132,6 @@ func (b *Balancers) DescribeLinks(a *clusterv1.LinksAnswer) {
 			Address:  c.Addr.String(),
 			SilentMs: uint64(c.Silent.Milliseconds()),
 		})
-	}
-}
-
-// endUndrain waits until every HAProxy instance has had time to receive the request to take
-// this node out of drain mode. It then stops sending the request and records in the data
-// directory that the request was sent.
-func (b *Balancers) endUndrain(ctx context.Context, dataDir string) {
-	if b.undrains.Load() {
-		if !ticks.Sleep(ctx, balancer.UndrainPeriod) {
-			return
-		}
-		b.undrains.Store(false)
-	}
-	if dataDir == "" {
-		return
-	}
-	if err := balancer.RecordUndrained(dataDir, b.env.Version); err != nil {
-		b.env.Log.Warn("cannot write to the data directory; if this node is set to drain in HAProxy, restarting the node will clear that state",
-			"node", b.env.Node, "err", err)
 	}
 }
 

@@ -17,7 +17,6 @@ func (b *Balancers) balancerStatus() balancer.Status {
 		Unready:        cmp.Or(b.deps.Readiness.DeliveryErr(), b.deps.CertificateErr(), b.clientPortErr()),
 		Drains:         b.deps.DrainErr() != nil,
 		Saturated:      b.divertsClients(),
-		Undrain:        b.undrains.Load(),
 		Percent:        view.Ring.Percent(b.env.Node),
 		Connections:    b.deps.Edge().Sockets(),
 		MaxConnections: b.env.Config().Edge.MaxConnections,
