@@ -10,6 +10,7 @@ import (
 
 	"hawser/proto/names"
 	"hawser/proto/origin"
+	"hawser/proto/support/secret"
 )
 
 const (
@@ -65,7 +66,7 @@ func NewSigningSecret() Secret { return Secret(rand.Text() + rand.Text() + rand.
 // NewAPIKey generates a key with all scopes for a tenant. It returns the record to store and
 // the key itself, which cannot be recovered from the record.
 func NewAPIKey(tenant, name string) (APIKey, string) {
-	key := "hwk_" + rand.Text()
+	key := secret.APIKeyPrefix + rand.Text()
 	sum := sha256.Sum256([]byte(key))
 	return APIKey{Name: name, Hash: Secret(hex.EncodeToString(sum[:]))}, key
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/fabric/gate"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/secret"
 )
 
 // systemUser is the only user in the NATS system account. That account is needed to remove
@@ -85,8 +85,8 @@ func (a *authentication) hasCredentials(c server.ClientAuthentication) bool {
 
 // isKey reports whether a secret is an API key, which only the gate can check. A server without credentials
 // would otherwise accept the key, and give it access to everything.
-func (a *authentication) isKey(secret string) bool {
-	return strings.HasPrefix(secret, gate.KeyPrefix) && !secretsEqual(secret, cmp.Or(a.token, a.password))
+func (a *authentication) isKey(given string) bool {
+	return strings.HasPrefix(given, secret.APIKeyPrefix) && !secretsEqual(given, cmp.Or(a.token, a.password))
 }
 
 func secretsEqual(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }

@@ -8,12 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"hawser/proto/support/secret"
 	"hawser/proto/support/status"
 	"hawser/proto/support/ticks"
 )
-
-// KeyPrefix starts every API key that hawser generates.
-const KeyPrefix = "hwk_"
 
 const (
 	// keysWait limits how long a login or a message waits for a node whose API keys may be outdated.
@@ -51,12 +49,12 @@ type Key interface {
 func (o connectOptions) secret() string { return cmp.Or(o.Password, o.Token) }
 
 // isKey reports whether a secret must be treated as an API key, valid or not.
-func (g *Clients) isKey(secret string) bool {
+func (g *Clients) isKey(given string) bool {
 	operator := cmp.Or(g.cfg.Token, g.cfg.Password)
-	if g.cfg.Keys == nil || secret == "" || subtle.ConstantTimeCompare([]byte(secret), []byte(operator)) == 1 {
+	if g.cfg.Keys == nil || given == "" || subtle.ConstantTimeCompare([]byte(given), []byte(operator)) == 1 {
 		return false
 	}
-	return strings.HasPrefix(secret, KeyPrefix) || g.cfg.Keys.Has(secret)
+	return strings.HasPrefix(given, secret.APIKeyPrefix) || g.cfg.Keys.Has(given)
 }
 
 // awaitKeys waits while the node's keys may be outdated. It returns false if that takes too long.

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/natstest"
+	"hawser/proto/support/secret"
 	"hawser/proto/support/status"
 	"hawser/tests/testkit"
 )
@@ -58,7 +59,7 @@ func (k fakeKey) Authorize(method string, body []byte) error {
 	if method == batchMethod {
 		method = string(body)
 	}
-	if !slices.Contains(strings.Split(strings.TrimPrefix(k.secret, KeyPrefix), "+"), method) {
+	if !slices.Contains(strings.Split(strings.TrimPrefix(k.secret, secret.APIKeyPrefix), "+"), method) {
 		return status.Permanent(status.Forbidden, "no scope for\r\n"+method)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"hawser/proto/names"
+	"hawser/proto/support/secret"
 	"hawser/proto/textfile"
 )
 
@@ -42,7 +43,7 @@ type Key struct {
 // NewKey generates a random bearer token and returns it together with the corresponding
 // Key.
 func NewKey(name, tenant string, scopes []Scope) (bearer string, k Key, err error) {
-	bearer = "hwk_" + rand.Text()
+	bearer = secret.APIKeyPrefix + rand.Text()
 	k = Key{name, tenant, scopes, sha256.Sum256([]byte(bearer))}
 	return bearer, k, k.check()
 }
@@ -134,7 +135,8 @@ func findHash(keys []Key, hash [sha256.Size]byte) (found *Key) {
 // the format of the token and never includes the token itself.
 func unknownKeyError(bearer string) error {
 	if _, err := ParseKey(bearer); err == nil {
-		return newError(401, "no such key: the value looks like an entry from applications.keys; send the key itself, which starts with hwk_")
+		return newError(401, "no such key: the value looks like an entry from applications.keys; "+
+			"send the key itself, which starts with "+secret.APIKeyPrefix)
 	}
 	if strings.HasPrefix(bearer, "hwa_") {
 		return newError(401, "no such key: the value looks like an admin token; to create an API key, run \"hawser token app\"")
