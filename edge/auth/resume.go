@@ -38,8 +38,8 @@ const MaxNodeBytes = 64
 //   - the authentication tag
 const (
 	resumeVersion = 2
-	// resumeWithRegion is the version that includes the region. Earlier releases reject it, so it
-	// is issued only if the cluster has a region name.
+	// resumeWithRegion is the version that includes the region. It is issued
+	// only if the cluster has a region name.
 	resumeWithRegion = 3
 	// resumeWithoutNode is the previous token version, which can still appear during a
 	// rolling upgrade. Such a token is decoded with an empty node ID.

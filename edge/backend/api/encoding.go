@@ -95,8 +95,7 @@ func isRPCClient(r *http.Request) bool {
 }
 
 // encodingsOf returns the possible encodings of r's body, most likely first. The gRPC
-// service path accepts both JSON formats, because earlier releases accepted only plainJSON
-// on that path.
+// service path accepts both JSON formats, as the manual documents.
 func encodingsOf(r *http.Request) []encoding {
 	switch {
 	case !strings.HasSuffix(r.Header.Get("Content-Type"), "json"):

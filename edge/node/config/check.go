@@ -54,7 +54,7 @@ func (k *checker) checkEdge(e Edge, servesTLS bool) {
 	}
 	if e.StreamSecret != "" && e.StreamSecret != "required" {
 		k.fail("edge.stream_secret", e.StreamSecret, "must be required, because a command for an event stream "+
-			"always needs the stream's secret; remove this key, and update any SDK of release 0.2.0 or earlier")
+			"always needs the stream's secret; remove this key")
 	}
 	if e.PongTimeout >= e.PingInterval {
 		k.fail("edge.pong_timeout", e.PongTimeout,

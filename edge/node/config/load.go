@@ -44,7 +44,6 @@ type Sources struct {
 	Environ []string          // os.Environ(); only HAWSER_*, OTEL_* and PORT are read
 	Flags   map[string]string // raw flag values by Key.Path
 	Warn    func(string)      // receives warnings; may be nil
-
 	// If true, the configuration is for other machines, so Load only parses values and does not read secret files.
 	Foreign bool
 	// WithoutStored makes Load ignore the copy of the stored settings in node.data_dir.

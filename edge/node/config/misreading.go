@@ -39,8 +39,8 @@ func (c Config) Placeholders() []Misreading {
 	return findPlaceholders(reflect.ValueOf(c), "")
 }
 
-// errPlaceholder marks a version of the stored settings that a node refuses to apply. Releases up to
-// 0.6.0 could store such a version.
+// errPlaceholder marks a version of the stored settings that a node refuses to apply. The leader stores no
+// new version with a placeholder, but the history of the settings may contain one.
 var errPlaceholder = errors.New(`replace the secret with "hawser config apply"`)
 
 // checkStoredSecrets returns an error if a stored key of c holds a placeholder.

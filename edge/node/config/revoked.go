@@ -144,7 +144,7 @@ func parseAPIKey(text string) (name string, f fingerprint.Credential) {
 	return key.Name, fingerprint.OfHash(hex.EncodeToString(key.Hash[:]))
 }
 
-// findRevoked returns the revoked credentials of c. Release 0.5.0 could store one in another form than
+// findRevoked returns the revoked credentials of c. Stored settings may hold one in another form than
 // the revoked one. Such a credential is tolerated, because a node must be able to start with its stored
 // settings. The leader uses FindAdded to refuse new ones.
 func (c Config) findRevoked() (refused, tolerated []credential) {

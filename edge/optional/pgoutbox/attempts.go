@@ -21,7 +21,7 @@ const (
 	regionInfix = " in region "
 	// cutoffEpoch is the start of 2020 in Unix seconds. A row stores its api.Attempt.Cutoff as the
 	// negative number of seconds since then, in the column number, which such a row does not need
-	// otherwise. That works with the schema of release 0.4.0, and until 2088.
+	// otherwise. That works with every version of the schema, and until 2088.
 	cutoffEpoch = 1_577_836_800
 
 	lockedText = "an open transaction has changed or locked the row"

@@ -102,7 +102,7 @@ func (d *database) fetch(ctx context.Context, batches []*batch, firstTransaction
 		b := batches[i-1]
 		r.lane, r.createdAt = b.laneID, began.Add(-fromSeconds(age))
 		r.number, r.stampWriter = uint32(max(number, 1)), r.writer
-		if r.writer == zeroWriter || number <= 0 { // the trigger of release 0.4.0 takes zero values for a stamp
+		if r.writer == zeroWriter || number <= 0 { // the first schema's trigger takes zero values for a stamp
 			r.stampWriter, r.isCopied = fmt.Sprint(transaction, " ", r.id, " ", r.createdUnix), false
 		}
 		if number < 0 {
@@ -208,7 +208,7 @@ func (d *database) storableText(text string) string {
 type health struct {
 	failed          int    // the number of rows that have been set aside
 	failedReason    string // for the newest of them
-	hasTransactions bool   // new rows get the column xact, which the schema of release 0.4.0 lacks
+	hasTransactions bool   // new rows get the column xact, which the first schema lacks
 }
 
 const inspectSQL = `SELECT count(*), coalesce((SELECT reason FROM hawser.outbox_failed ORDER BY id DESC LIMIT 1), ''),

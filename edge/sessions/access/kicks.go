@@ -62,8 +62,8 @@ func (a *Lists) applyMissedKicks(ctx context.Context, blocks []*clusterv1.Block)
 	}
 }
 
-// snapshotFile is where release 0.2.0 and earlier store the most recently kicked sessions, as a JSON
-// array. This release only reads the file.
+// snapshotFile holds kicked sessions in the first stored format, a JSON array. A node reads the
+// file, but never writes it.
 const snapshotFile = "kicked.json" // in node.data_dir
 
 func (a *Lists) snapshotPath() string { return filepath.Join(a.DataDir, snapshotFile) }

@@ -32,7 +32,7 @@ const maxSessionBytes = 64
 
 // A cutoff is a list entry that stands in for all entries older than a given time. It does
 // not name a user or session, and its SinceMs value never decreases. Cutoffs are stored and
-// replicated like other entries, but earlier releases ignore them.
+// replicated like other entries.
 const (
 	// grantCutoff is the key of the entry that replaces all subscription revocations up to
 	// a given time. All of the tenant's grants from before that time are rejected.

@@ -49,15 +49,13 @@ func (r *Registry) Change(
 	}
 	answers, unanswered := requestChange(ctx, r, to, changeCall, ask)
 	all = &clusterv1.ChangeAnswer{}
-	isLifted := ask.GetLiftTokenDemand()
 	for _, a := range answers {
-		isLifted = isLifted && a.GetTokensRevoked() // release 0.4.0 ignores the request
 		all.TokensLackIat = all.TokensLackIat || a.GetTokensLackIat()
 		all.Sessions += a.GetSessions()
 		all.Refusals = append(all.Refusals, a.GetRefusals()...)
 	}
 	all.Refusals = FirstRefusals(all.Refusals)
-	changesRevocation := ask.GetRevokeTokensMs() != 0 || isLifted
+	changesRevocation := ask.GetRevokeTokensMs() != 0 || ask.GetLiftTokenDemand()
 	all.TokensRevoked = changesRevocation && len(all.Refusals) == 0 && len(unanswered) == 0
 	return all, unanswered
 }

@@ -190,7 +190,7 @@ func (c *disconnectCommand) removal() *clusterv1.Removal {
 	return r
 }
 
-// close ends connections. Only Centrifugo clients on nodes since release 0.4.0 receive a custom code.
+// close ends connections. Only Centrifugo clients receive a custom code.
 // The others learn whether to reconnect, which they do after their connection expires.
 func (c *disconnectCommand) close(x *execution, t target) error {
 	if r := c.removal(); r.GetCloseCode() != 0 {

@@ -20,8 +20,7 @@ type Sources struct {
 	Environ []string
 	Adapt   func(*config.Config)      // optional callback that modifies the configuration before Check is called
 	Check   func(config.Config) error // optional additional validation
-
-	Foreign bool // skip reading secret files, because the configuration is for other machines
+	Foreign bool                      // skip reading secret files, because the configuration is for other machines
 	// See config.Sources.
 	WithoutStored bool
 	Uses          func(paths []string)

@@ -178,7 +178,7 @@ func fetchClusterReportWithin(
 // fetchState reads the state that package checkup examines.
 func fetchState(ctx context.Context, c *adminclient.Client, withProbes bool) (s checkup.State, err error) {
 	if withProbes {
-		// Older releases lack this route, and the next request reports any other error.
+		// The probes are optional, and the next request reports an unreachable cluster.
 		s.Reachability, _ = c.Reachability(ctx)
 	}
 	if s.Cluster, err = c.Cluster(ctx); err != nil {
