@@ -180,8 +180,8 @@
 // # Networks that block WebSockets
 //
 // If a proxy blocks WebSockets, or passes the handshake and then drops or cuts the frames, the client
-// falls back to HTTP streaming. All features remain available, and the subprotocol stays the same,
-// except that a node of release 0.5.0 streams only JSON. The client
+// falls back to HTTP streaming. All features remain available, and the subprotocol stays the same
+// unless a proxy changes the Accept header, in which case the stream uses JSON. The client
 // checks periodically whether WebSockets work again, and then moves the session to a WebSocket. It
 // keeps the stream until the WebSocket has connected. An overloaded server does not cause the fallback.
 //

@@ -119,7 +119,8 @@ func serveOneStream(conn net.Conn, stream *atomic.Pointer[net.Conn]) string {
 	command, _ := io.ReadAll(request.Body)
 	opens := request.Method == http.MethodPost && !request.URL.Query().Has("stream")
 	if opens && stream.CompareAndSwap(nil, &conn) {
-		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n{\"stream\":\"s\"}\n")
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n"+
+			`{"stream":"s","secret":"k"}`+"\n")
 		return "S"
 	}
 	defer conn.Close()
@@ -133,7 +134,7 @@ func serveOneStream(conn net.Conn, stream *atomic.Pointer[net.Conn]) string {
 		return "W"
 	}
 	var connect struct{ ID int }
-	_ = json.Unmarshal(command, &connect)
+	_ = json.Unmarshal([]byte(strings.TrimPrefix(string(command), "secret=k\n")), &connect)
 	_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
 	_, _ = fmt.Fprintf(*stream.Load(), "{\"id\":%d,\"connected\":{\"session\":\"s\"}}\n", connect.ID)
 	return ""

@@ -63,7 +63,7 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		header = make(http.Header)
 	}
 	offer := s.codec.Subprotocol()
-	if s.streams && s.codec != codec.JSON { // a node of release 0.5.0 streams only JSON
+	if s.streams && s.codec != codec.JSON { // the stream uses JSON if a proxy changes the Accept header
 		offer += ", " + codec.JSON.Subprotocol()
 	}
 	header.Set("Sec-WebSocket-Protocol", offer)
@@ -87,7 +87,7 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 	if s.streams && s.codec != codec.JSON && ws.SubProtocol() == codec.JSON.Subprotocol() {
 		s.codec = codec.JSON
 		c.warningLogger().Warn("client uses JSON on the HTTP fallback, which adds quotes to text payloads; " +
-			"the node is older than 0.6.0, or a proxy has changed the Accept header")
+			"a proxy has probably changed the Accept header")
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

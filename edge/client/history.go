@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
@@ -32,8 +31,7 @@ type HistoryQuery struct {
 	Filter Filter
 	// Before selects the newest publications that precede the given position, which is
 	// usually Page.Earlier from another page. Setting this field implies Newest, and it
-	// cannot be combined with the Since field. If the node's version does not support this
-	// field, History returns an *Error with code 501.
+	// cannot be combined with the Since field.
 	Before *Position
 }
 
@@ -84,15 +82,11 @@ func (c *Client) History(ctx context.Context, channel string, q HistoryQuery) (P
 	}
 	m, err := c.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_History{History: &clientv1.GetHistory{
 		Channel: channel, Since: q.Since.proto(), Limit: uint32(q.Limit), Filter: filter,
-		Before: q.Before.proto(), Newest: q.Newest || q.Before != nil}}})
+		Before: q.Before.proto(), Newest: q.Newest}}})
 	if err != nil {
 		return Page{}, err
 	}
-	page := pageOf(m.GetHistory())
-	if n := len(page.Publications); q.Before != nil && !page.Gap && n > 0 && page.Publications[n-1].Seq >= q.Before.Seq {
-		return Page{}, &Error{Code: http.StatusNotImplemented, Message: "the node ignored HistoryQuery.Before because its version does not support reading history backward"}
-	}
-	return page, nil
+	return pageOf(m.GetHistory()), nil
 }
 
 // Pages returns an iterator that reads pages until it reaches the end of the channel's

@@ -138,15 +138,12 @@ func TestHistoryAboveOnePage(t *testing.T) {
 
 func TestPagesBackwards(t *testing.T) {
 	bubble(t, func(t *testing.T, p Protocol) {
-		f, old := newFake(t), false
+		f := newFake(t)
 		ch := newTaggedChannel(newFleet(t, p, 1), 3, false)
 		for range 8 {
 			ch.publishNext()
 		}
 		f.onHistory = func(q *clientv1.GetHistory) *clientv1.ServerMessage {
-			if old {
-				q.Before = nil
-			}
 			return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_History{History: ch.readBackwards(q, nil)}}
 		}
 		c := start(t, f, func(cfg *Config) { cfg.Protocol = p })
@@ -162,9 +159,6 @@ func TestPagesBackwards(t *testing.T) {
 			}
 		}
 		wantText(t, "seqs", fmt.Sprint(seqs), "[5 6 7 2 3 4 1]")
-		old = true
-		_, err := c.History(t.Context(), "news", q)
-		wantCode(t, "a node that ignores Before", err, 501)
 	})
 }
 

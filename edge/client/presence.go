@@ -25,7 +25,7 @@ type Member struct {
 type Presence struct {
 	Members []Member // the first 1000 members, sorted by session ID
 	Total   int      // number of members, including those not listed
-	Users   int      // number of distinct users, with each anonymous session counted as one; 0 from older nodes
+	Users   int      // number of distinct users, with each anonymous session counted as one
 }
 
 // Presence returns the members of a channel. The client must be allowed to subscribe to the

@@ -119,7 +119,8 @@ func serveLongLine(conn net.Conn, connects chan struct{}) {
 			connects <- struct{}{}
 		}
 	default:
-		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n{\"stream\":\"s\"}\n")
+		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n"+
+			`{"stream":"s","secret":"k"}`+"\n")
 		<-connects
 		_, _ = fmt.Fprintln(conn, `{"id":1,"connected":{"session":"s","ping_ms":25000,"pong_ms":10000}}`)
 		for _, b := range []byte(`{"direct":{"data":"` + strings.Repeat("x", 77) + "\"}}\n") {

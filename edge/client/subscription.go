@@ -33,7 +33,7 @@ type Publication struct {
 	// Event is the event name that the publisher set, if any.
 	Event string
 	// Time is when the publication was stored or, on a channel without history, when the node
-	// received it. It is zero if the server is too old to report it.
+	// received it.
 	Time time.Time
 }
 

@@ -84,8 +84,7 @@ func SDK(next http.Handler) http.Handler {
 // loadSDK returns the SDK files, which every node serves.
 func loadSDK() map[string]page.File {
 	npm := page.NewFile("hawser.tgz", js.Package())
-	return map[string]page.File{sdkPath: page.NewFile(sdkPath, js.Module), packagePath: npm, "/" + packageName(): npm,
-		"/hawser-0.1.0.tgz": npm} // every release before 0.4.0 served its SDK under this name
+	return map[string]page.File{sdkPath: page.NewFile(sdkPath, js.Module), packagePath: npm, "/" + packageName(): npm}
 }
 
 // Subjects holds the addresses that a backend uses to send messages to the demo page.

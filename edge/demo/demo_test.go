@@ -80,7 +80,7 @@ func TestStatus(t *testing.T) {
 // any origin and to npm. No other demo files are served.
 func TestSDK(t *testing.T) {
 	next := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
-	for _, target := range []string{"/hawser.tgz", "/hawser-0.1.0.tgz", "/hawser-" + js.Version() + ".tgz"} {
+	for _, target := range []string{"/hawser.tgz", "/hawser-" + js.Version() + ".tgz"} {
 		w := httptest.NewRecorder()
 		SDK(next).ServeHTTP(w, httptest.NewRequest("GET", target, nil))
 		if got := w.Header(); w.Code != 200 || got.Get("Content-Type") != "application/gzip" || got.Get("Cache-Control") != "no-cache" || got.Get("ETag") == "" {

@@ -154,14 +154,12 @@ func (s *stream) serve() error {
 		return err
 	}
 	var opened struct{ Stream, Secret, Protocol string }
-	if json.Unmarshal(first, &opened) != nil || opened.Stream == "" {
+	if json.Unmarshal(first, &opened) != nil || opened.Stream == "" || opened.Secret == "" {
 		return errors.New("invalid streaming response: the server is not hawser, or a proxy modified the response")
 	}
 	s.url += querySeparator(s.url) + "stream=" + opened.Stream
-	if opened.Secret != "" { // release 0.2.0 does not send a secret
-		s.secret = []byte("secret=" + opened.Secret + "\n")
-	}
-	if opened.Protocol == codec.Proto.Subprotocol() { // release 0.5.0 always uses JSON
+	s.secret = []byte("secret=" + opened.Secret + "\n")
+	if opened.Protocol == codec.Proto.Subprotocol() {
 		s.protocol = codec.Proto
 	}
 	proof := sha1.Sum([]byte(handshake.Header.Get("Sec-WebSocket-Key") + guid))

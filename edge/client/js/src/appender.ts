@@ -66,7 +66,7 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
     const { code, temporary } = error as HawserError;
     if (isCancellation(error as HawserError) && !reader.failure) return { status: "cancelled", text: stored };
     // Readers should not have to wait for the lease. A conflict means that the key belongs to another writer.
-    if (!temporary && code !== ENDED && code !== 409 && fence) await sendCompatibly(send, [{ op: "end", key, status: "cancelled", failed: true, fence }]).catch(() => {});
+    if (!temporary && code !== ENDED && code !== 409 && fence) await send([{ op: "end", key, status: "cancelled", failed: true, fence }]).catch(() => {});
     throw reader.failure ? reader.failure.cause : error;
   } finally {
     stop.abort();
@@ -84,21 +84,11 @@ async function sendWithRetries(send: Send, ops: readonly Operation[]): Promise<P
   const deadline = performance.now() + RETRY_MS;
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1_000)) {
     try {
-      return await sendCompatibly(send, ops);
+      return await send(ops);
     } catch (error) {
       if (!(error as HawserError).temporary || performance.now() >= deadline) throw error;
     }
     await delay(pauseMs);
-  }
-}
-
-/** An older node refuses the field `failed`. The answer then ends as an ordinary cancellation. */
-async function sendCompatibly(send: Send, ops: readonly Operation[]): Promise<Position> {
-  try {
-    return await send(ops);
-  } catch (error) {
-    if ((error as HawserError).code !== 400 || !ops.some((op) => op.op === "end" && op.failed)) throw error;
-    return send(ops.map((op) => (op.op === "end" ? { ...op, failed: false } : op)));
   }
 }
 

@@ -11,16 +11,15 @@ import { HawserError } from "../src/hawser.js";
 import { failure } from "./world.js";
 
 async function serve(t: TestContext) {
-  const key = { text: Buffer.alloc(0), status: "", created: 0, requests: 0, afterRequest: (): void => {}, loseResponses: 0 };
+  const key = { text: Buffer.alloc(0), status: "", failed: false, created: 0, requests: 0, afterRequest: (): void => {}, loseResponses: 0 };
   const server = createServer(async (request, response) => {
     const reply = (status: number, body: object) => response.writeHead(status).end(JSON.stringify(body));
     if (request.headers.authorization !== "Bearer k") return reply(401, { message: "unknown key" });
     const { ops } = (await json(request)) as any;
-    if (ops.some((op: object) => "failed" in op)) return reply(400, { message: "failed: unknown field" }); // like an older node
-    for (const { op, text = "", offset, status, fence } of ops) {
+    for (const { op, text = "", offset, status, failed = false, fence } of ops) {
       if (fence < key.created) return reply(410, { message: 'key "k" was deleted or replaced' });
       else if (op === "end" && offset < key.text.length) return reply(409, { message: "wrong length" });
-      else if (op === "end") key.status = status;
+      else if (op === "end") Object.assign(key, { status, failed });
       else if (key.status === "cancelled") return reply(410, { message: "the key was cancelled" });
       else if (key.status === "done" && offset + Buffer.byteLength(text) > key.text.length) return reply(410, { message: 'key "cancelled" has ended and is done' });
       else if (offset > key.text.length) return reply(409, { message: "wrong offset" });
@@ -118,7 +117,7 @@ test("if the source throws, the answer is cancelled and the call rejects with th
     yield "partial";
     throw error;
   }));
-  assert.deepEqual([result, key.text.toString(), key.status], [error, "partial", "cancelled"]);
+  assert.deepEqual([result, key.text.toString(), key.status, key.failed], [error, "partial", "cancelled", true]);
 });
 
 test("a large source is sent in bounded requests", async (t) => {

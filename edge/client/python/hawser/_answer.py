@@ -113,7 +113,7 @@ class Writer:
             # Readers should not have to wait for the lease. After a conflict, the key belongs to another writer.
             if self._stored and not error.temporary and error.code not in (CONFLICT, ENDED):
                 with contextlib.suppress(HawserError):
-                    self._send_compatibly([ops.End(self._first.key, "cancelled", fence=self._fence, failed=True)])
+                    self._send([ops.End(self._first.key, "cancelled", fence=self._fence, failed=True)])
         except Exception as error:
             self._error = error
         finally:
@@ -157,21 +157,11 @@ class Writer:
         is_last = self._ending and count == len(self._pending)
         return count - 1 if not is_last and "\ud800" <= self._pending[count - 1 : count] <= "\udbff" else count
 
-    def _send_compatibly(self, operations: list[ops.Operation]) -> Position:
-        """Omits ``failed`` if the node runs an earlier release, which rejects that field."""
-        try:
-            return self._send(operations)
-        except HawserError as error:
-            end = operations[-1]
-            if error.code != 400 or not isinstance(end, ops.End) or not end.failed:
-                raise
-            return self._send([*operations[:-1], replace(end, failed=False)])
-
     def _send_with_retries(self, operations: list[ops.Operation]) -> Position:
         deadline, pause = time.monotonic() + RETRY, 0.05
         while True:
             try:
-                return self._send_compatibly(operations)
+                return self._send(operations)
             except HawserError as error:
                 # If the source has failed, the caller should not wait. The lease cancels the answer instead.
                 if not error.temporary or time.monotonic() >= deadline or self._ending == "cancelled":

@@ -11,7 +11,7 @@ from typing import Any, Literal, cast
 from ._arguments import check_callback, check_integer, check_position, check_seconds, check_text, invalid_argument, list_values
 from ._calls import Calls
 from ._channels import Channels, explained
-from ._commands import build_history, build_tags, build_trace, check_page
+from ._commands import build_history, build_tags, build_trace
 from ._connection import Connection
 from ._encoding import Encoder
 from ._errors import HawserError, closed_error, mark_not_sent, usage_error
@@ -289,7 +289,7 @@ class Client:
         check_channel("history", channel)
         request = build_history(channel, since=since, before=before, newest=newest, limit=limit, filter=filter)
         answer = await self._channel_call(channel, {"history": request}, timeout)
-        return check_page(request, page_of(channel, answer.get("history", {})))
+        return page_of(channel, answer.get("history", {}))
 
     async def pages(
         self,

@@ -5,9 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from ._arguments import check_integer, check_position, check_text
-from ._errors import HawserError, usage_error
+from ._errors import usage_error
 from ._tags import compile_filter, format_tags
-from ._types import Page
 from ._wire import Message, wire_position
 
 MAX_PAGE: Final = 1000
@@ -24,19 +23,11 @@ def build_history(channel: str, *, since: object, before: object, newest: object
         raise usage_error(f"history: {'newest' if newest else 'before'} and since cannot be combined")
     if limit is not None:
         request["limit"] = check_integer("history: limit", limit, 1, MAX_PAGE)
-    if newest or "before" in request:  # a node that ignores before then returns a page that check_page recognizes
+    if newest:
         request["newest"] = True
     if compiled := compile_filter(filter):
         request["filter"] = compiled.to_wire()
     return request
-
-
-def check_page(request: Message, page: Page) -> Page:
-    """Raises an error if the page comes from an older node that ignored ``before``."""
-    before = request.get("before")
-    if before and not page.gap and any(publication.seq >= before["seq"] for publication in page.publications):
-        raise HawserError("server", 501, "the node ignored before; it is too old to read history backwards")
-    return page
 
 
 def build_tags(tags: object) -> Message:

@@ -14,7 +14,7 @@ import hawser
 from hawser import _encoding, api
 from hawser._tags import compile_filter
 
-from .test_client import URL, connected, page
+from .test_client import URL, connected
 from .virtual import play, settled
 
 FILTER_VECTORS = Path(__file__).parents[4] / "proto" / "vectors" / "values" / "filters.json"
@@ -126,14 +126,6 @@ class Client(unittest.TestCase):
         found = pickle.loads(pickle.dumps(await reading))
         self.assertEqual((len(found), len(found.publications[0])), (4, 6))
         self.assertEqual((found.earlier, found.publications[0].tracestate), (("i1", 4), "a=b"))
-
-    @connected()
-    async def test_a_node_that_ignores_before(self, bench):
-        reading = asyncio.create_task(bench.client.history("news", before=hawser.Position("i1", 5)))
-        await settled()
-        await bench.server.answer("history", page(8, 9))
-        with self.assertRaisesRegex(hawser.HawserError, "ignored before"):
-            await reading
 
     def test_bad_settings(self):
         async def story():
