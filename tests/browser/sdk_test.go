@@ -82,11 +82,6 @@ func TestSDKState(t *testing.T) {
 	for _, name := range []string{"state", "app", "yjs", "yclose", "ycost", "yformat", "mirror"} {
 		runSDK("integration-"+name+".test.js", environ...)
 	}
-	t.Run("documents of earlier releases", func(t *testing.T) {
-		// 0.4.0 reads only the first format, and 0.5.0 writes the second one even if the first one fits.
-		buildSDKTests(t)("integration-yrelease.test.js", append(environ,
-			"HAWSER_TREE_0_4_0="+harness.Releases[3].Tree(t), "HAWSER_TREE_0_5_0="+harness.Releases[4].Tree(t))...)
-	})
 }
 
 // TestSDKDocumentsOnExternalNATS checks the format of Yjs documents in channels that are

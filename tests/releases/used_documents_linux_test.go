@@ -54,7 +54,7 @@ type editorsReport struct {
 func startEditors(s *shop, releaseTree string) *editors {
 	t, c, dir := s.t, s.cluster, s.t.TempDir()
 	// The SDKs are copied, so that they use the same Yjs.
-	trees := map[string]string{"0.5.0": harness.Releases[4].Tree(t), "release": releaseTree, "present": harness.FromRoot(".")}
+	trees := map[string]string{"release": releaseTree, "present": harness.FromRoot(".")}
 	for name, tree := range trees {
 		must(t, os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(tree, sdkDir, "dist"))))
 	}

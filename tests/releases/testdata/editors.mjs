@@ -39,11 +39,10 @@ async function open(sdk, caFile, address, fail) {
   };
 }
 
-// After these moves, the SDK of 0.5.0 stores the board in version 2 of the update format. Later SDKs do that
-// only when the channel is full.
-const author = await open("0.5.0", firstCA, addresses[0], (problem) => problems.push(`author: ${problem}`));
+// The traces of these moves fit in the channel only in version 2 of the update format.
+const author = await open("release", firstCA, addresses[0], (problem) => problems.push(`author: ${problem}`));
 author.shape.doc.transact(() => {
-  for (let i = 0; i < 2000; i++) for (const key of ["x", "y"]) author.shape.set(key, i);
+  for (let i = 0; i < 50_000; i++) for (const key of ["x", "y"]) author.shape.set(key, i % 2000);
 });
 await author.save();
 author.close();

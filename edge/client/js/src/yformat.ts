@@ -4,9 +4,7 @@
 // The keys of a record never change. Its last key is written in the same atomic update that deletes the
 // records that it replaces, so every state of the channel is a whole document.
 //
-// Release 0.4.0 reads only version 1, so a document is upgraded to version 2 only if it does not fit otherwise.
-// It is never downgraded. Without GUARDS, a provider of 0.4.0 that has failed to load the document would store
-// the edits that were made in its empty copy, and a provider of 0.5.0 would upgrade the document again.
+// A document is upgraded to version 2 only if it does not fit otherwise, and it is never downgraded.
 import * as Y from "yjs";
 import { HawserError, type Entry, type Operation } from "./hawser.js";
 import { randomId } from "./random.js";
@@ -25,14 +23,14 @@ const DEFAULT_PART_BYTES = 24 << 10;
 const MIN_GAIN_BYTES = 256;
 
 /**
- * These keys accompany each record of version 2, which release 0.4.0 cannot read. Without them, that release
- * would treat the rest as the whole document, and its edits could overwrite the content that it has not seen.
+ * These keys accompany each record of version 2. Without them, a provider that reads only version 1 would
+ * treat the rest as the whole document, and its edits could overwrite the content that it has not seen.
  */
 const GUARDS = new Map([
   // This update decodes, but cannot be applied, because its only item follows an item that does not exist. Before
-  // 0.4.0 first writes on a connection, it applies all records to a new document. It therefore never writes.
+  // such a provider first writes on a connection, it applies all records to a new document. It therefore never writes.
   ["y:guard:0:1", "AQH/////DwCB/////w8BAQA="],
-  // 0.4.0 reports the name of this invalid record as an error.
+  // It reports the name of this invalid record as an error.
   ["y:upgrade-the-hawser-sdk-to-open-this-document:0:1", ""],
 ]);
 

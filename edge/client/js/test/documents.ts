@@ -33,7 +33,7 @@ export async function checkStored(t: TestContext, channel: string, want: string)
 
 export const recordKeys = async (channel: string): Promise<string[]> => [...(await newApp().state(channel)).entries.keys()].filter((key) => key.startsWith("y:"));
 
-/** Reports whether a document has a key that release 0.4.0 cannot read. */
+/** Reports whether a document has a record of version 2 or its guard. */
 export const hasVersion2 = async (channel: string): Promise<boolean> => [...(await newApp().state(channel)).entries.keys()].some((key) => /^y2:|^y:guard:/.test(key));
 
 /** Returns the bytes that a document takes in its channel. */

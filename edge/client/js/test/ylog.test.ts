@@ -5,7 +5,7 @@ import * as Y from "yjs";
 import type { Entry } from "../src/hawser.js";
 import { readDocument } from "../src/yformat.js";
 
-test("reads a document in the format of release 0.4.0", () => {
+test("reads a document whose records have version 1 of the format", () => {
   const stored = {
     "y:insert_Ab-01:0:1": "AQEBAAQBAAtoZWxsbyBjcnVlbAA=",
     "y:inTwoParts02:1:2": "d29ybGQA",
