@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
@@ -29,6 +30,20 @@ func freePorts(t *testing.T) []string {
 // labels.
 func banner(t *testing.T, r *commandtest.Running, words ...string) []string {
 	t.Helper()
+	text := readBanner(t, r)
+	var found []string
+	for _, word := range words {
+		m := regexp.MustCompile(`(?m)^ *` + word + ` +(\S+)`).FindStringSubmatch(text)
+		if m == nil {
+			t.Fatalf("the banner has no %s:\n%s", word, text)
+		}
+		found = append(found, m[1])
+	}
+	return found
+}
+
+func readBanner(t *testing.T, r *commandtest.Running) string {
+	t.Helper()
 	var text strings.Builder
 	for !strings.Contains(text.String(), "Ctrl-C") {
 		if !r.Stdout.Scan() {
@@ -36,15 +51,25 @@ func banner(t *testing.T, r *commandtest.Running, words ...string) []string {
 		}
 		text.WriteString(r.Stdout.Text() + "\n")
 	}
-	var found []string
-	for _, word := range words {
-		m := regexp.MustCompile(`(?m)^ *` + word + ` +(\S+)`).FindStringSubmatch(text.String())
-		if m == nil {
-			t.Fatalf("the banner has no %s:\n%s", word, text.String())
-		}
-		found = append(found, m[1])
+	return text.String()
+}
+
+// TestBannerPublishesWithBash runs the banner's request to the embedded NATS server.
+func TestBannerPublishesWithBash(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("bash is not installed")
 	}
-	return found
+	r := hawser.Start(t, nil, freePorts(t))
+	script := regexp.MustCompile(`exec 3<>.*`).FindString(readBanner(t, r))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if out, err := exec.CommandContext(ctx, "bash", "-c", script).CombinedOutput(); !strings.Contains(string(out), `"position"`) {
+		t.Errorf("%s: got %q, %v, want the publication's position", script, out, err)
+	}
+	r.Signals <- syscall.SIGTERM
+	if code := r.Wait(); code != command.ExitOK {
+		t.Errorf("exit %d, want 0", code)
+	}
 }
 
 // TestDevServes runs the first command in the README. It verifies that the demo page is

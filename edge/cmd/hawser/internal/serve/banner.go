@@ -127,16 +127,16 @@ func writePublish(w io.Writer, cfg config.Config, at node.Addrs) {
 	if rule, number := cfg.RuleOf(devChannel); number == 0 || rule.Class == config.State {
 		return
 	}
-	subject := cfg.Subject(devTenant, devChannel)
+	subject := cfg.NATS.Prefix + ".app." + devTenant + ".publish"
+	request := fmt.Sprintf(`{"channel":%q,"data":%s}`, devChannel, devMessage)
 	fmt.Fprintf(w, "\nPublish a message to the demo page's chat channel:\n\n")
 	if at.App != "" {
 		base, header, _ := describeAPI(cfg, at)
 		fmt.Fprintf(w, "  curl %s/v1/publish -H %s -d '{\"tenant\":%q,\"channel\":%q,\"data\":%s}'\n\nor\n\n",
 			base, header, devTenant, devChannel, devMessage)
 	}
-	fmt.Fprintf(w, "  nats -s %s pub %s '%s'\n",
-		natsURL(cfg, at), subject, devMessage)
-	fmt.Fprint(w, bashPublish(cfg, at, subject))
+	fmt.Fprintf(w, "  nats -s %s request %s '%s'\n", natsURL(cfg, at), subject, request)
+	fmt.Fprint(w, bashRequest(cfg, at, subject, request))
 }
 
 // writeDrainExample prints example commands that drain the node that serves the demo page. It
@@ -165,11 +165,9 @@ func natsURL(cfg config.Config, at node.Addrs) string {
 	return names.RedactURLs(strings.Join(servers, ","))
 }
 
-// bashPublish returns a bash command that publishes a message without a NATS client. The
-// command reads the server's INFO line before it writes, and waits for PONG before it
-// closes the connection. Closing the connection with unread data would reset it and could
-// lose the message.
-func bashPublish(cfg config.Config, at node.Addrs, subject string) string {
+// bashRequest returns a bash command that sends a request without a NATS client. The command reads the
+// server's INFO line before it writes. It then skips the MSG line, and prints the response that follows.
+func bashRequest(cfg config.Config, at node.Addrs, subject, request string) string {
 	if cfg.NATS.URL != "" || cfg.NATS.User != "" || cfg.NATS.Token != "" {
 		return ""
 	}
@@ -180,6 +178,6 @@ func bashPublish(cfg config.Config, at node.Addrs, subject string) string {
 	return fmt.Sprintf(`
 or, with nothing but bash:
 
-  exec 3<>/dev/tcp/%s/%s; read -u3; printf 'CONNECT {"verbose":false}\r\nPUB %s %d\r\n%s\r\nPING\r\n' >&3; read -u3; exec 3>&-
-`, host, port, subject, len(devMessage), devMessage)
+  exec 3<>/dev/tcp/%s/%s; read -u3; printf 'CONNECT {"verbose":false}\r\nSUB _INBOX.bash 1\r\nPUB %s _INBOX.bash %d\r\n%s\r\n' >&3; read -u3; read -ru3; echo "$REPLY"; exec 3>&-
+`, host, port, subject, len(request), request)
 }

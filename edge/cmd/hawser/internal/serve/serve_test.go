@@ -239,7 +239,7 @@ func TestDevSaysWhereToGo(t *testing.T) {
 	text := strings.Join(banner, "\n")
 	for _, want := range []string{
 		"http://127.0.0.1:1/\n", "ws://127.0.0.1:1/ws/demo", "nats://127.0.0.1:3\n", "http://127.0.0.1:2/readyz",
-		"clients do not need a token", "pub zz.pub.demo.chat", "/dev/tcp/127.0.0.1/3",
+		"clients do not need a token", "request zz.app.demo.publish", "/dev/tcp/127.0.0.1/3",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the banner has no %q:\n%s", want, text)
