@@ -102,7 +102,7 @@ func (d *database) fetch(ctx context.Context, batches []*batch, firstTransaction
 		b := batches[i-1]
 		r.lane, r.createdAt = b.laneID, began.Add(-fromSeconds(age))
 		r.number, r.stampWriter = uint32(max(number, 1)), r.writer
-		if r.writer == zeroWriter || number <= 0 { // the trigger of the first schema takes zero values for a stamp
+		if r.writer == zeroWriter || number <= 0 { // the first schema's trigger takes zero values for a stamp
 			r.stampWriter, r.isCopied = fmt.Sprint(transaction, " ", r.id, " ", r.createdUnix), false
 		}
 		if number < 0 {
