@@ -71,9 +71,7 @@ func (c *Client) upgrade(ctx context.Context, s *socket, t target) *DisconnectEr
 		Addr:               t.url.String(),
 		RequestHeader:      header,
 		ReadMaxPayloadSize: c.cfg.MaxMessageBytes,
-		// The handshake is limited by ctx. The gws timeout must not fire first. Otherwise,
-		// gws would leak a goroutine that blocks on a channel send (see the request method
-		// in gws's client.go).
+		// The handshake is limited by ctx, so the gws timeout must not fire first.
 		HandshakeTimeout: 2 * min(c.cfg.ConnectTimeout, longest),
 	}, handshaking{s.wire})
 	if err == nil && response.Header.Get("Sec-WebSocket-Extensions") != "" { // RFC 6455 §4.1

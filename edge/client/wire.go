@@ -22,8 +22,7 @@ var errHandshakeTooLong = fmt.Errorf("handshake response exceeds %d bytes", maxH
 
 // wire wraps the net.Conn that is passed to gws. It applies read and write deadlines, and
 // ensures that nothing is written after the close frame. It also rejects invalid frames
-// before gws sees them, because gws 1.8.9 crashes on a 64-bit length whose most significant
-// bit is set.
+// before gws sees them.
 type wire struct {
 	net.Conn     // Close closes both directions
 	writeTimeout time.Duration

@@ -85,7 +85,7 @@ func TestHostileServer(t *testing.T) {
 		want string     // expected substring of the error
 		code cause.Code // close code sent to the server, or 0 for none
 	}{
-		{"length with the top bit set, gws 1.8.9 dies of it", "", []byte{0x82, 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, "most significant bit", cause.ProtocolError},
+		{"length with the top bit set", "", []byte{0x82, 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, "most significant bit", cause.ProtocolError},
 		{"the same on a control frame", "", []byte{0x89, 127, 0x80, 0, 0, 0, 0, 0, 0, 0}, "control frame payload exceeds 125", cause.ProtocolError},
 		{"oversize", "", []byte{0x82, 127, 0, 0, 0, 0, 0x40, 0, 0, 0}, "exceeds the size limit", cause.TooBig},
 		{"masked", "", frame.AppendMasked(nil, frame.Binary, []byte("x"), [4]byte{1, 2, 3, 4}), "masked server frame", cause.ProtocolError},

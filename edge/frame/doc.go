@@ -14,10 +14,10 @@
 // # Why a Guard is needed
 //
 // Behind a Guard, the WebSocket library sees only input that conforms to RFC 6455 and to
-// the configured limits. On its own, gws 1.8.9 accepts a length with the top bit set and
-// allocates whatever length a header announces. It also detects invalid UTF-8 only at the
-// end of a message (Autobahn 6.4). The tests in tests/wsconform run the Autobahn cases
-// against gws behind a Guard, and all of them pass in strict mode.
+// the configured limits. On its own, gws allocates memory as soon as a header announces a
+// length. It also detects invalid UTF-8 only at the end of a message (Autobahn 6.4). The
+// tests in tests/wsconform run the Autobahn cases against gws behind a Guard, and all of
+// them pass in strict mode.
 //
 // # Concurrency
 //

@@ -259,7 +259,7 @@ func (g *Guard) expectLength(n uint8) rule {
 }
 
 // lengthByte consumes one byte of an extended length. It accepts the last byte only if the
-// whole length is valid, because gws 1.8.9 does not check the top bit.
+// whole length is valid.
 func (g *Guard) lengthByte(c byte) rule {
 	if g.due == 8 && c&0x80 != 0 {
 		return topBit

@@ -159,7 +159,7 @@ func (s *gwsServer) publish(p codec.Protocol, m *clientv1.Publish) {
 	broadcaster := gws.NewBroadcaster(opcode(p), codec.AppendServer(nil, p, push))
 	defer broadcaster.Close()
 	for _, c := range conns {
-		_ = broadcaster.Broadcast(c) // if the write fails, OnClose cleans up
+		_ = broadcaster.Broadcast(c, nil) // if the write fails, OnClose cleans up
 	}
 }
 
