@@ -18,7 +18,6 @@ import (
 	"strings"
 
 	"hawser/proto/names"
-	"hawser/proto/textfile"
 )
 
 // Limits on a key set.
@@ -58,11 +57,7 @@ type jwk struct {
 // that was skipped. A set without any usable keys is an error. Such a set almost always
 // indicates a broken endpoint, not an issuer that intends to reject all clients.
 func parseKeySet(body []byte) (keyring, []error, error) {
-	text, err := textfile.Decode(body) // RFC 8259 §8.1: a parser may ignore a byte order mark
-	if err != nil {
-		return nil, nil, err
-	}
-	body = []byte(text)
+	body = bytes.TrimPrefix(body, []byte("\ufeff")) // RFC 8259 §8.1: a parser may ignore a byte order mark
 	var set struct {
 		Keys    []json.RawMessage `json:"keys"`
 		JWKSURI string            `json:"jwks_uri"`

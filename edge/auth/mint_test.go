@@ -104,7 +104,7 @@ func TestMintRefuses(t *testing.T) {
 		"two keys":     {func(o *MintOptions) { o.PrivateKey = keyPairs()[ES256].Private }, "either a secret or a private key"},
 		"short secret": {func(o *MintOptions) { o.Secret = "short" }, "5 bytes"},
 		"no PEM":       {func(o *MintOptions) { o.Secret, o.PrivateKey = "", "x" }, "no PEM"},
-		"public PEM":   {func(o *MintOptions) { o.Secret, o.PrivateKey = "", keyPairs()[ES256].Public }, "a public key"},
+		"public PEM":   {func(o *MintOptions) { o.Secret, o.PrivateKey = "", keyPairs()[ES256].Public }, "no PEM private key"},
 		"weak key":     {func(o *MintOptions) { o.Secret, o.PrivateKey = "", weak }, "1024 bits"},
 		"bad pattern":  {func(o *MintOptions) { o.Subscribe = []string{"a*b"} }, "pattern"},
 		"many":         {func(o *MintOptions) { o.Publish = strings.Split(strings.Repeat("a ", 64)+"a", " ") }, "65 patterns"},

@@ -268,14 +268,6 @@ func TestKeysAsPublished(t *testing.T) {
 		}
 	}
 
-	utf16 := []byte{0xff, 0xfe}
-	for _, c := range []byte(keyPairs()[ES256].JWKS) {
-		utf16 = append(utf16, c, 0)
-	}
-	if _, _, err := parseKeySet(utf16); err != nil {
-		t.Errorf("UTF-16: %v", err)
-	}
-
 	for {
 		pair := newPair(t, ES256) // one key in 128 has a leading zero in x or y
 		var set struct{ Keys []jwk }

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/base64"
 	"encoding/pem"
 	"os"
 	"strings"
@@ -48,43 +47,27 @@ func writePair(t *testing.T, cert, key string) {
 	}
 }
 
-func TestKeyPairNamesTheMistake(t *testing.T) {
+func TestUnusablePairNamesTheFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	cert, key := newPair(t, "site", false)
 	ca, otherKey := newPair(t, "root", true)
-	block := func(kind string) string { return encodeBlock(kind, []byte("content")) }
-	legacy := strings.Replace(block("RSA PRIVATE KEY"), "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: x,00\n\n", 1)
-	const pkcs12 = "\x30\x82\x0a\x00\x02\x01\x03\x30\x82\x09\x00\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01"
+	const both = "site.crt with the key site.key: tls: "
 	for name, c := range map[string]struct {
 		cert, key, want string
 		isKeyError      bool
 	}{
-		"CA first":         {ca + cert, key, "wrong order: the key belongs to certificate 2 of 2", false},
-		"only the CA":      {ca, key, `starts with the certificate of the CA "CN=root"`, false},
-		"swapped":          {key, cert, "swapped", false},
-		"key twice":        {key, key, "site.crt does not contain a PEM certificate: it contains a private key", false},
-		"cert twice":       {cert, cert, "site.key: no PEM private key found: it contains a certificate", true},
-		"old key":          {cert, otherKey, "site.key has the key of another certificate", false},
-		"two keys":         {cert, otherKey + key, "several private keys", true},
-		"encrypted":        {cert, block("ENCRYPTED PRIVATE KEY"), "is encrypted", true},
-		"legacy encrypted": {cert, legacy, "is encrypted", true},
-		"OpenSSH":          {cert, block("OPENSSH PRIVATE KEY"), "OpenSSH", true},
-		"invalid key":      {cert, block("PRIVATE KEY"), "the private key is invalid", true},
-		"public key":       {cert, block("PUBLIC KEY"), "a public key", true},
-		"request":          {block("CERTIFICATE REQUEST"), key, "signing request", false},
-		"PKCS #7":          {block("PKCS7"), key, "PKCS #7", false},
-		"PKCS #12":         {pkcs12, pkcs12, "site.crt is a PKCS #12 archive", false},
-		"DER certificate":  {decodeBlock(cert), key, "site.crt is a certificate in DER format", false},
-		"DER key":          {cert, decodeBlock(key), "site.key is in DER format", true},
-		"empty":            {cert, "\n", "it is empty", true},
-		"truncated":        {cert[:200] + "\n" + ca, key, "damaged", false},
-		"indented":         {cert, " " + strings.ReplaceAll(key, "\n", "\n "), "damaged", true},
-		"base64":           {base64.StdEncoding.EncodeToString([]byte(cert)), key, "base64 -d", false},
-		"no BEGIN line":    {cert, strings.Split(key, "\n")[1], "are missing", true},
+		"CA first":        {ca + cert, key, both + "private key does not match", false},
+		"old key":         {cert, otherKey, both + "private key does not match", false},
+		"swapped":         {key, cert, both + "failed to find certificate PEM data", false},
+		"encrypted":       {cert, encodeBlock("ENCRYPTED PRIVATE KEY", []byte("x")), both + "failed to parse", false},
+		"empty":           {cert, "\n", both + "failed to find any PEM data in key input", false},
+		"no BEGIN line":   {cert, strings.Split(key, "\n")[1], both + "failed to find any PEM data", false},
+		"DER certificate": {decodeBlock(cert), key, "site.crt ", false},
+		"DER key":         {cert, decodeBlock(key), "site.key ", true},
 	} {
 		writePair(t, c.cert, c.key)
 		_, err := textfile.KeyPair("site.crt", "site.key")
-		if err == nil || !strings.Contains(err.Error(), c.want) || textfile.IsKeyError(err) != c.isKeyError {
+		if err == nil || !strings.HasPrefix(err.Error(), c.want) || textfile.IsKeyError(err) != c.isKeyError {
 			t.Errorf("%s: got %v, want %q and IsKeyError %v", name, err, c.want, c.isKeyError)
 		}
 	}

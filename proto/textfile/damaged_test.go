@@ -1,9 +1,7 @@
 package textfile_test
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/pem"
 	"strings"
 	"testing"
 
@@ -26,12 +24,12 @@ func TestDamagedKeyIsNotPrinted(t *testing.T) {
 	}
 }
 
-func TestPEMThatLostItsBackslashes(t *testing.T) {
-	for size := 1; size < 200; size++ {
-		der := append([]byte{0x30}, bytes.Repeat([]byte{0x9e, 0x79, 0xe7}, 70)[:size]...) // the encoding has many letters n
-		text, err := textfile.Read(strings.ReplaceAll(string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), "\n", "n"))
-		if block, _ := pem.Decode([]byte(text)); err != nil || block == nil || !bytes.Equal(block.Bytes, der) {
-			t.Errorf("%d bytes: got %q, %v", len(der), text, err)
+func TestLineBreaksOfPEMText(t *testing.T) {
+	cert, key := newPair(t, "site", false)
+	for lineBreak, isValid := range map[string]bool{"\r\n": true, `\n`: true, " ": true, "n": false} {
+		_, err := textfile.KeyPair(strings.ReplaceAll(cert, "\n", lineBreak), strings.ReplaceAll(key, "\n", lineBreak))
+		if (err == nil) != isValid {
+			t.Errorf("%q: got the error %v, want success: %v", lineBreak, err, isValid)
 		}
 	}
 }

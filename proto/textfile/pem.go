@@ -3,7 +3,6 @@ package textfile
 import (
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -53,27 +52,10 @@ func restorePEM(text string) string {
 	var b strings.Builder
 	breaks := strings.NewReplacer(`\n`, "\n", `\r`, "", "----------BEGIN ", "-----\n-----BEGIN ")
 	for _, block := range pemBlock.FindAllStringSubmatch(breaks.Replace(text), -1) {
-		b.WriteString(block[1] + "\n" + withoutStrayLetters(strings.Join(strings.Fields(block[2]), "")) + "\n" + block[3] + "\n")
+		b.WriteString(block[1] + "\n" + strings.Join(strings.Fields(block[2]), "") + "\n" + block[3] + "\n")
 	}
 	if b.Len() == 0 {
 		return text // the parser of the caller explains what is wrong
 	}
 	return b.String()
-}
-
-// lettersForBreaks matches the body of a block in which each line break has become the letter n.
-// An intact body starts with M, because it encodes a DER sequence.
-var lettersForBreaks = regexp.MustCompile(`^n(.{64}n)*.{1,64}n$`)
-
-// withoutStrayLetters repairs the body of a block whose \n sequences have lost their backslashes.
-// Shells and systemd do that to a value without quotes.
-func withoutStrayLetters(body string) string {
-	if !lettersForBreaks.MatchString(body) {
-		return body
-	}
-	var b []byte
-	for line := range slices.Chunk([]byte(body[1:]), 65) {
-		b = append(b, line[:len(line)-1]...)
-	}
-	return string(b)
 }

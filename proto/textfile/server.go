@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -32,8 +33,10 @@ func ReadServerPair(certFile, keyFile string) (*ServerPair, error) {
 			p.Leaf = parsed // crypto/tls omits the leaf with GODEBUG=x509keypairleaf=0
 		}
 	}
-	if hasDamagedBlock(text) {
-		p.damage = fmt.Errorf("%s: the chain is incomplete, because %s", p.name, damagedBlock)
+	// crypto/tls silently skips a block that it cannot decode.
+	if max(strings.Count(text, "--BEGIN "), strings.Count(text, "--END ")) > len(decodeBlocks(text)) {
+		p.damage = fmt.Errorf("%s: the chain is incomplete, because a PEM block is damaged; "+
+			"check that it is complete, is not indented and has kept its line breaks", p.name)
 	}
 	return p, nil
 }

@@ -3,8 +3,8 @@
 // Secrets, certificates and configuration files are often saved with these tools. An
 // unnoticed byte order mark would change the value of a secret.
 //
-// The package also accepts PEM text in place of a path, explains the usual mistakes in certificate and
-// key files, and can replace a file atomically.
+// The package also accepts PEM text in place of a path, loads certificates and keys, and can replace a file
+// atomically.
 package textfile
 
 import (
@@ -13,8 +13,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Read returns the contents of a file, decoded as described for Decode. If the path is PEM text (see
@@ -28,13 +30,10 @@ func Read(path string) (string, error) {
 		return "", err // the error already includes the path
 	}
 	text, err := Decode(raw)
-	if err == nil {
-		return separateBlocks(text), nil
+	if err != nil {
+		return "", fmt.Errorf("%s %w", path, err)
 	}
-	if format := describeBinary(raw); format != "" {
-		return "", fmt.Errorf("%s %s", path, format)
-	}
-	return "", fmt.Errorf("%s %w", path, err)
+	return separateBlocks(text), nil
 }
 
 // Replace atomically replaces the file at path, creating its directory if necessary. After
@@ -62,31 +61,18 @@ func Replace(path string, text []byte) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-var errBinary = errors.New("contains NUL bytes; save it as UTF-8 text (in older PowerShell versions, use Out-File -Encoding ascii instead of >, which writes UTF-16)")
+var errBinary = errors.New("contains NUL bytes; save it as UTF-8 text")
 
-// Decode returns raw as UTF-8 text without a byte order mark. It converts UTF-16 text if
-// the text starts with a byte order mark. It returns an error if the result contains NUL
-// bytes, which indicates binary data or UTF-16 without a byte order mark.
+// Decode returns raw as UTF-8 text without a byte order mark. It accepts UTF-8, and UTF-16 that starts with
+// a byte order mark. Any other encoding is an error, because it would change the value of a secret. The error's
+// text follows the name of the input in a sentence.
 func Decode(raw []byte) (string, error) {
-	text := string(bytes.TrimPrefix(raw, []byte("\ufeff")))
-	switch {
-	case bytes.HasPrefix(raw, []byte{0xff, 0xfe}):
-		text = decodeUTF16(raw[2:], 0)
-	case bytes.HasPrefix(raw, []byte{0xfe, 0xff}):
-		text = decodeUTF16(raw[2:], 1)
+	text, _, err := transform.Bytes(transform.Chain(unicode.BOMOverride(transform.Nop), encoding.UTF8Validator), raw)
+	if err != nil {
+		return "", fmt.Errorf("cannot be decoded (%w); save it as UTF-8 text", err)
 	}
-	if strings.IndexByte(text, 0) >= 0 {
+	if bytes.IndexByte(text, 0) >= 0 { // ASCII in UTF-16 without a byte order mark is valid UTF-8
 		return "", errBinary
 	}
-	return text, nil
-}
-
-// decodeUTF16 decodes UTF-16 text. The "low" argument is the index of the low byte in each
-// pair: 0 for little-endian and 1 for big-endian.
-func decodeUTF16(raw []byte, low int) string {
-	units := make([]uint16, len(raw)/2)
-	for i := range units {
-		units[i] = uint16(raw[2*i+low]) | uint16(raw[2*i+1-low])<<8
-	}
-	return string(utf16.Decode(units))
+	return string(text), nil
 }

@@ -1,14 +1,10 @@
 package config
 
 import (
-	"bytes"
-	"cmp"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -113,26 +109,6 @@ func EnvironWarnings(environ []string) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("environment: ignoring %s: no such setting; run \"hawser config doc\" to list all settings", strings.Join(ignored, ", "))}
-}
-
-// TrustWarnings warns if SSL_CERT_FILE names a file that crypto/x509 cannot use, because that package
-// ignores such a file silently. The file is read as raw bytes, as in that package.
-func TrustWarnings(path string) []string {
-	if path == "" {
-		return nil
-	}
-	raw, err := os.ReadFile(path)
-	switch {
-	case err != nil:
-	case bytes.HasPrefix(raw, []byte("\ufeff-----BEGIN")):
-		err = fmt.Errorf("%s starts with a byte order mark, which hides its first certificate; save it as UTF-8 without the mark", path)
-	case x509.NewCertPool().AppendCertsFromPEM(raw):
-		return nil
-	default:
-		err = cmp.Or(textfile.AddAuthorities(path, x509.NewCertPool()),
-			fmt.Errorf("%s has no readable certificate; save it as UTF-8, with each BEGIN and END marker on its own line", path))
-	}
-	return []string{fmt.Sprintf("SSL_CERT_FILE: outgoing requests may fail with \"unknown authority\": %v", err)}
 }
 
 // EnvFile returns the path of node.env, the environment file in the same directory as the

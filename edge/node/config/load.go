@@ -288,7 +288,11 @@ func readText(path string, input io.Reader) (string, error) {
 	case len(bytes.TrimSpace(raw)) == 0: // the command before the pipe has probably failed
 		return "", fmt.Errorf("%s is empty", path)
 	}
-	return textfile.Decode(raw)
+	text, err := textfile.Decode(raw)
+	if err != nil {
+		return "", fmt.Errorf("%s %w", path, err)
+	}
+	return text, nil
 }
 
 // fileLoader adds the settings of one file.

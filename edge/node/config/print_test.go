@@ -76,7 +76,7 @@ func TestChannelReloadMarks(t *testing.T) {
 }
 
 // TestInvisibleCharacters verifies that an error mentions an invisible character on the
-// affected line, even if the file is valid YAML.
+// affected line of a valid YAML file.
 func TestInvisibleCharacters(t *testing.T) {
 	for name, test := range map[string]struct{ text, want string }{
 		"after the only key": {"auth:\n  hmac_secret_file:\u00a0secret", "line 2 contains a no-break space (U+00A0)"},
@@ -84,7 +84,6 @@ func TestInvisibleCharacters(t *testing.T) {
 		"in a rule":          {"channels:\n  - {pattern: a, subscribe:\u202fallow}", "line 2 contains an unusual space character (U+202F)"},
 		"after a value":      {"edge:\n  demo: true\u200b", "line 2 contains an invisible character (U+200B)"},
 		"after a word":       {"node:\n  log_level: info\u00a0", "line 2 contains a no-break space"},
-		"not YAML":           {"edge:\n  listen:\u3000x\n  demo: true", "hawser.yml:2: contains an unusual space character (U+3000)"},
 		"in a comment":       {"# a\u00a0b\nedge: [ # c\u00a0d\n", "hawser.yml: yaml: line"},
 	} {
 		_, err := Load(Sources{Base: good(), File: writeFile(t, "hawser.yml", test.text)})

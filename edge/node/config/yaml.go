@@ -7,23 +7,18 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 )
 
-// parseYAML returns the single YAML document in text, or nil if text is empty. For common
-// mistakes that the YAML parser explains poorly, it also returns the line number of the
-// mistake.
+// parseYAML returns the single YAML document in text, or nil if text is empty. If a value
+// needs quotes, which the YAML parser explains poorly, it also returns the value's line number.
 func parseYAML(text string) (root *yaml.Node, line int, err error) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	var document yaml.Node
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil, 0, nil
 	} else if err != nil {
-		if line, why := FindTextMistake(text); line > 0 {
-			return nil, line, errors.New(why)
-		}
 		if strings.Contains(err.Error(), "unknown anchor") { // the message quotes the value, which may be a secret
 			err = errors.New("a value starts with *, but refers to an unknown anchor; put the value in quotes")
 			line, _ := FindMissingQuotes(text)
@@ -38,26 +33,6 @@ func parseYAML(text string) (root *yaml.Node, line int, err error) {
 		return nil, 0, errors.New("the file contains a second YAML document; remove the --- separator and merge the two documents")
 	}
 	return document.Content[0], 0, nil
-}
-
-// FindTextMistake returns the first line with a typical copy-and-paste or encoding mistake,
-// and a description of the mistake. It returns 0 if there is none.
-func FindTextMistake(text string) (line int, why string) {
-	for l := range strings.Lines(text) {
-		line++
-		bare := strings.TrimLeft(l, " \t")
-		switch {
-		case !utf8.ValidString(l):
-			return line, "contains invalid UTF-8; save the file as UTF-8"
-		case strings.Contains(l[:len(l)-len(bare)], "\t"):
-			return line, "is indented with a tab; use spaces"
-		case findInvisible(l) != "":
-			return line, findInvisible(l)
-		case strings.HasPrefix(bare, "```"):
-			return line, "is a Markdown code fence; remove it"
-		}
-	}
-	return 0, ""
 }
 
 // reservedStart matches a value that starts with a character that has a meaning in YAML. The groups are the

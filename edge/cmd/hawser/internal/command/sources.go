@@ -87,8 +87,7 @@ func (s *Sources) Settings() config.Sources {
 
 // Warnings returns the warnings about cfg, its files and the environment.
 func (s *Sources) Warnings(cfg config.Config) []string {
-	return slices.Concat(s.warnings, cfg.Warnings(), config.EnvironWarnings(s.Environ),
-		config.TrustWarnings(Getenv(s.Environ, "SSL_CERT_FILE")))
+	return slices.Concat(s.warnings, cfg.Warnings(), config.EnvironWarnings(s.Environ))
 }
 
 // Path returns the configuration file from --config or HAWSER_CONFIG, or "" if neither is

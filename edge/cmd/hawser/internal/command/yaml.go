@@ -31,11 +31,8 @@ func ParseYAML(text string) (any, error) {
 	return value, nil
 }
 
-// explainYAML replaces the parser's error if the text has a typical mistake.
+// explainYAML replaces the parser's error if a value needs quotes.
 func explainYAML(text string, err error) error {
-	if line, why := config.FindTextMistake(text); line > 0 {
-		return fmt.Errorf("line %d %s", line, why)
-	}
 	if line, why := config.FindMissingQuotes(text); line > 0 {
 		return fmt.Errorf("line %d %s", line, why)
 	}

@@ -9,9 +9,7 @@ import (
 
 func TestParseYAMLNamesMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"limits:\n\tconnections: 5\n": "line 2 is indented with a tab; use spaces",
-		"```yaml\npool: gold\n```\n":  "line 1 is a Markdown code fence; remove it",
-		"pool: gold\n```\n":           "line 2 is a Markdown code fence; remove it",
+		"limits:\n\tconnections: 5\n": "yaml: line 2: found character that cannot start any token",
 		"pool: gold\norigins: [*]\n": "line 2 has a value that starts with *, which has a special meaning in YAML; " +
 			"put the value in quotes",
 		"hooks:\n  token: !k5f1\n": "line 2: hooks.token starts with !, so YAML reads an unknown tag instead of the " +
