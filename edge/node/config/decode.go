@@ -120,6 +120,10 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 			}
 			items = append(items, item.Value)
 		}
+	case n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0: // variables and flags have no style
+		if strings.TrimSpace(n.Value) != "" {
+			items = []string{n.Value}
+		}
 	case n.Kind == yaml.ScalarNode && n.Tag != "!!null" && v.Type() == reflect.TypeFor[[]Secret]():
 		items = splitList(n.Value) // quotes and brackets may be part of a secret
 	case n.Kind == yaml.ScalarNode && n.Tag != "!!null":

@@ -44,6 +44,21 @@ func TestListForms(t *testing.T) {
 	}
 }
 
+func TestQuotedYAMLValueIsOneItem(t *testing.T) {
+	for text, want := range map[string][]string{
+		`"Shop, Inc."`:      {"Shop, Inc."},
+		`'Shop, Inc.'`:      {"Shop, Inc."},
+		`["Shop, Inc.", b]`: {"Shop, Inc.", "b"},
+		`""`:                nil,
+		`a, b`:              {"a", "b"},
+	} {
+		c, err := Load(Sources{Base: good(), File: writeFile(t, "hawser.yml", "auth:\n  issuer: "+text)})
+		if err != nil || !slices.Equal(c.Auth.Issuer, want) {
+			t.Errorf("%s: got %q, %v, want %q", text, c.Auth.Issuer, err, want)
+		}
+	}
+}
+
 // Values that may work with their quotes are not changed.
 func TestQuotesThatStay(t *testing.T) {
 	t.Chdir(t.TempDir())
