@@ -1,15 +1,13 @@
 package clients
 
 import (
-	"bufio"
 	"io"
-	"strconv"
-	"strings"
 
 	"hawser/cluster/fabric"
 	"hawser/edge/node/config"
 	"hawser/proto/support/memlimit"
 	"hawser/sim/event"
+	"hawser/sim/testbed"
 )
 
 // queue describes one of a node's bounded buffers or tables, and the metric that reports
@@ -43,41 +41,18 @@ var queues = []queue{
 // counts and the sizes of its bounded queues. The queue limits come from c, the node's
 // configuration. ReadMetrics also returns the number of open connections.
 func ReadMetrics(r io.Reader, id string, c config.Config) (events []event.Event, open int64, err error) {
-	names := []string{"hawser_actors_opened_total", "hawser_actors_closed_total", "hawser_actors_connections"}
-	for _, q := range queues {
-		names = append(names, q.metric)
-	}
-	sums, err := sumSeries(r, names)
+	m, err := testbed.ParseMetrics(r)
 	if err != nil {
 		return nil, 0, err
 	}
-	open = int64(sums[2])
-	events = append(events, event.Event{Kind: event.Accounts, Node: id, N: int64(sums[0]), Seq: uint64(sums[1]), Size: open})
-	for i, q := range queues {
+	open = int64(m.Sum("hawser_actors_connections"))
+	events = append(events, event.Event{Kind: event.Accounts, Node: id, Size: open,
+		N: int64(m.Sum("hawser_actors_opened_total")), Seq: uint64(m.Sum("hawser_actors_closed_total"))})
+	for _, q := range queues {
 		if limit := q.limit(c); limit > 0 { // max_connections of 0 means no limit
-			events = append(events, event.Event{Kind: event.Queue, Node: id, Text: q.name, N: int64(sums[3+i]), Size: limit})
+			size := int64(m.Sum(q.metric))
+			events = append(events, event.Event{Kind: event.Queue, Node: id, Text: q.name, N: size, Size: limit})
 		}
 	}
 	return events, open, nil
-}
-
-// sumSeries returns the sum of all series for each metric name. The input is in the
-// Prometheus text format.
-func sumSeries(r io.Reader, names []string) ([]float64, error) {
-	sums := make([]float64, len(names))
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		for i, name := range names {
-			rest, ours := strings.CutPrefix(lines.Text(), name)
-			if !ours || rest == "" || rest[0] != ' ' && rest[0] != '{' {
-				continue
-			}
-			value, err := strconv.ParseFloat(rest[strings.LastIndexByte(rest, ' ')+1:], 64)
-			if err != nil {
-				return nil, err
-			}
-			sums[i] += value
-		}
-	}
-	return sums, lines.Err()
 }

@@ -216,7 +216,10 @@ func (n *Node) CheckReady(ctx context.Context) error {
 // Metrics reads the node's metrics.
 func (n *Node) Metrics(ctx context.Context) (Metrics, error) {
 	text, err := n.get(ctx, "/metrics")
-	return ParseMetrics(text), err
+	if err != nil {
+		return nil, err
+	}
+	return ParseMetrics(strings.NewReader(text))
 }
 
 // CollectGarbage makes the node free all unused objects, which requires admin.pprof.

@@ -139,11 +139,10 @@ func get(ctx context.Context, url string) (*http.Response, error) {
 
 // parseMetrics extracts a Usage from metrics in the Prometheus text format.
 func parseMetrics(r io.Reader) (Usage, error) {
-	text, err := io.ReadAll(r)
+	m, err := testbed.ParseMetrics(r)
 	if err != nil {
 		return Usage{}, fmt.Errorf("bench: metrics: %w", err)
 	}
-	m := testbed.ParseMetrics(string(text))
 	seconds, hasCPU := m["process_cpu_seconds_total"]
 	if !hasCPU {
 		return Usage{}, errors.New("bench: the server does not export process_cpu_seconds_total; pass --pid instead")
