@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+
+	"hawser/proto/support/bytesize"
 )
 
 // The smallest limits on stored data.
@@ -40,6 +42,7 @@ func (l Limits) Of(name string) int64 {
 
 func (t *Tenant) validateLimits() error {
 	count := func(n int64) string { return strconv.FormatInt(n, 10) }
+	size := func(n int64) string { return bytesize.Size(n).String() }
 	check := func(name string, least int64, format func(int64) string) error {
 		if value := t.Limits.Of(name); value != 0 && value < least {
 			return fmt.Errorf("limits.%s is %s: must be at least %s, or 0 for no limit", name, format(value), format(least))
@@ -47,16 +50,5 @@ func (t *Tenant) validateLimits() error {
 		return nil
 	}
 	return errors.Join(check(LimitConnections, 1, count), check(LimitMessages, 1, count),
-		check(LimitHistoryBytes, minHistoryBytes, formatSize), check(LimitStateBytes, minStateBytes, formatSize))
-}
-
-// formatSize returns a size in the largest unit that represents it exactly.
-func formatSize(n int64) string {
-	switch {
-	case n%(1<<20) == 0:
-		return fmt.Sprintf("%dMiB", n>>20)
-	case n%(1<<10) == 0:
-		return fmt.Sprintf("%dKiB", n>>10)
-	}
-	return fmt.Sprintf("%d bytes", n)
+		check(LimitHistoryBytes, minHistoryBytes, size), check(LimitStateBytes, minStateBytes, size))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"hawser/proto/support/bytesize"
 	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
 )
@@ -40,12 +41,6 @@ type Arg struct {
 }
 
 var plainList = regexp.MustCompile(`^[a-z0-9-]+(,[a-z0-9-]+)*$`)
-
-// sizes lists the units for byte counts in the order that formatBytes tries them.
-var sizes = []struct {
-	name  string
-	bytes int
-}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
 
 // rates lists the units for frequencies in the order that formatRate tries them.
 var rates = []struct {
@@ -158,22 +153,18 @@ func parseNumber(text string) (float64, bool) {
 }
 
 func parseBytes(text string, units bool) (int, bool) {
-	unit := 1
-	for _, size := range sizes {
-		if digits, found := strings.CutSuffix(text, size.name); found && units {
-			text, unit = digits, size.bytes
-			break
-		}
+	if n, err := strconv.ParseUint(text, 10, 31); err == nil || !units {
+		return int(n), err == nil
 	}
-	n, err := strconv.ParseUint(text, 10, 31)
-	return int(n) * unit, err == nil
+	var size bytesize.Size
+	err := size.UnmarshalText([]byte(text))
+	return int(size), err == nil
 }
 
+// formatBytes omits the unit B.
 func formatBytes(n int) string {
-	for _, size := range sizes {
-		if n > 0 && n%size.bytes == 0 {
-			return strconv.Itoa(n/size.bytes) + size.name
-		}
+	if size := bytesize.Size(n); size > 0 && size%bytesize.KiB == 0 {
+		return size.String()
 	}
 	return strconv.Itoa(n)
 }

@@ -7,6 +7,7 @@ import (
 
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
+	"hawser/proto/support/bytesize"
 )
 
 // minCulpritBytes is the size below which the streams are not mentioned as the cause of a full disk.
@@ -36,7 +37,7 @@ func (d *Disks) Problems(isLow bool, known []history.StreamState) (all []string)
 	if isLow && len(local.Streams) > 0 {
 		total := d.Stats()
 		all = append(all, fmt.Sprintf("the streams use %s of disk for %s of data; the largest is %s",
-			formatMiB(total.DiskBytes), formatMiB(total.StoredBytes),
+			bytesize.Rounded(total.DiskBytes), bytesize.Rounded(total.StoredBytes),
 			describeFootprint(slices.MaxFunc(local.Streams, bySize))))
 	}
 	return all
@@ -63,7 +64,6 @@ func describeFootprint(s embedded.Footprint) string {
 	if tenant := history.TenantOfStream(name); tenant != "" {
 		name += " of tenant " + tenant
 	}
-	return fmt.Sprintf("%s, with %s of disk for %s of data", name, formatMiB(s.DiskBytes()), formatMiB(s.StoredBytes))
+	return fmt.Sprintf("%s, with %s of disk for %s of data", name,
+		bytesize.Rounded(s.DiskBytes()), bytesize.Rounded(s.StoredBytes))
 }
-
-func formatMiB(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }

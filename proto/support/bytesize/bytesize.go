@@ -1,4 +1,4 @@
-// Package bytesize parses and formats the sizes in the configuration.
+// Package bytesize parses and formats numbers of bytes.
 package bytesize
 
 import (
@@ -54,4 +54,15 @@ func (s Size) String() string {
 		}
 	}
 	return "0B"
+}
+
+// Rounded formats a measured number of bytes with at most one decimal place, such as 1.5MiB.
+func Rounded(bytes int64) string {
+	for _, u := range sizeUnits {
+		if Size(bytes) >= u.bytes {
+			number := strconv.FormatFloat(float64(bytes)/float64(u.bytes), 'f', 1, 64)
+			return strings.TrimSuffix(number, ".0") + u.name
+		}
+	}
+	return Size(bytes).String()
 }

@@ -3,6 +3,8 @@ package centrifugoconfig
 import (
 	"cmp"
 	"fmt"
+
+	"hawser/proto/support/bytesize"
 )
 
 // These are Centrifugo's defaults. A node has the same message size, but a smaller queue.
@@ -31,11 +33,11 @@ func (t *translation) translateLimits() {
 	message := t.readLimit(t.path("websocket.", "websocket_")+"message_size_limit", "edge.max_message_bytes",
 		minMessageBytes, maxMessageBytes)
 	if message > 0 {
-		t.edge.add("max_message_bytes", formatBytes(message))
+		t.edge.add("max_message_bytes", sizeWord(message))
 	}
 	smallest := max(cmp.Or(message, defaultMessageBytes), minQueueBytes) // the queue must hold one message
 	queue := t.readLimit(client+"queue_max_size", "edge.outbox_bytes", smallest, maxQueueBytes)
-	t.edge.add("outbox_bytes", formatBytes(cmp.Or(queue, max(defaultQueueBytes, smallest))))
+	t.edge.add("outbox_bytes", sizeWord(cmp.Or(queue, max(defaultQueueBytes, smallest))))
 	t.translateUserLimit(client + "user_connection_limit")
 }
 
@@ -72,9 +74,4 @@ func clamp[T cmp.Ordered](t *translation, path, key string, value, low, high T) 
 	return nearest
 }
 
-func formatBytes(n int) word {
-	if n%(1<<20) == 0 {
-		return word(fmt.Sprint(n>>20, "MiB"))
-	}
-	return word(fmt.Sprint(n, "B"))
-}
+func sizeWord(n int) word { return word(bytesize.Size(n).String()) }

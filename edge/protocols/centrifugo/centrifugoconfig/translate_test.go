@@ -160,18 +160,18 @@ func TestLimits(t *testing.T) {
 		{settings: v6 + `,"client.queue_max_size":100000`, want: "outbox_bytes: 100000B"},
 		{
 			settings: v5 + `,"client_queue_max_size":1`,
-			want:     "outbox_bytes: 65536B",
+			want:     "outbox_bytes: 64KiB",
 			note:     "edge.outbox_bytes was set to 65536",
 		},
 		{settings: v5 + `,"client_queue_max_size":2000000000`, want: "outbox_bytes: 256MiB", note: "out of range"},
 		{
 			settings: v5 + `,"client_queue_max_size":1,"websocket_message_size_limit":1`,
-			want:     "max_message_bytes: 128B|outbox_bytes: 4096B",
+			want:     "max_message_bytes: 128B|outbox_bytes: 4KiB",
 			note:     "out of range",
 		},
 		{
 			settings: v6 + `,"websocket.message_size_limit":524288`,
-			want:     "max_message_bytes: 524288B|outbox_bytes: 1MiB",
+			want:     "max_message_bytes: 512KiB|outbox_bytes: 1MiB",
 		},
 		{
 			settings: v6 + `,"websocket.message_size_limit":2000000000`,

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
+	"hawser/proto/support/bytesize"
 )
 
 // retiredPatience is how long hawser doctor waits for the list of retired streams.
@@ -42,8 +43,8 @@ func newRetiredList(p command.Process) *cobra.Command {
 					command.Printable(cmp.Or(s.Pattern, "(not responding)")),
 					command.Printable(cmp.Or(s.Tenant, "-")),
 					s.Messages,
-					formatBytes(int64(s.Bytes)),
-					formatBytes(int64(s.Reserved)))
+					bytesize.Rounded(int64(s.Bytes)),
+					bytesize.Rounded(int64(s.Reserved)))
 			}
 		})
 }
@@ -94,6 +95,6 @@ func fetchRetiredAdvice(ctx context.Context, r *remote.Access) []api.Finding {
 	}
 	what := fmt.Sprintf("the retired streams of earlier channel rules (%d) hold %s and reserve %s; "+
 		"list them with hawser channel retired ls",
-		count, formatBytes(int64(bytes)), formatBytes(int64(reserved)))
+		count, bytesize.Rounded(int64(bytes)), bytesize.Rounded(int64(reserved)))
 	return []api.Finding{{Where: "cluster", What: what, Runbook: "retired-streams"}}
 }

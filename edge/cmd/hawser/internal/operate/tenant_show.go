@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
+	"hawser/proto/support/bytesize"
 )
 
 const (
@@ -45,8 +46,8 @@ func tenantTable(w io.Writer, t *api.Tenant) {
 	command.Row(w, "connections", ofLimit(u.Connections, limits.Connections))
 	command.Row(w, "messages per second", ofLimit(int64(u.MessagesPerSecond+0.5), limits.MessagesPerSecond))
 	command.Row(w, "deliveries per second", fmt.Sprintf("%.0f", u.DeliveriesPerSecond))
-	command.Row(w, "history", formatBytes(u.HistoryBytes))
-	command.Row(w, "state channels", formatBytes(u.StateBytes))
+	command.Row(w, "history", bytesize.Rounded(u.HistoryBytes))
+	command.Row(w, "state channels", bytesize.Rounded(u.StateBytes))
 	command.Row(w, "disk", formatDisk(u.DiskBytes))
 	command.Row(w, "at limit", strings.Join(u.AtLimit, ", "))
 	for _, limit := range slices.Sorted(maps.Keys(u.Refused)) {
@@ -63,7 +64,7 @@ func formatDisk(bytes int64) string {
 	if bytes == 0 {
 		return command.Dash("")
 	}
-	return formatBytes(bytes)
+	return bytesize.Rounded(bytes)
 }
 
 // settingRows prints one row for each scalar in a JSON value.
@@ -79,7 +80,7 @@ func settingRows(w io.Writer, key string, value any) {
 		}
 	case float64:
 		if strings.HasSuffix(key, "_bytes") {
-			command.Row(w, key, formatBytes(int64(value)))
+			command.Row(w, key, bytesize.Rounded(int64(value)))
 		} else {
 			command.Row(w, key, strconv.FormatFloat(value, 'f', -1, 64))
 		}
@@ -97,15 +98,6 @@ func ofLimit(used, limit int64) string {
 		return fmt.Sprint(used)
 	}
 	return fmt.Sprintf("%d of %d", used, limit)
-}
-
-// formatBytes rounds a size to one decimal place in a binary unit.
-func formatBytes(n int64) string {
-	size, units := float64(n), []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	for size >= 1024 && len(units) > 1 {
-		size, units = size/1024, units[1:]
-	}
-	return strings.TrimSuffix(strconv.FormatFloat(size, 'f', 1, 64), ".0") + units[0]
 }
 
 func newTenantList(p command.Process) *cobra.Command {
@@ -141,7 +133,8 @@ func tenantsTable(w io.Writer, all *api.Tenants) {
 	for _, t := range all.Tenants {
 		s, u := typedSettings(t.Settings), t.Usage
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", t.Name, t.State, command.Dash(s.Pool), ofLimit(u.Connections, s.Limits.Connections),
-			ofLimit(int64(u.MessagesPerSecond+0.5), s.Limits.MessagesPerSecond), formatBytes(u.HistoryBytes+u.StateBytes), command.Dash(strings.Join(u.AtLimit, ", ")))
+			ofLimit(int64(u.MessagesPerSecond+0.5), s.Limits.MessagesPerSecond),
+			bytesize.Rounded(u.HistoryBytes+u.StateBytes), command.Dash(strings.Join(u.AtLimit, ", ")))
 	}
 	for _, t := range all.Tenants {
 		for _, d := range t.Differences {
@@ -172,6 +165,7 @@ func usageTable(w io.Writer, all *api.Tenants) {
 			refused += n
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\t%s\t%s\t%d\t%s\n", t.Name, ofLimit(u.Connections, limits.Connections), ofLimit(int64(u.MessagesPerSecond+0.5), limits.MessagesPerSecond),
-			u.DeliveriesPerSecond, formatBytes(u.HistoryBytes), formatBytes(u.StateBytes), formatDisk(u.DiskBytes), refused, command.Dash(strings.Join(u.AtLimit, ", ")))
+			u.DeliveriesPerSecond, bytesize.Rounded(u.HistoryBytes), bytesize.Rounded(u.StateBytes),
+			formatDisk(u.DiskBytes), refused, command.Dash(strings.Join(u.AtLimit, ", ")))
 	}
 }
