@@ -2,6 +2,8 @@ module hawser
 
 go 1.26.0
 
+toolchain go1.26.12
+
 require (
 	connectrpc.com/connect v1.21.1
 	filippo.io/age v1.4.0

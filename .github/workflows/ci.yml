@@ -1,4 +1,4 @@
-# Runs .ci/run for each commit on main and for each pull request.
+# Runs .ci/run and govulncheck for each commit on main and for each pull request.
 name: CI
 
 on:
@@ -25,15 +25,25 @@ jobs:
           persist-credentials: false
       # Git and Firefox refuse directories that belong to another user.
       - run: chown -R root:root . "$HOME"
-      # The input go-version-file would select the oldest patch release that go.mod allows.
-      - id: go
-        run: sed -nE 's/^go ([0-9]+\.[0-9]+).*/minor=\1/p' go.mod >>"$GITHUB_OUTPUT"
       - uses: actions/setup-go@v6
         with:
-          go-version: ${{ steps.go.outputs.minor }}
-          check-latest: true
+          go-version-file: go.mod
           cache: false # the build cache of a run takes several gigabytes
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: .ci/run
+
+  # This check is not a part of .ci/run, because it downloads the vulnerability database.
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...

@@ -26,13 +26,9 @@ jobs:
             echo "the tag is $GITHUB_REF_NAME, but edge/client/js/package.json specifies version $version"
             exit 1
           fi
-      # The input go-version-file would select the oldest patch release that go.mod allows.
-      - id: go
-        run: sed -nE 's/^go ([0-9]+\.[0-9]+).*/minor=\1/p' go.mod >>"$GITHUB_OUTPUT"
       - uses: actions/setup-go@v6
         with:
-          go-version: ${{ steps.go.outputs.minor }}
-          check-latest: true
+          go-version-file: go.mod
           cache: false # a release must not contain the output of another run
       - run: go test ./deploy/release
       - run: go run ./deploy/release
