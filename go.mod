@@ -2,6 +2,8 @@ module hawser
 
 go 1.26.0
 
+toolchain go1.26.12
+
 require (
 	connectrpc.com/connect v1.21.1
 	filippo.io/age v1.4.0
@@ -19,7 +21,7 @@ require (
 	github.com/joho/godotenv v1.5.1
 	github.com/klauspost/compress v1.21.0
 	github.com/letsencrypt/pebble/v2 v2.10.3
-	github.com/lxzan/gws v1.8.9
+	github.com/lxzan/gws v1.10.3
 	github.com/mholt/acmez/v3 v3.2.0
 	github.com/miekg/dns v1.1.74
 	github.com/minio/highwayhash v1.0.4
@@ -63,7 +65,6 @@ require (
 	github.com/antithesishq/antithesis-sdk-go v0.9.0-default-no-op // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/centrifugal/protocol v0.23.1
-	github.com/dolthub/maphash v0.1.0 // indirect
 	github.com/emirpasic/gods v1.18.1 // indirect
 	github.com/fatih/color v1.19.0 // indirect
 	github.com/go-jose/go-jose/v4 v4.1.9 // indirect
@@ -83,7 +84,7 @@ require (
 	github.com/mattn/go-isatty v0.0.24 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/orcaman/concurrent-map v1.0.0 // indirect
-	github.com/prometheus/common v0.75.0 // indirect
+	github.com/prometheus/common v0.75.0
 	github.com/prometheus/procfs v0.23.0 // indirect
 	github.com/quic-go/qpack v0.6.0 // indirect
 	github.com/twmb/murmur3 v1.2.2 // indirect
@@ -94,5 +95,5 @@ require (
 	go.opentelemetry.io/otel/sdk/metric v1.48.0 // indirect
 	go.opentelemetry.io/otel/trace v1.48.0 // indirect
 	golang.org/x/sync v0.25.0
-	golang.org/x/text v0.45.0 // indirect
+	golang.org/x/text v0.45.0
 )
