@@ -48,7 +48,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is not responding on its admin port"
-          runbook: RUNBOOK.md#a-node-does-not-answer
+          runbook: RUNBOOK.md#a-node-is-not-responding
       - alert: HawserCoreNodeDown
         expr: >-
           up == 0 and on (job, instance) last_over_time(hawser_cluster_core_node[1h]) == 1
@@ -88,7 +88,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} Raft voters are unavailable, which reduces the cluster's failure tolerance"
-          runbook: RUNBOOK.md#replace-a-node
+          runbook: RUNBOOK.md#a-voter-is-missing
       - alert: HawserNoSpare
         expr: >-
           max by (job) (hawser_cluster_failures_survived) == 0 and max by (job) (hawser_cluster_nodes) > 2
@@ -96,7 +96,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "One more node failure would make history unavailable or prevent changes to the placement ring"
-          runbook: RUNBOOK.md#what-survives
+          runbook: RUNBOOK.md#low-failure-tolerance
       - alert: HawserZoneAtRisk
         expr: >-
           max by (job) (hawser_cluster_zone_loss_survived) == 0 and max by (job) (hawser_cluster_nodes) > 2
@@ -104,7 +104,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The loss of one zone would make history unavailable or prevent changes to the placement ring"
-          runbook: RUNBOOK.md#what-survives
+          runbook: RUNBOOK.md#low-failure-tolerance
       - alert: HawserFrozen
         expr: >-
           max by (job) (hawser_cluster_frozen) == 1
@@ -135,7 +135,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is unhealthy; its effective weight is reduced to {{ $value | humanizePercentage }}"
-          runbook: RUNBOOK.md#a-node-is-unwell
+          runbook: RUNBOOK.md#a-node-is-unhealthy
       - alert: HawserRingBehind
         expr: >-
           max by (job) (hawser_cluster_ring_version) - on (job) group_right hawser_cluster_ring_version > 0
@@ -143,14 +143,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is using an outdated version of the placement ring"
-          runbook: RUNBOOK.md#a-ring-is-behind
+          runbook: RUNBOOK.md#a-node-has-an-outdated-ring
       - alert: HawserRingRefused
         expr: >-
           increase(hawser_cluster_rings_refused_total[10m]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} rejected a placement ring update that was corrupt or came from another cluster"
-          runbook: RUNBOOK.md#a-ring-is-behind
+          runbook: RUNBOOK.md#a-node-has-an-outdated-ring
       # increase() extrapolates, so six changes can yield slightly more than 6.
       - alert: HawserLeaderFlaps
         expr: >-
@@ -158,7 +158,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The leader changed more than 6 times in 30 minutes; check the voters' disks and clocks"
-          runbook: RUNBOOK.md#leadership-flaps
+          runbook: RUNBOOK.md#frequent-leader-elections
       - alert: HawserDegraded
         expr: >-
           hawser_node_degraded == 1
@@ -268,7 +268,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} encountered an internal error; see its log for the stack trace"
-          runbook: RUNBOOK.md#a-defect
+          runbook: RUNBOOK.md#a-panic-was-recovered
       - alert: HawserGoroutines
         expr: >-
           hawser_node_excess_goroutines > 1000 + 0.1 * hawser_node_expected_goroutines
@@ -276,7 +276,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} more goroutines than expected; its log names the functions that started them"
-          runbook: RUNBOOK.md#goroutines-pile-up
+          runbook: RUNBOOK.md#goroutine-leak
       - alert: HawserMemory
         expr: >-
           hawser_node_memory_needed_bytes / (hawser_node_memory_limit_bytes > 0) > 0.85
@@ -345,14 +345,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} sessions left to move but is making no progress"
-          runbook: RUNBOOK.md#a-drain-does-not-end
+          runbook: RUNBOOK.md#a-drain-is-stuck
       - alert: HawserCrashes
         expr: >-
           changes(process_start_time_seconds[15m]) > 2 and on (job, instance) last_over_time(hawser_cluster_leader[15m])
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} restarted more than twice in 15 minutes"
-          runbook: RUNBOOK.md#a-node-does-not-answer
+          runbook: RUNBOOK.md#a-node-is-not-responding
       # The node decides when a renewal is overdue, because only it knows the certificate's lifetime.
       - alert: HawserCertificateEnds
         expr: >-
@@ -436,7 +436,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} webhook receivers are not accepting events from {{ $labels.instance }}"
-          runbook: RUNBOOK.md#a-webhook-is-late
+          runbook: RUNBOOK.md#webhooks-are-delayed
       - alert: HawserWebhookFailing
         expr: >-
           hawser_webhook_failing_users > 0
@@ -444,7 +444,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Webhook deliveries for {{ $value }} users are failing on {{ $labels.instance }}"
-          runbook: RUNBOOK.md#a-webhook-is-late
+          runbook: RUNBOOK.md#webhooks-are-delayed
       - alert: HawserAccessListFull
         expr: >-
           increase(hawser_node_revocations_overflow_total[1h]) + increase(hawser_node_blocks_rejected_total[1h]) + increase(hawser_node_list_save_errors_total[1h]) > 0
@@ -458,7 +458,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} permanently failed to deliver {{ $value | humanize }} webhook events"
-          runbook: RUNBOOK.md#a-webhook-is-late
+          runbook: RUNBOOK.md#webhooks-are-delayed
       - alert: HawserHooksFail
         expr: >-
           sum by (job, instance) (rate(hawser_hooks_failed_total[5m])) / sum by (job, instance) (rate(hawser_hooks_asked_total[5m])) > 0.05
@@ -466,7 +466,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of hook requests from {{ $labels.instance }} are not receiving a valid response"
-          runbook: RUNBOOK.md#the-application-does-not-decide
+          runbook: RUNBOOK.md#hooks-are-failing
       - alert: HawserAPICallsFail
         expr: >-
           sum by (job, instance) (rate(hawser_app_call_errors_total{code=~"401|403|500|503|504"}[2m])) + sum by (job, instance) (rate(hawser_app_item_errors_total{code=~"403|500|503|504"}[2m])) > 0
@@ -546,4 +546,4 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The release running on {{ $value }} nodes increases the jitter of client round-trip times"
-          runbook: RUNBOOK.md#a-release-makes-clients-jitter
+          runbook: RUNBOOK.md#a-release-causes-jitter

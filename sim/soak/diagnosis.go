@@ -58,7 +58,9 @@ func (r *run) requireFindings(ctx context.Context, observer *testbed.Node, check
 			return err
 		}
 		return check(slices.DeleteFunc(report.Findings, func(f api.Finding) bool {
-			hasOneServer := f.Runbook == "what-survives" && r.config.has(ExternalNATS)
+			// The second anchor is that of 0.7.0, which --bin can select.
+			lacksTolerance := f.Runbook == "low-failure-tolerance" || f.Runbook == "what-survives"
+			hasOneServer := lacksTolerance && r.config.has(ExternalNATS)
 			isUnrelated := hasOneServer || slices.Contains(unrelatedFindings, f.Runbook)
 			isExpected := isUnrelated || r.config.allowsOutboxWarning(f)
 			return f.Cause == nil && isExpected

@@ -137,7 +137,7 @@ func TestConsoleLongNames(t *testing.T) {
 	b, f := newBrowser(t), startAwkwardFleet(t)
 	f.SetTroubles("n2", &clusterv1.Trouble{
 		What:    "hook requests fail for " + disguisedUser + " at " + longChannel,
-		Runbook: "the-application-does-not-decide",
+		Runbook: "hooks-are-failing",
 	})
 	tab := b.open(command{Do: "open", Tab: "phone", URL: f.URL + "/console/", Width: 390, Height: 844})
 	tab.Wait(id("findings"), escapedUser)

@@ -10,8 +10,7 @@ import (
 	"hawser/cluster/admin/admintest"
 )
 
-// TestConsoleRunbookAnchors verifies that a finding's anchor still opens the right runbook
-// section after the section is renamed.
+// TestConsoleRunbookAnchors verifies that a finding's anchor opens the section with that heading.
 func TestConsoleRunbookAnchors(t *testing.T) {
 	t.Parallel()
 	cfg := admin.DefaultConfig()
@@ -20,17 +19,13 @@ func TestConsoleRunbookAnchors(t *testing.T) {
 
 ## First
 
-<a id="after"></a>
 Text one.
 
-<a id="before"></a>
-<a id="also-before"></a>
-
-## Second
+## The second: audit_failed
 
 Text two.
 
-## <a id="inside"></a>Third
+### Third
 
 Text three.
 `
@@ -47,10 +42,8 @@ Text three.
 	})
 	tab := newBrowser(t).Open("console", server.URL+"/console/")
 	for _, tt := range []struct{ anchor, title, text string }{
-		{"after", "First", "Text one."},
-		{"before", "Second", "Text two."},
-		{"inside", "Third", "Text three."},
-		{"also-before", "Second", "Text two."},
+		{"first", "First", "Text one."},
+		{"the-second-audit_failed", "The second: audit_failed", "Text two."},
 		{"third", "Third", "Text three."},
 	} {
 		tab.evaluate(`location.hash = "#runbook/`+tt.anchor+`"`, nil)

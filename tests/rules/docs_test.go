@@ -70,8 +70,6 @@ func linksOf(t *testing.T, page string) []link {
 // notInAnchor matches the characters that GitHub drops when it turns a heading into an anchor.
 var notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 
-var explicitAnchor = regexp.MustCompile(`<a (?:id|name)="([^"]+)"`)
-
 func anchorsOf(text string) map[string]bool {
 	found := map[string]bool{}
 	for line := range strings.Lines(text) {
@@ -79,9 +77,6 @@ func anchorsOf(text string) map[string]bool {
 			title = notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(title)), "")
 			found[strings.ReplaceAll(title, " ", "-")] = true
 		}
-	}
-	for _, m := range explicitAnchor.FindAllStringSubmatch(text, -1) {
-		found[m[1]] = true
 	}
 	return found
 }
@@ -117,7 +112,7 @@ func TestManualContents(t *testing.T) {
 	}
 	listed := linksOf(t, contents)
 	for _, page := range filesWithExtension(t, ".md") {
-		if within(page, manualDir) && page != contents && !hasMoved(t, page) && !slices.Contains(listed, link{file: page}) {
+		if within(page, manualDir) && page != contents && !slices.Contains(listed, link{file: page}) {
 			t.Errorf("%s is not listed in %s", page, contents)
 		}
 	}

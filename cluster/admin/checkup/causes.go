@@ -93,7 +93,7 @@ func (s State) mayBeIsolated(failed []api.Node) bool {
 
 func (s State) describeIsolation(others []api.Node) cause {
 	self := s.Reachability.Node
-	c := s.newCause(nil, "cut-network", fmt.Sprintf(
+	c := s.newCause(nil, "network-partition", fmt.Sprintf(
 		"%s cannot reach any other node; if %s are running, repair the network of %s, and otherwise start them",
 		self,
 		abridgeNodes(idsOf(others)),
@@ -108,7 +108,7 @@ func (s State) describeOtherFailures(nodes []api.Node) cause {
 	n := nodes[0]
 	runbook := map[string]string{"down": "a-node-was-evicted", "left": "a-node-has-stopped"}[n.State]
 	if runbook == "" {
-		runbook = "a-node-does-not-answer"
+		runbook = "a-node-is-not-responding"
 	}
 	if len(nodes) > 1 {
 		return s.newCause(idsOf(nodes), runbook, fmt.Sprintf(

@@ -17,7 +17,7 @@ const wholeCluster = "cluster"
 
 // ReleaseRunbook is the anchor of the runbook section about software releases that cause
 // jitter in client round-trip times.
-const ReleaseRunbook = "a-release-makes-clients-jitter"
+const ReleaseRunbook = "a-release-causes-jitter"
 
 // acmeRunbook is the anchor of the runbook section about the certificate that all nodes share.
 const acmeRunbook = "an-acme-order-fails"
@@ -42,7 +42,7 @@ const (
 	coreDownRunbook  = "a-core-node-is-down"
 	diskRunbook      = "disk-full"
 	notReadyRunbook  = "a-node-is-not-ready"
-	unhealthyRunbook = "a-node-is-unwell"
+	unhealthyRunbook = "a-node-is-unhealthy"
 	behindRunbook    = "a-raft-log-stays-behind"
 )
 
@@ -134,11 +134,11 @@ func (s State) checkCluster(all *findings) {
 			"%s did not receive a response from the leader %s; all findings reflect only this node's view",
 			c.Source.Node, c.Leader)
 	case HasTwoServers(c):
-		all.add(wholeCluster, "grow-and-shrink", TwoServers)
+		all.add(wholeCluster, "a-cluster-of-two-nodes", TwoServers)
 	case c.NATS != nil && slices.ContainsFunc(c.NATS.Streams, func(s api.NATSStream) bool { return s.Reason != "" }):
 		// checkStreams reports the outage itself.
 	case c.Survives != nil && *c.Survives == 0 && len(s.Nodes.Nodes) > 2:
-		all.add(wholeCluster, "what-survives",
+		all.add(wholeCluster, "low-failure-tolerance",
 			"the cluster cannot tolerate a node failure; "+
 				"losing one more node would make history unavailable or prevent ring changes")
 	}
@@ -160,11 +160,11 @@ func (s State) checkStreams(all *findings) {
 				"the node is no longer a core node, but its NATS server is still a member of JetStream: %s",
 				cmp.Or(server.Reason, "removal is pending"))
 		case !server.Member:
-			all.add(server.Node, "remove-a-node",
+			all.add(server.Node, "a-node-removal-is-incomplete",
 				"the node was removed, but its NATS server is still a member of JetStream: %s",
 				cmp.Or(server.Reason, "removal is pending"))
 		case !server.Up:
-			all.add(server.Node, "what-survives",
+			all.add(server.Node, "low-failure-tolerance",
 				"the embedded NATS server is not responding; if the node is running, "+
 					"check that it can reach the other nodes' NATS servers and uses the same NATS credentials")
 		}
@@ -175,12 +175,13 @@ func (s State) checkStreams(all *findings) {
 		case stream.Reason != "":
 			all.add(wholeCluster, "nats-loss", "JetStream stream %s is unavailable: %s", stream.Name, stream.Reason)
 		case stream.Missing > 0:
-			all.add(wholeCluster, "what-survives", "JetStream stream %s has %d of %d healthy replicas: %s", stream.Name,
+			all.add(wholeCluster, "low-failure-tolerance",
+				"JetStream stream %s has %d of %d healthy replicas: %s", stream.Name,
 				max(stream.Replicas, len(stream.Copies))-stream.Missing, stream.Replicas, CopiesOn(stream))
 		}
 	}
 	if omitted > 0 {
-		all.add(wholeCluster, "what-survives", "%d more JetStream streams of tenants are unavailable or lack "+
+		all.add(wholeCluster, "low-failure-tolerance", "%d more JetStream streams of tenants are unavailable or lack "+
 			"replicas; hawser cluster status -o json lists them", omitted)
 	}
 }
@@ -238,7 +239,7 @@ func (s State) VersionFindings() []api.Finding {
 			parts = append(parts,
 				fmt.Sprintf("%s on %s", cmp.Or(program, "an unknown version"), strings.Join(running[program], ", ")))
 		}
-		all.add(wholeCluster, "rolling-upgrade", "nodes run different versions: %s", strings.Join(parts, "; "))
+		all.add(wholeCluster, "nodes-run-different-versions", "nodes run different versions: %s", strings.Join(parts, "; "))
 	}
 	return all
 }
@@ -252,7 +253,7 @@ func (s State) checkVersions(all *findings) {
 		switch {
 		case n.Status == nil || n.Status.Reports:
 		case n.ID == s.Nodes.Source.Node: // an older responding node also omits the problems that other nodes report
-			all.add(n.ID, "rolling-upgrade",
+			all.add(n.ID, "nodes-run-different-versions",
 				"the node runs an older version, so certificates, clocks and limits cannot be checked on any node")
 			return
 		default:
@@ -260,7 +261,7 @@ func (s State) checkVersions(all *findings) {
 		}
 	}
 	for _, id := range old {
-		all.add(id, "rolling-upgrade",
+		all.add(id, "nodes-run-different-versions",
 			"the node runs an older version, so its certificates, clock and limits cannot be checked")
 	}
 }
@@ -280,10 +281,10 @@ func (s State) checkNode(n api.Node, all *findings) {
 	case "draining":
 		reason := cmp.Or(n.Reason, "no reason given")
 		if st := n.Status; st != nil && st.Sessions == 0 && st.Connections == 0 && st.MovesPending == 0 {
-			add("a-drain-does-not-end",
+			add("a-drain-is-stuck",
 				"the node has finished draining (%s); restart it, or run hawser node undrain %s", reason, n.ID)
 		} else {
-			add("a-drain-does-not-end", "the node is draining and does not accept new sessions: %s", reason)
+			add("a-drain-is-stuck", "the node is draining and does not accept new sessions: %s", reason)
 		}
 	case "left":
 		if s.isReached(n.ID) {
@@ -294,7 +295,7 @@ func (s State) checkNode(n api.Node, all *findings) {
 		add("a-node-has-stopped", "the node has stopped and has not rejoined the cluster; "+
 			"check its log and restart it, or run hawser node remove %s if it is no longer needed", n.ID)
 	default:
-		add("remove-a-node", "the node is in the %q state and does not accept sessions", n.State)
+		add("a-node-removal-is-incomplete", "the node is in the %q state and does not accept sessions", n.State)
 	}
 	s.checkRaftMember(n.ID, all)
 	if n.HealthPermille < 1000 {
@@ -318,7 +319,7 @@ func (s State) checkNode(n api.Node, all *findings) {
 	case status.Suspect != "" && s.isReached(n.ID):
 		add("nats-loss", "the node is running, but its heartbeats are late: %s", status.Suspect)
 	case status.Suspect != "":
-		add("a-node-does-not-answer", "the node is suspected of having failed: %s", status.Suspect)
+		add("a-node-is-not-responding", "the node is suspected of having failed: %s", status.Suspect)
 	}
 	if status != nil && !status.Ready && !status.Reports {
 		add(notReadyRunbook, "the node is not ready")
@@ -341,7 +342,7 @@ func (s State) checkRaftMember(id string, all *findings) {
 			all.add(id, behindRunbook, "the node's Raft log stays %d entries behind the leader %s; "+
 				"check the node's disk and the bandwidth between them", v.Behind, s.Cluster.Leader)
 		case v.Voter && !v.Healthy && isKnown:
-			all.add(id, "leadership-flaps", "this voter is lagging or not responding to the leader")
+			all.add(id, "frequent-leader-elections", "this voter is lagging or not responding to the leader")
 		}
 	}
 }

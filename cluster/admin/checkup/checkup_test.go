@@ -25,7 +25,7 @@ func TestFindings(t *testing.T) {
 	for _, f := range s.Findings() {
 		got = append(got, f.Where+" "+f.Runbook)
 	}
-	if want := "n3 disk-full, n2 a-node-was-evicted, cluster what-survives"; strings.Join(got, ", ") != want {
+	if want := "n3 disk-full, n2 a-node-was-evicted, cluster low-failure-tolerance"; strings.Join(got, ", ") != want {
 		t.Errorf("got %s, want %s", strings.Join(got, ", "), want)
 	}
 }
@@ -34,9 +34,9 @@ func TestFindings(t *testing.T) {
 // drain and a stopped node.
 func TestInactiveNodes(t *testing.T) {
 	for want, n := range map[string]api.Node{
-		"a-drain-does-not-end: the node is draining":           {State: "draining", Status: &api.NodeStatus{Ready: true, Sessions: 1}},
-		"a-drain-does-not-end: the node has finished draining": {State: "draining", Status: &api.NodeStatus{Ready: true}},
-		"a-node-has-stopped: the node has stopped":             {State: "left", Status: &api.NodeStatus{Ready: true}},
+		"a-drain-is-stuck: the node is draining":           {State: "draining", Status: &api.NodeStatus{Ready: true, Sessions: 1}},
+		"a-drain-is-stuck: the node has finished draining": {State: "draining", Status: &api.NodeStatus{Ready: true}},
+		"a-node-has-stopped: the node has stopped":         {State: "left", Status: &api.NodeStatus{Ready: true}},
 	} {
 		n.ID, n.HealthPermille, n.Status.Reports = "n2", 1000, true
 		s := State{Cluster: &api.Cluster{Leader: "n1"}, Nodes: &api.Nodes{Nodes: []api.Node{n}}, Voters: new(api.RaftServers)}

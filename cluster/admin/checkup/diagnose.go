@@ -19,14 +19,14 @@ type cause struct {
 }
 
 // anyFaultSymptoms lists the runbook sections whose findings the fault of any node can cause anywhere.
-var anyFaultSymptoms = []string{"what-survives", "a-pool-has-no-nodes", "a-node-does-not-answer", unhealthyRunbook,
-	"clients-are-lost", "messages-were-lost", "traffic-is-unusual"}
+var anyFaultSymptoms = []string{"low-failure-tolerance", "a-pool-has-no-nodes", "a-node-is-not-responding",
+	unhealthyRunbook, "clients-are-lost", "messages-were-lost", "traffic-is-unusual"}
 
 // vitalSymptoms lists the sections whose findings a fault causes on the affected nodes. A vital fault can
 // cause them on any node.
 var vitalSymptoms = []string{
-	"lost-quorum", "nats-loss", "leadership-flaps", behindRunbook, CoreRunbook, notReadyRunbook,
-	"a-node-was-evicted", "a-node-has-stopped", "grow-and-shrink", "api-calls-fail", "tenant-storage",
+	"lost-quorum", "nats-loss", "frequent-leader-elections", behindRunbook, CoreRunbook, notReadyRunbook,
+	"a-node-was-evicted", "a-node-has-stopped", "a-cluster-of-two-nodes", "api-calls-fail", "tenant-storage",
 	"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", LinkRunbook,
 }
 

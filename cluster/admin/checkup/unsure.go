@@ -31,7 +31,7 @@ func (s State) Unsure() (all []api.Finding) {
 // a possible cause of reduced fault tolerance. In a cluster with core nodes, checkCore applies instead.
 func (s State) findMissingServers() (all []api.Finding) {
 	nats := s.Cluster.NATS
-	if s.Cluster.Core != nil || nats == nil || nats.Leader == "" || !slices.ContainsFunc(s.Findings(), func(f api.Finding) bool { return f.Runbook == "what-survives" }) {
+	if s.Cluster.Core != nil || nats == nil || nats.Leader == "" || !slices.ContainsFunc(s.Findings(), func(f api.Finding) bool { return f.Runbook == "low-failure-tolerance" }) {
 		return nil
 	}
 	for _, n := range s.Nodes.Nodes {

@@ -20,7 +20,7 @@ func (s State) checkZones(all *findings) {
 	}
 	for _, z := range s.Cluster.Zones {
 		if z.Loss == api.ZoneLossNotSurvived {
-			all.add(wholeCluster, "what-survives", "the cluster would not survive the loss of zone %s: %s", z.Name, ZoneReasons(z))
+			all.add(wholeCluster, "low-failure-tolerance", "the cluster would not survive the loss of zone %s: %s", z.Name, ZoneReasons(z))
 		}
 	}
 }

@@ -160,7 +160,7 @@ func (hk *Hooks) Troubles(now time.Time) []*clusterv1.Trouble {
 	if err := hk.hookTrouble(now); err != nil {
 		return []*clusterv1.Trouble{{
 			What:    "hook requests are failing: " + err.Error(),
-			Runbook: "the-application-does-not-decide",
+			Runbook: "hooks-are-failing",
 		}}
 	}
 	return nil

@@ -24,7 +24,7 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-const balancerRunbook = "put-a-balancer-in-front"
+const balancerRunbook = "load-balancer-problems"
 
 // Deps holds the dependencies of Balancers.
 type Deps struct {

@@ -26,7 +26,7 @@ func (ps *Protocols) proxyTroubles(now time.Time) (all []*clusterv1.Trouble) {
 			continue
 		}
 		if err := s.ProxyFailure(now); err != nil {
-			all = append(all, &clusterv1.Trouble{What: "proxy requests are failing: " + err.Error(), Runbook: "the-application-does-not-decide"})
+			all = append(all, &clusterv1.Trouble{What: "proxy requests are failing: " + err.Error(), Runbook: "hooks-are-failing"})
 		}
 	}
 	return all

@@ -117,7 +117,7 @@ func (dg *Diagnosis) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	disconnect(host.Strong, rejectedRunbook, cause.RateLimited, "for exceeding edge.rate_messages")
 	disconnect(host.Routine, rejectedRunbook, cause.ConnectTimeout, "because edge.connect_timeout expired")
 	disconnect(host.Routine, "slow-clients", cause.SlowConsumer, "for exceeding edge.outbox_bytes")
-	disconnect(host.Strong, "a-defect", cause.Internal, "after an internal error")
+	disconnect(host.Strong, "a-panic-was-recovered", cause.Internal, "after an internal error")
 
 	r.Connections, r.Opened = dg.deps.System.Conns, m.OpenedCount
 	r.Lost = func() uint64 { return m.ClosedCount(cause.PeerLost) + m.ClosedCount(cause.PongTimeout) }

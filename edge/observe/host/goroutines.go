@@ -83,7 +83,7 @@ var processExpected atomic.Int64
 // NewGoroutineBudget returns a GoroutineBudget that writes execution traces to dir.
 func NewGoroutineBudget(dir string, log *conditions.Log, parts ...GoroutineOwner) *GoroutineBudget {
 	return &GoroutineBudget{owners: parts, recorder: recorder{dir: dir, duration: traceDuration},
-		leak: log.New(conditions.Kind{Began: "possible goroutine leak; see RUNBOOK.md#goroutines-pile-up", Over: "the number of goroutines is back to normal"})}
+		leak: log.New(conditions.Kind{Began: "possible goroutine leak; see RUNBOOK.md#goroutine-leak", Over: "the number of goroutines is back to normal"})}
 }
 
 // Run checks the number of goroutines periodically until ctx is done.
@@ -179,7 +179,7 @@ func (b *GoroutineBudget) Troubles() []*clusterv1.Trouble {
 		return nil
 	}
 	if text := b.trouble.Load(); text != nil {
-		return []*clusterv1.Trouble{{What: "the node has " + *text, Runbook: "goroutines-pile-up"}}
+		return []*clusterv1.Trouble{{What: "the node has " + *text, Runbook: "goroutine-leak"}}
 	}
 	return nil
 }

@@ -49,25 +49,6 @@ function renderBlocks(text) {
   });
 }
 
-const explicitAnchor = /<a (?:id|name)="[^"]*"><\/a>/g;
-
-/**
- * Returns the index of an anchor's heading in the text split at headings, or -1. A renamed section keeps
- * its old anchor in an <a id> element, either directly before its heading or within the section.
- * @param {string} text
- * @param {string} anchor
- */
-function findSection(text, anchor) {
-  const parts = text.split(/^#{2,} (.+)$/m);
-  const heading = parts.findIndex((part, i) => i % 2 === 1 && anchorOf(part.replace(explicitAnchor, "").trim()) === anchor);
-  if (heading >= 0) return heading;
-  const marker = `="${anchor}"></a>`;
-  const at = parts.findIndex((part) => part.includes(marker));
-  if (at < 0 || at % 2 === 1) return at;
-  const precedesHeading = at + 1 < parts.length && !parts[at].split(marker)[1].replace(explicitAnchor, "").trim();
-  return precedesHeading ? at + 1 : at - 1;
-}
-
 /**
  * Reads a section from the node.
  * @param {import("./scope.js").Scope} round
@@ -76,8 +57,8 @@ function findSection(text, anchor) {
  */
 async function readSection(round, anchor) {
   const text = await round.request("runbook.md");
-  const at = findSection(text, anchor);
-  const sections = text.replace(explicitAnchor, "").split(/^#{2,} (.+)$/m);
+  const sections = text.split(/^#{2,} (.+)$/m);
+  const at = sections.findIndex((part, i) => i % 2 === 1 && anchorOf(part) === anchor);
   if (at < 0) return { title: "Runbook", blocks: [element("p", { text: `This section is not available on this node. See deploy/RUNBOOK.md#${anchor} in the hawser release.` })] };
   return { title: sections[at], blocks: renderBlocks(sections[at + 1]) };
 }

@@ -8,7 +8,7 @@ export const hasLeader = (cluster) => cluster.source.consistency !== "stale";
 const MOST = 20; // findings that are listed
 
 /** Sections of the RUNBOOK for what clients notice now. Other findings can wait for an hour. */
-const urgent = new Set(["a-core-node-is-down", "cut-network", "the-link-between-two-nodes-is-broken", "lost-quorum", "nats-loss", "a-node-was-evicted", "a-node-does-not-answer", "a-node-is-not-ready", "disk-full", "the-application-does-not-decide", "a-port-is-unreachable"]);
+const urgent = new Set(["a-core-node-is-down", "network-partition", "the-link-between-two-nodes-is-broken", "lost-quorum", "nats-loss", "a-node-was-evicted", "a-node-is-not-responding", "a-node-is-not-ready", "disk-full", "hooks-are-failing", "a-port-is-unreachable"]);
 
 function makeFinding() {
   return element("li", {}, element("b", { class: "mono" }), element("span"), element("a"), element("details", {}, element("summary"), element("ul")));

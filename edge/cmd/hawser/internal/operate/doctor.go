@@ -200,7 +200,7 @@ func (s *clusterReport) urlFindings() (all []api.Finding) {
 		all = append(all, api.Finding{
 			Where:   names.RedactURLs(at),
 			What:    "no response: " + s.unresponsive[at].Error(),
-			Runbook: "a-node-does-not-answer",
+			Runbook: "a-node-is-not-responding",
 		})
 	}
 	return all

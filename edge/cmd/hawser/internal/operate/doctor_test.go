@@ -23,9 +23,6 @@ func TestDoctorSections(t *testing.T) {
 	for _, title := range regexp.MustCompile(`(?m)^## (.*)$`).FindAllStringSubmatch(string(runbook), -1) {
 		sections[strings.ReplaceAll(strings.ToLower(strings.Trim(title[1], "?")), " ", "-")] = true
 	}
-	for _, anchor := range regexp.MustCompile(`<a id="([^"]+)"></a>`).FindAllStringSubmatch(string(runbook), -1) {
-		sections[anchor[1]] = true
-	}
 	var own []byte
 	for _, file := range []string{"doctor.go", filepath.Join(root, "cluster", "admin", "checkup", "checkup.go")} {
 		source, err := os.ReadFile(file)

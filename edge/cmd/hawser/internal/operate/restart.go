@@ -312,7 +312,7 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 // harmless lists the cluster problems that do not block a restart. Each problem is
 // identified by the anchor of its runbook section.
 var harmless = []string{
-	"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
+	"certificates", "a-clock-is-wrong", "nodes-run-different-versions", "clients-are-turned-away",
 	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", "tenant-storage",
 	"memory-is-low", "state-channels-are-full",
 	checkup.LinkRunbook, checkup.TenantsRunbook, checkup.SettingsRunbook, checkup.CredentialsRunbook,
@@ -356,7 +356,7 @@ func (x *restart) check(state *clusterReport, next ...string) error {
 		case slices.Contains(next, f.Where) || f.Runbook == checkup.ReleaseRunbook ||
 			slices.Contains(harmless, f.Runbook):
 		case x.apiFailed && f.Runbook == apiRunbook: // the restart is not the cause, and an outage has its own findings
-		case rollingBack && f.Runbook == "a-node-is-unwell" && state.hasReleaseJitter(f.Where):
+		case rollingBack && f.Runbook == "a-node-is-unhealthy" && state.hasReleaseJitter(f.Where):
 		default:
 			return fmt.Errorf("%s: %s: see %s", f.Where, f.What, runbookLink(f.Runbook))
 		}

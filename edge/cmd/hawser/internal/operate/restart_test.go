@@ -54,7 +54,7 @@ func TestRestartStopsForItsRelease(t *testing.T) {
 	f.SetJitter("n1", what)
 	f.SetJitter("n3", what)
 	r := f.Run("cluster", "restart", "n2")
-	for _, want := range []string{what + ": see RUNBOOK.md#a-release-makes-clients-jitter"} {
+	for _, want := range []string{what + ": see RUNBOOK.md#a-release-causes-jitter"} {
 		if r.Code != command.ExitFailed || !strings.Contains(r.Stderr, want) {
 			t.Errorf("got %+v, want it to fail with %q", r, want)
 		}
