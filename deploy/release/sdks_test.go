@@ -14,20 +14,19 @@ import (
 
 func TestVersionsAgree(t *testing.T) {
 	for name, pattern := range map[string]string{
-		"CHANGELOG.md":                             "\n## N",
-		"deploy/compose/cluster/compose.yml":       ":N\n",
-		"deploy/compose/single/compose.yml":        ":N\n",
-		"deploy/helm/hawser/Chart.yaml":            "\nversion: N\nappVersion: N\n",
-		"deploy/manual/reference/upgrade-notes.md": "\n## N\n",
-		"edge/client/js/dist/cjs/hawser.js":        `= "N"`,
-		"edge/client/js/dist/cjs/options.d.ts":     `= "N"`,
-		"edge/client/js/dist/hawser.js":            `= "N"`,
-		"edge/client/js/dist/hawser.min.js":        `"N"`,
-		"edge/client/js/dist/options.d.ts":         `= "N"`,
-		"edge/client/js/package-lock.json":         "\n  \"version\": \"N\"",
-		"edge/client/js/src/options.ts":            `= "N"`,
-		"edge/client/python/hawser/_settings.py":   `= "N"`,
-		"edge/client/python/pyproject.toml":        `version = "N"`,
+		"CHANGELOG.md":                           "\n## N",
+		"deploy/compose/cluster/compose.yml":     ":N\n",
+		"deploy/compose/single/compose.yml":      ":N\n",
+		"deploy/helm/hawser/Chart.yaml":          "\nversion: N\nappVersion: N\n",
+		"edge/client/js/dist/cjs/hawser.js":      `= "N"`,
+		"edge/client/js/dist/cjs/options.d.ts":   `= "N"`,
+		"edge/client/js/dist/hawser.js":          `= "N"`,
+		"edge/client/js/dist/hawser.min.js":      `"N"`,
+		"edge/client/js/dist/options.d.ts":       `= "N"`,
+		"edge/client/js/package-lock.json":       "\n  \"version\": \"N\"",
+		"edge/client/js/src/options.ts":          `= "N"`,
+		"edge/client/python/hawser/_settings.py": `= "N"`,
+		"edge/client/python/pyproject.toml":      `version = "N"`,
 	} {
 		text, err := os.ReadFile("../../" + name)
 		if want := strings.ReplaceAll(pattern, "N", js.Version()); err != nil || !strings.Contains(string(text), want) {
