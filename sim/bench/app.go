@@ -2,11 +2,8 @@ package bench
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/exec"
 	"runtime"
 	"slices"
@@ -71,7 +68,7 @@ func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
 			return o.validate()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runApp(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, withEnvironment(launch))
+			return o.preset().run(cmd, withEnvironment(launch))
 		},
 	}
 	f := cmd.Flags()
@@ -152,50 +149,27 @@ func (o appOptions) validate() error {
 	return checkFiles(2 * o.conns)
 }
 
-// runApp measures hawser and, if requested, Centrifugo. After an error, it prints the results so far.
-func runApp(ctx context.Context, out, progress io.Writer, o appOptions, launch server.Launcher) error {
-	ctx, stop := withInterrupt(ctx)
-	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, appTimeout, fmt.Errorf("timed out after %v", appTimeout))
-	defer cancel()
-	if o.profiles != "" {
-		if err := os.MkdirAll(o.profiles, 0o755); err != nil {
-			return fmt.Errorf("--cpu-profiles: %w", err)
-		}
+// preset measures hawser and, if requested, the bare stream and Centrifugo.
+func (o appOptions) preset() preset {
+	p := preset{name: "app", conns: o.conns, format: o.format, timeout: appTimeout, report: newReport(o.options)}
+	add := func(product appProduct, notes ...string) {
+		p.targets = append(p.targets, presetTarget{string(product), notes, func(t *trial) workload {
+			return newAppRun(t, o, product)
+		}})
 	}
-	report := newReport(o.options)
-	report.addNote(
-		"hawser: the killed node leads the stream of the personal channels, which has three replicas on disk",
-	)
-	report.addNote(o.fill.describeLimit())
-	newRun := func(name string) *appRun {
-		return &appRun{name: name, options: o, launch: launch, progress: progress, report: report}
-	}
-	hawser := newRun("hawser")
-	err := hawser.run(ctx, hawser.listPhases(hawser.startHawser))
-	o.profiles = ""
-	if err == nil && o.saturate {
-		report.addNote("bare-stream: three NATS servers store the same HTTP requests in a stream like hawser's, " +
+	add(appHawser, "hawser: the killed node leads the stream of the personal channels, "+
+		"which has three replicas on disk", o.fill.describeLimit())
+	if o.saturate {
+		add(appBareStream, "bare-stream: three NATS servers store the same HTTP requests in a stream like hawser's, "+
 			"but have no clients and deliver nothing")
-		stream := newRun("bare-stream")
-		err = stream.run(ctx, stream.listStreamPhases())
 	}
-	if err == nil && o.centrifugo != "" {
-		report.addNote("centrifugo: CPU and memory include one Redis server, which has no replica, " +
+	if o.centrifugo != "" {
+		add(appCentrifugo, "centrifugo: CPU and memory include one Redis server, which has no replica, "+
 			"writes nothing to disk and is not killed")
-		centrifugo := newRun("centrifugo")
-		err = centrifugo.run(ctx, centrifugo.listPhases(centrifugo.startCentrifugo))
 	}
-	if err == nil && o.durableRedis {
-		report.addNote("centrifugo-durable: CPU and memory include three Redis servers, which replicate " +
+	if o.durableRedis {
+		add(appDurableCentrifugo, "centrifugo-durable: CPU and memory include three Redis servers, which replicate "+
 			"asynchronously with TLS, sync their logs every second and are not killed")
-		durable := newRun("centrifugo-durable")
-		durable.redis.isDurable = true
-		err = durable.run(ctx, durable.listPhases(durable.startCentrifugo))
 	}
-	if len(report.Runs) == 0 {
-		return err
-	}
-	report.computeRatios()
-	return errors.Join(err, report.write(out, o.format))
+	return p
 }

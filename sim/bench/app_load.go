@@ -46,7 +46,7 @@ func (a *appRun) measureThroughput(ctx context.Context, t *scaleTraffic, start f
 }
 
 // sweep measures each rate of --sweep as a case of its own, and ends after the first overload.
-func (a *appRun) sweep(ctx context.Context, template *Run) error {
+func (a *appRun) sweep(ctx context.Context, _ *Run) error {
 	plan, traffic := a.plan, a.population.traffic
 	plan.MaxPublishing = sweepCallers
 	for _, rate := range a.options.sweep {
@@ -56,18 +56,17 @@ func (a *appRun) sweep(ctx context.Context, template *Run) error {
 		if err != nil {
 			return err
 		}
-		r := *template
-		r.Case = strconv.Itoa(rate)
+		r := Run{Case: strconv.Itoa(rate)}
 		r.addThroughput(got)
 		isOverloaded := got.rate < sustainedShare*plan.PublishRate
 		a.checkStep(ctx, &r, earlier, isOverloaded)
 		if isOverloaded {
 			r.add("overloaded_count", 1)
-			a.report.Runs = append(a.report.Runs, r)
+			a.record("sweep", r)
 			break
 		}
 		r.add("overloaded_count", 0)
-		a.report.Runs = append(a.report.Runs, r)
+		a.record("sweep", r)
 	}
 	return nil
 }

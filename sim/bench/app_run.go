@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -13,7 +12,6 @@ import (
 
 	"hawser/proto/latency"
 	"hawser/proto/support/ticks"
-	"hawser/sim/bench/server"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
 )
@@ -28,16 +26,22 @@ const (
 	dropInterval = 10 * time.Millisecond
 )
 
-var errClusterWait = fmt.Errorf("timed out after %v", clusterWait)
+// appProduct is the name of a target of `hawser bench app`.
+type appProduct string
 
-// appRun measures one product for `hawser bench app`. Only the goroutine that runs the command may use it.
+const (
+	appHawser            appProduct = "hawser"
+	appBareStream        appProduct = "bare-stream"
+	appCentrifugo        appProduct = "centrifugo"
+	appDurableCentrifugo appProduct = "centrifugo-durable"
+)
+
+// appRun is the workload of `hawser bench app`.
 type appRun struct {
 	// Immutable.
-	name     string
-	options  appOptions
-	launch   server.Launcher
-	progress io.Writer
-	report   *Report
+	*trial
+	options appOptions
+	product appProduct
 
 	// Set by the function that starts the servers.
 	cluster        *testbed.Cluster
@@ -53,17 +57,34 @@ type appRun struct {
 	totals     appTotals
 }
 
-// appPhase is one part of a run. It is reported as the scenario "app NAME" if it has added values to the Run.
-type appPhase struct {
-	name     string
-	isWanted bool
-	run      func(context.Context, *Run) error
+func newAppRun(t *trial, o appOptions, product appProduct) *appRun {
+	a := &appRun{trial: t, options: o, product: product}
+	a.plan = populationPlan{
+		Engine:      o.engine,
+		Clients:     o.conns,
+		RoomSize:    o.roomSize,
+		Window:      o.window, // without a limit, the handshakes after a crash can delay each other until all time out
+		ConnectRate: float64(o.rate),
+		PublishRate: o.publishRate,
+		RoomRate:    o.roomRate,
+		App:         &appPlan{PayloadBytes: o.payload},
+	}
+	if o.fill.size > 0 {
+		a.filling = newFilling(o.fill.size, o.payload, a.plan.historyChannels())
+	}
+	return a
 }
 
-// listPhases returns the phases of a product. The crash comes last, because the killed node stays down.
-func (a *appRun) listPhases(start func(context.Context, *Run) error) []appPhase {
-	o := a.options
-	return []appPhase{
+// listPhases puts the crash last, because the killed node stays down.
+func (a *appRun) listPhases() []trialPhase {
+	o, start := a.options, a.startCentrifugo
+	switch a.product {
+	case appBareStream:
+		return a.listStreamPhases()
+	case appHawser:
+		start = a.startHawser
+	}
+	return []trialPhase{
 		{"start", true, start},
 		{"empty", true, a.measureEmpty},
 		{"store", o.stored > 0, a.store},
@@ -79,39 +100,6 @@ func (a *appRun) listPhases(start func(context.Context, *Run) error) []appPhase 
 	}
 }
 
-// run performs the phases and stops the servers.
-func (a *appRun) run(ctx context.Context, phases []appPhase) error {
-	defer a.close()
-	o, began := a.options, time.Now()
-	a.plan = populationPlan{
-		Engine:      o.engine,
-		Clients:     o.conns,
-		RoomSize:    o.roomSize,
-		Window:      o.window, // without a limit, the handshakes after a crash can delay each other until all time out
-		ConnectRate: float64(o.rate),
-		PublishRate: o.publishRate,
-		RoomRate:    o.roomRate,
-		App:         &appPlan{PayloadBytes: o.payload},
-	}
-	if o.fill.size > 0 {
-		a.filling = newFilling(o.fill.size, o.payload, a.plan.historyChannels())
-	}
-	for _, phase := range phases {
-		if !phase.isWanted {
-			continue
-		}
-		fmt.Fprintf(a.progress, "app: %s: %v: %s\n", a.name, time.Since(began).Round(time.Second), phase.name)
-		r := Run{Target: a.name, Scenario: "app " + phase.name, Conns: o.conns}
-		if err := phase.run(ctx, &r); err != nil {
-			return fmt.Errorf("%s: %s: %w", a.name, phase.name, err)
-		}
-		if len(r.Values) > 0 {
-			a.report.Runs = append(a.report.Runs, r)
-		}
-	}
-	return nil
-}
-
 // close stops the servers before the clients, so that they do not spend time on closing connections.
 func (a *appRun) close() {
 	a.redis.close()
@@ -125,7 +113,7 @@ func (a *appRun) close() {
 
 // fill stores the history of --fill.
 func (a *appRun) fill(ctx context.Context, r *Run) error {
-	a.report.addNote("with --fill, the memory per connection is unreliable, " +
+	a.addNote("with --fill, the memory per connection is unreliable, " +
 		"because the servers also cache and release stored history")
 	err := a.filling.run(ctx, a.plan, r, a.measureHistory)
 	if err == nil {
@@ -273,6 +261,9 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 	clients := p.clients.takeCounts()
 	counts := a.check(ctx)
 	a.totals.add(counts)
+	if err := context.Cause(ctx); err != nil { // an interrupted check counts the pending publications as lost
+		return err
+	}
 	faults := a.countFaults()
 	r.add("cut_percent", 100*float64(clients.cuts)/float64(a.options.conns))
 	r.addBack(&clients.back)
@@ -281,7 +272,7 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 	r.add("failed_calls_count", float64(counts.FailedCalls))
 	r.addFaults(faults)
 	r.add("presence_events_count", float64(counts.PresenceEvents))
-	return context.Cause(ctx)
+	return nil
 }
 
 // awaitClients waits until all clients have their subscriptions and member lists, and none has changed for
@@ -290,7 +281,7 @@ func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
 	if err := a.awaitSubscriptions(ctx, calm); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, errClusterWait)
+	ctx, cancel := withTimeLimit(ctx, clusterWait)
 	defer cancel()
 	if err := ticks.Await(ctx, 20*time.Millisecond, a.population.hasMemberLists); err != nil {
 		return fmt.Errorf("wait for the member lists: %w", err)
@@ -300,7 +291,7 @@ func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
 
 // awaitSubscriptions is like awaitClients, but does not wait for the member lists.
 func (a *appRun) awaitSubscriptions(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, errClusterWait)
+	ctx, cancel := withTimeLimit(ctx, clusterWait)
 	defer cancel()
 	if err := a.population.clients.awaitAll(ctx, calm); err != nil {
 		return errors.Join(err, a.population.swarm.takeCounts().firstError)
@@ -313,7 +304,7 @@ func (a *appRun) check(ctx context.Context) scaleCounts {
 	counts := a.population.check(ctx)
 	for _, text := range append([]string{counts.FirstError, counts.FirstCallError}, counts.Examples...) {
 		if text != "" {
-			fmt.Fprintf(a.progress, "app: %s: %s\n", a.name, text)
+			a.progress("%s", text)
 		}
 	}
 	return counts
@@ -336,9 +327,9 @@ func histogramOf(durations []time.Duration) *latency.Histogram {
 	return h
 }
 
-// profile calls run. With --cpu-profiles, it also profiles every node for the given duration.
+// profile calls run. With --cpu-profiles, it also profiles every hawser node for the given duration.
 func (a *appRun) profile(ctx context.Context, phase string, d time.Duration, run func() error) error {
-	if a.options.profiles == "" {
+	if a.options.profiles == "" || a.product != appHawser {
 		return run()
 	}
 	var profiling errgroup.Group

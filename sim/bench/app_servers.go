@@ -22,6 +22,11 @@ const roomRule = "{pattern: 'room:*', subscribe: token, presence: true}"
 
 // startHawser forms a cluster as an operator does.
 func (a *appRun) startHawser(ctx context.Context, _ *Run) error {
+	if a.options.profiles != "" {
+		if err := os.MkdirAll(a.options.profiles, 0o755); err != nil {
+			return fmt.Errorf("--cpu-profiles: %w", err)
+		}
+	}
 	settings := testbed.Settings{
 		"channels":    fmt.Sprintf("[%s, {%s}]", roomRule, historyRule),
 		"admin.pprof": a.options.profiles != "",
@@ -102,6 +107,7 @@ func (a *appRun) startCentrifugo(ctx context.Context, _ *Run) error {
 	if err := writeSecrets(dir, secret); err != nil {
 		return err
 	}
+	a.redis.isDurable = a.product == appDurableCentrifugo
 	if err := a.redis.start(ctx, a.options.redis, dir, certificate, at[2*clusterNodes:]); err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func TestTotalsExcludeOverload(t *testing.T) {
 	_, a := newAudited(t)
 	p, feed := a.population, a.personal.Feed()
 	p.swarm = p.clients.swarm
-	run := &appRun{population: p, progress: io.Discard}
+	run := &appRun{trial: &trial{output: io.Discard}, population: p}
 	for _, step := range []struct {
 		isOverloaded bool
 		delay        time.Duration

@@ -40,7 +40,7 @@ func (a *appRun) store(ctx context.Context, _ *Run) (err error) {
 	wait := calmTime
 	if total > maxRecentStored {
 		wait += coolingTime + a.idLifetime
-		a.report.addNote("with this much --stored history, the memory per connection can be too low or negative, " +
+		a.addNote("with this much --stored history, the memory per connection can be too low or negative, " +
 			"because the servers are still releasing the memory that they needed to store it; compare memory_megabytes")
 	}
 	if err := pause(ctx, wait); err != nil {

@@ -35,8 +35,8 @@ func newBareStreamCommand() *cobra.Command {
 }
 
 // listStreamPhases returns the phases of the bare stream, which has no clients.
-func (a *appRun) listStreamPhases() []appPhase {
-	return []appPhase{
+func (a *appRun) listStreamPhases() []trialPhase {
+	return []trialPhase{
 		{"start", true, a.startStream},
 		{"store", a.options.stored > 0, a.store},
 		{"saturation", true, a.saturateStream},

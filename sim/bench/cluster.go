@@ -2,9 +2,7 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,7 +54,7 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 			return o.validate()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runCluster(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch)
+			return o.preset().run(cmd, launch)
 		}}
 	f := cmd.Flags()
 	f.IntVar(&o.conns, "conns", clusterConns, "total number of clients")
@@ -128,66 +126,31 @@ func (o clusterOptions) channel(client int) string {
 	return "bench.cluster." + strconv.Itoa(client%o.channels)
 }
 
-// runCluster measures a hawser cluster and, if requested, a second cluster for comparison.
-// After an error, it prints the results collected so far.
-func runCluster(ctx context.Context, out, progress io.Writer, o clusterOptions, launch server.Launcher) error {
-	ctx, stop := withInterrupt(ctx)
-	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterTimeout, fmt.Errorf("bench: cluster: timed out after %v", clusterTimeout))
-	defer cancel()
-	report := newReport(o.options)
+// preset measures a hawser cluster and, if requested, a second cluster for comparison.
+func (o clusterOptions) preset() preset {
+	p := preset{name: "cluster", conns: o.conns, format: o.format, timeout: clusterTimeout}
+	p.report = newReport(o.options)
+	add := func(name string, o clusterOptions, open clusterOpener, notes ...string) {
+		p.targets = append(p.targets, presetTarget{name, notes, func(t *trial) workload {
+			return &clusterRun{trial: t, options: o, open: open, isCentrifugo: name == "centrifugo"}
+		}})
+	}
 	name := "hawser"
 	if o.placement != "relay" {
 		name += " " + o.placement
 	}
-	err := report.measureCluster(ctx, progress, name, o, launch, openHawserCluster)
-	if err == nil && o.other == "accept" {
+	add(name, o, openHawserCluster)
+	switch o.other {
+	case "accept":
 		o.placement = o.other
-		err = report.measureCluster(ctx, progress, "hawser accept", o, launch, openHawserCluster)
-	} else if err == nil && o.other == "centrifugo" {
-		report.addNote("centrifugo: CPU and memory include its NATS server, which is embedded in an otherwise idle hawser node")
-		err = report.measureCluster(ctx, progress, "centrifugo", o, launch, openCentrifugoCluster)
+		add("hawser accept", o, openHawserCluster)
+	case "centrifugo":
+		add("centrifugo", o, openCentrifugoCluster,
+			"centrifugo: CPU and memory include its NATS server, which is embedded in an otherwise idle hawser node")
 	}
-	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) { // some libraries return ctx.Err() without the cause
-		err = fmt.Errorf("%w: %w", cause, err)
-	}
-	if len(report.Runs) == 0 {
-		return err
-	}
-	report.computeRatios()
-	return errors.Join(err, report.write(out, o.format))
+	return p
 }
 
 // clusterOpener starts a cluster. The caller must close the cluster even if an error is
 // returned.
-type clusterOpener func(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error)
-
-// measureCluster starts a cluster and runs the selected phases on it.
-func (r *Report) measureCluster(ctx context.Context, progress io.Writer, name string, o clusterOptions, launch server.Launcher, open clusterOpener) error {
-	fmt.Fprintf(progress, "cluster: %s: starting %d nodes\n", name, clusterNodes)
-	c, err := open(ctx, launch, name, o)
-	defer c.close()
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	s, err := newClusterRun(ctx, c, o, progress)
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	defer s.close()
-	for _, phase := range clusterPhases {
-		if phase.name != "connect" && !slices.Contains(o.phases, phase.name) || !slices.Contains(c.phases, phase.name) {
-			continue
-		}
-		fmt.Fprintf(progress, "cluster: %s: %s\n", name, phase.name)
-		run := Run{Target: name, Scenario: "cluster " + phase.name, Conns: o.conns}
-		err := phase.run(ctx, s, &run)
-		if len(run.Values) > 0 {
-			r.Runs = append(r.Runs, run)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %s: %w", name, phase.name, err)
-		}
-	}
-	return nil
-}
+type clusterOpener func(ctx context.Context, launch server.Launcher, o clusterOptions) (*cluster, error)

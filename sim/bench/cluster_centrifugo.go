@@ -26,8 +26,8 @@ var centrifugoPhases = []string{"connect", "deliver", "reconnect", "kill"}
 // only purpose is to provide an embedded NATS server as their broker. Centrifugo subscribes
 // to the same NATS subjects as hawser, so one publisher works for both products. The caller
 // must close the cluster even if an error is returned.
-func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
-	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{}, phases: centrifugoPhases}
+func openCentrifugoCluster(ctx context.Context, launch server.Launcher, o clusterOptions) (*cluster, error) {
+	c := &cluster{path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{}}
 	var err error
 	if c.Cluster, err = testbed.NewCluster(testbed.Config{}); err != nil {
 		return c, fmt.Errorf("bench: %w", err)

@@ -16,18 +16,16 @@ const clusterNodes = 3
 type cluster struct {
 	// Immutable.
 	*testbed.Cluster
-	name    string
 	nats    string          // NATS URL for publishing
 	broker  *server.Process // process that runs NATS; nil if the nodes embed NATS
 	path    string          // path and query of the WebSocket URL that clients dial
 	dialect dialect         // client protocol of another product; nil for hawser
-	phases  []string        // benchmark phases that this cluster supports
 }
 
 // openHawserCluster bootstraps a cluster with embedded NATS and waits until all nodes are
 // ready. The caller must close the cluster even if an error is returned.
-func openHawserCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
-	c := &cluster{name: name, path: "/ws/demo", phases: clusterPhaseNames()}
+func openHawserCluster(ctx context.Context, launch server.Launcher, o clusterOptions) (*cluster, error) {
+	c := &cluster{path: "/ws/demo"}
 	var err error
 	if c.Cluster, err = testbed.NewCluster(testbed.Config{Name: "node", Launch: launch}); err != nil {
 		return c, fmt.Errorf("bench: %w", err)

@@ -103,7 +103,7 @@ func (s *clusterRun) addCuts(r *Run, count clientStats) {
 	r.add("cut_percent", 100*float64(count.cuts)/float64(s.options.conns))
 	if count.cuts > 0 {
 		r.addBack(&count.back)
-		fmt.Fprintf(s.progress, "cluster: %s: %d connections lost; first error: %v\n", s.cluster.name, count.cuts, count.first)
+		s.progress("%d connections lost; first error: %v", count.cuts, count.first)
 	}
 }
 

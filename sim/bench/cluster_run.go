@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,45 +14,66 @@ import (
 	"hawser/sim/bench/server"
 )
 
-// clusterRun holds the cluster and the clients that the benchmark phases operate on. Only
-// the goroutine that runs the command may use it.
+// clusterRun is the workload of `hawser bench cluster`.
 type clusterRun struct {
-	// Immutable after newClusterRun.
-	cluster  *cluster
-	options  clusterOptions
-	progress io.Writer
-	swarm    *swarm
-	clients  *roamers
-	empty    clusterWeight // resource usage of the nodes before any client connects
+	// Immutable.
+	*trial
+	options      clusterOptions
+	open         clusterOpener
+	isCentrifugo bool
+
+	// Set by start.
+	cluster *cluster
+	swarm   *swarm
+	clients *roamers
+	empty   clusterWeight // resource usage of the nodes before any client connects
 
 	number uint32 // sequence number of the next message on each channel
 }
 
-func newClusterRun(ctx context.Context, c *cluster, o clusterOptions, progress io.Writer) (*clusterRun, error) {
-	s := &clusterRun{cluster: c, options: o, progress: progress}
-	var err error
+func (s *clusterRun) listPhases() []trialPhase {
+	all := []trialPhase{{"start", true, s.start}}
+	for _, p := range clusterPhases {
+		isChosen := p.name == "connect" || slices.Contains(s.options.phases, p.name)
+		isPossible := !s.isCentrifugo || slices.Contains(centrifugoPhases, p.name)
+		run := func(ctx context.Context, r *Run) error { return p.run(ctx, s, r) }
+		all = append(all, trialPhase{p.name, isChosen && isPossible, run})
+	}
+	return all
+}
+
+// start starts the servers and creates the clients, but does not connect them.
+func (s *clusterRun) start(ctx context.Context, _ *Run) (err error) {
+	o := s.options
+	if s.cluster, err = s.open(ctx, s.launch, o); err != nil {
+		return err
+	}
+	c := s.cluster
 	// Measure memory before any client connects, so that memory allocated during startup is
 	// not attributed to clients.
 	if s.empty, err = c.measureMemory(ctx, o.rest); err != nil {
-		return nil, err
+		return err
 	}
 	at := c.clientAddrs()[0]
 	u, err := url.Parse("ws://" + at.String() + c.path)
 	if err != nil {
-		return nil, fmt.Errorf("bench: %w", err)
+		return fmt.Errorf("bench: %w", err)
 	}
 	s.swarm, err = newSwarm(swarmConfig{url: u, addr: at, codec: o.codec(), dialect: c.dialect,
 		engine: o.engine, window: max(o.conns, o.window)})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s.clients = newRoamers(s.swarm, c.clientAddrs(), o.conns, o.channel)
-	return s, nil
+	return nil
 }
 
 func (s *clusterRun) close() {
-	s.clients.close()
-	s.swarm.close()
+	if s.clients != nil {
+		s.clients.close()
+		s.swarm.close()
+	}
+	s.cluster.close()
 }
 
 // clusterWait is the timeout for all clients to connect.
@@ -61,7 +82,7 @@ const clusterWait = 5 * time.Minute
 // awaitClients waits until all clients are connected and no client has changed state for
 // the given period.
 func (s *clusterRun) awaitClients(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("timed out after %v", clusterWait))
+	ctx, cancel := withTimeLimit(ctx, clusterWait)
 	defer cancel()
 	return s.clients.awaitAll(ctx, calm)
 }

@@ -133,11 +133,7 @@ func runCommand(
 			break
 		}
 	}
-	if len(r.report.Runs) == 0 {
-		return err
-	}
-	r.report.computeRatios()
-	return errors.Join(err, r.report.write(out, o.format))
+	return errors.Join(err, r.report.finish(out, o.format))
 }
 
 // runner holds the state of one invocation of a benchmark command.

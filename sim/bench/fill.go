@@ -144,7 +144,7 @@ func (f *filling) publish(ctx context.Context, plan populationPlan) error {
 
 // storeAll repeats a batch until all of its publications are confirmed, for at most stallTimeout.
 func (t *scaleTraffic) storeAll(ctx context.Context, batch []*appv1.PublishRequest) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, fmt.Errorf("timed out after %v", stallTimeout))
+	ctx, cancel := withTimeLimit(ctx, stallTimeout)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
 		err := t.attemptAll(ctx, batch)

@@ -143,6 +143,15 @@ func (r *Report) computeRatios() {
 	}
 }
 
+// finish computes the ratios and prints the report, unless it has no results.
+func (r *Report) finish(w io.Writer, format string) error {
+	if len(r.Runs) == 0 {
+		return nil
+	}
+	r.computeRatios()
+	return r.write(w, format)
+}
+
 // write prints the report as "table" or "json".
 func (r *Report) write(w io.Writer, format string) error {
 	if format == "json" {

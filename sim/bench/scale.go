@@ -2,10 +2,8 @@ package bench
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os/exec"
 	"runtime"
 	"slices"
@@ -77,7 +75,7 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 			return o.validate()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runScale(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, withEnvironment(launch))
+			return o.preset().run(cmd, withEnvironment(launch))
 		},
 	}
 	f := cmd.Flags()
@@ -185,26 +183,15 @@ func withEnvironment(launch server.Launcher, variables ...string) server.Launche
 	}
 }
 
-// runScale runs the benchmark and prints the report. After an error, it prints the results so far.
-func runScale(ctx context.Context, out, progress io.Writer, o scaleOptions, launch server.Launcher) error {
-	ctx, stop := withInterrupt(ctx)
-	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, o.timeout, fmt.Errorf("timed out after --timeout %v", o.timeout))
-	defer cancel()
-	s := &scaleRun{
-		options: o,
-		launch:  launch,
-		output:  progress,
-		began:   time.Now(),
-		report:  newReport(o.options),
-	}
-	s.report.Payload = 0 // the ledger chooses the payloads
-	s.report.addNote(o.fill.describeLimit())
-	s.filling = s.planFilling()
-	defer s.close()
-	err := s.run(ctx)
-	if len(s.report.Runs) == 0 {
-		return err
-	}
-	return errors.Join(err, s.report.write(out, o.format))
+// preset measures one hawser cluster.
+func (o scaleOptions) preset() preset {
+	p := preset{name: "scale", conns: o.conns, format: o.format, timeout: o.timeout, report: newReport(o.options)}
+	p.timeoutErr = fmt.Errorf("timed out after --timeout %v", o.timeout)
+	p.report.Payload = 0 // the ledger chooses the payloads
+	p.targets = []presetTarget{{"hawser", []string{o.fill.describeLimit()}, func(t *trial) workload {
+		s := &scaleRun{trial: t, options: o}
+		s.filling = s.planFilling()
+		return s
+	}}}
+	return p
 }

@@ -32,7 +32,7 @@ const (
 )
 
 // form sets up and starts the nodes one at a time, and waits until the cluster is healthy.
-func (s *scaleRun) form(ctx context.Context) (err error) {
+func (s *scaleRun) form(ctx context.Context, r *Run) (err error) {
 	cfg, err := s.clusterConfig()
 	if err != nil {
 		return err
@@ -62,20 +62,18 @@ func (s *scaleRun) form(ctx context.Context) (err error) {
 	if s.options.fill.coreMemory > 0 && !slices.Equal(cores, s.cluster.Nodes()[:ring.DefaultCoreSize]) {
 		return errors.New("--core-memory limits the first three nodes, but the cluster has chosen other core nodes")
 	}
-	var r Run
 	r.add("form_seconds", took.Seconds())
 	r.add("core_nodes_count", float64(len(cores)))
 	r.add("non_core_nodes_count", float64(len(others)))
-	s.record("cluster", r)
 	s.plan.CAFile, s.plan.ConfigDir = certificate.CertFile, cores[0].Dir
 	s.plan.RoomSize, s.plan.Engine = s.options.roomSize, s.options.engine
 	s.plan.SpareNodes = min(1, len(others))
-	s.report.addNote("the nodes' detection of network jitter is disabled, because they compete for CPU time")
+	s.addNote("the nodes' detection of network jitter is disabled, because they compete for CPU time")
 	if !s.options.isCrowded() {
 		return testbed.DisableJitterDetector(ctx, testbed.Admin(cores...))
 	}
 	s.plan.NoticeWithin = crowdedNoticeWithin
-	s.report.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats, and the notice of a loss may take %v",
+	s.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats, and the notice of a loss may take %v",
 		crowdedSuspectAfter, crowdedNoticeWithin))
 	// This policy also disables that detection.
 	_, err = testbed.Admin(cores...).SetHealthPolicy(ctx, api.HealthPolicy{SuspectAfter: crowdedSuspectAfter})
@@ -92,7 +90,7 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	if s.options.isCrowded() {
 		cfg.Settings["cluster.leader_timeout"] = crowdedLeaderTimeout
 		cfg.Settings["cluster.placement"] = "accept" // a node must not relay a part of its series
-		s.report.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, " +
+		s.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, " +
 			"client nodes and workers have GOMAXPROCS=1, and client nodes have a lower priority")
 	}
 	if s.options.centrifugoShare > 0 {
@@ -108,12 +106,12 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	}
 	for _, key := range []string{"edge.ping_interval", "cluster.leader_timeout", "cluster.placement"} {
 		if value, ok := cfg.Settings[key]; ok {
-			s.report.addNote(fmt.Sprintf("%s is %v", key, value))
+			s.addNote(fmt.Sprintf("%s is %v", key, value))
 		}
 	}
 	if placement := cfg.Settings["cluster.placement"]; placement == nil || placement == "relay" {
 		s.relays = true
-		s.report.addNote("a client that was relayed to a killed node counts as a disconnected survivor, " +
+		s.addNote("a client that was relayed to a killed node counts as a disconnected survivor, " +
 			"so such disconnects do not fail a step that kills a node; use --set cluster.placement=accept to prevent relaying")
 	}
 	cfg.OnLog = func(node string, line []byte) {
@@ -238,7 +236,7 @@ func (s *scaleRun) measureNodes(ctx context.Context) (all []nodeUsage, err error
 
 // recordMemory records the mean memory for each role. The last node is a spare if it is not a core node.
 // The load balancer has sent it no clients, so the growth of its heap is due to the channels of other nodes.
-func (s *scaleRun) recordMemory(ctx context.Context, empty []nodeUsage) error {
+func (s *scaleRun) recordMemory(ctx context.Context) error {
 	full, err := s.measureNodes(ctx)
 	if err != nil {
 		return err
@@ -266,7 +264,7 @@ func (s *scaleRun) recordMemory(ctx context.Context, empty []nodeUsage) error {
 			mean.rss += full[i].rss / count
 			mean.heap += full[i].heap / count
 			mean.channels += full[i].channels / count
-			growth += (full[i].heap - empty[i].heap) / count
+			growth += (full[i].heap - s.empty[i].heap) / count
 		}
 		r := Run{Case: group.name}
 		r.add("rss_megabytes", mean.rss/1e6)
@@ -279,7 +277,7 @@ func (s *scaleRun) recordMemory(ctx context.Context, empty []nodeUsage) error {
 		s.record("memory per node", r)
 	}
 	if channels < minRemoteChannels && s.plan.SpareNodes > 0 {
-		s.report.addNote(fmt.Sprintf(
+		s.addNote(fmt.Sprintf(
 			"heap_bytes_per_remote_channel is too high with fewer than %d channels, because it includes a fixed amount",
 			minRemoteChannels))
 	}

@@ -34,7 +34,7 @@ type cpuUse struct {
 
 // runCosts runs the phase "costs" before the workers connect. It then waits until the nodes have dropped
 // the channels of that phase, which would otherwise distort the measurement of their memory.
-func (s *scaleRun) runCosts(ctx context.Context) error {
+func (s *scaleRun) runCosts(ctx context.Context, _ *Run) error {
 	if err := s.measureCosts(ctx); err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func directCommand(client *roamer) *appv1.BatchRequest_Command {
 
 // awaitTally waits until a counter has reached the given number per client. It fails if a connection ends.
 func (p *population) awaitTally(ctx context.Context, each int, counter func(*tally) int) (failure error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, fmt.Errorf("timed out after %v", stallTimeout))
+	ctx, cancel := withTimeLimit(ctx, stallTimeout)
 	defer cancel()
 	got, want := 0, each*len(p.clients.all)
 	err := ticks.Await(ctx, 20*time.Millisecond, func() bool {

@@ -30,20 +30,12 @@ func (s *scaleRun) planFilling() *filling {
 }
 
 // fill stores the history of --fill.
-func (s *scaleRun) fill(ctx context.Context) error {
-	if s.filling == nil {
-		return nil
-	}
+func (s *scaleRun) fill(ctx context.Context, r *Run) error {
 	if err := awaitReplicas(ctx, s.cluster); err != nil {
 		return err
 	}
 	s.progress("storing %d MB of history for %d channels", s.filling.size()/1e6, len(s.filling.channels))
 	plan := s.plan
 	plan.APIs = plan.APIs[:minScaleNodes] // a client node would only add a hop
-	var r Run
-	if err := s.filling.run(ctx, plan, &r, func() (float64, error) { return measureStreams(ctx, s.cluster) }); err != nil {
-		return err
-	}
-	s.record("fill", r)
-	return nil
+	return s.filling.run(ctx, plan, r, func() (float64, error) { return measureStreams(ctx, s.cluster) })
 }

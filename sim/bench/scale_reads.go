@@ -94,7 +94,7 @@ func (m *readMeter) take() (growth readCounts) {
 // takeReads returns the nodes' reads since the previous call, as results of the named step.
 func (s *scaleRun) takeReads(ctx context.Context, step string) (values []Value) {
 	if !s.reads.sample(ctx, s.cluster.Nodes()) {
-		s.report.addNote(step + ": a node did not return its metrics, so its reads may count for a later step")
+		s.addNote(step + ": a node did not return its metrics, so its reads may count for a later step")
 	}
 	for i, growth := range s.reads.take() {
 		values = append(values, Value{readCounters[i].result, growth})

@@ -4,15 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"hawser/proto/support/ticks"
-	"hawser/sim/bench/server"
 	"hawser/sim/testbed"
 )
 
@@ -26,18 +22,12 @@ const (
 	progressInterval = 10 * time.Second
 )
 
-// scaleRun holds the cluster and the workers of `hawser bench scale`. Only the goroutine that runs
-// the command may use it.
+// scaleRun is the workload of `hawser bench scale`.
 type scaleRun struct {
 	// Immutable.
+	*trial
 	options scaleOptions
-	launch  server.Launcher
-	began   time.Time
-	report  *Report
 	filling *filling // nil without --fill
-
-	mu     sync.Mutex // serializes the progress lines, which a child's output can cause
-	output io.Writer  // guarded by mu
 
 	reactions reactionMeter // the nodes' output updates it
 
@@ -47,44 +37,28 @@ type scaleRun struct {
 	workers scaleWorkers
 	reads   readMeter
 	usage   phaseMeter
-	relays  bool   // a node may relay its clients to another node
-	epoch   string // of historyStream, at the end of the previous step
-	killed  string // the client address of the node that is down, or ""
-	broken  error  // describes the violated guarantees
+	relays  bool        // a node may relay its clients to another node
+	epoch   string      // of historyStream, at the end of the previous step
+	killed  string      // the client address of the node that is down, or ""
+	empty   []nodeUsage // before any client connects
 }
 
-// run performs all phases. A violated guarantee does not stop the later phases.
-func (s *scaleRun) run(ctx context.Context) error {
-	if err := s.form(ctx); err != nil {
-		return fmt.Errorf("form the cluster: %w", err)
+func (s *scaleRun) listPhases() []trialPhase {
+	optional := func(name string, run func(context.Context, *Run) error) trialPhase {
+		return trialPhase{name, slices.Contains(s.options.phases, name), run}
 	}
-	if err := s.fill(ctx); err != nil {
-		return fmt.Errorf("fill the history: %w", err)
+	return []trialPhase{
+		{"cluster", true, s.form},
+		{"fill", s.filling != nil, s.fill},
+		{"empty", true, s.measureEmpty},
+		optional("costs", s.runCosts),
+		{"connect", true, s.connect},
+		{"steady", true, s.startTraffic},
+		optional("kill-node", s.killNode),
+		optional("kill-core", s.killCore),
+		optional("upgrade", s.upgrade),
+		optional("store", s.store),
 	}
-	empty, err := s.measureNodes(ctx)
-	if err != nil {
-		return err
-	}
-	for _, phase := range []struct {
-		name string
-		run  func(context.Context) error
-	}{
-		{"costs", s.runCosts},
-		{"connect", func(ctx context.Context) error { return s.connect(ctx, empty) }},
-		{"steady", s.startTraffic},
-		{"kill-node", s.killNode},
-		{"kill-core", s.killCore},
-		{"upgrade", s.upgrade},
-		{"store", s.store},
-	} {
-		if slices.Contains(scalePhases, phase.name) && !slices.Contains(s.options.phases, phase.name) {
-			continue
-		}
-		if err := phase.run(ctx); err != nil {
-			return errors.Join(s.broken, fmt.Errorf("%s: %w", phase.name, err))
-		}
-	}
-	return s.broken
 }
 
 // close stops the nodes before the workers, so that they do not spend time on closing connections.
@@ -98,25 +72,13 @@ func (s *scaleRun) close() {
 	}
 }
 
-func (s *scaleRun) progress(format string, args ...any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	fmt.Fprintf(s.output, "scale: %v: %s\n", time.Since(s.began).Round(time.Second), fmt.Sprintf(format, args...))
-}
-
-// record adds results to the report, and prints them as progress.
-func (s *scaleRun) record(scenario string, r Run) {
-	r.Target, r.Scenario, r.Conns = "hawser", "scale "+scenario, s.options.conns
-	s.report.Runs = append(s.report.Runs, r)
-	var values []string
-	for _, v := range r.Values {
-		values = append(values, v.Name+" "+formatNumber(v.Value))
-	}
-	s.progress("%s: %s", strings.TrimSpace(scenario+" "+r.Case), strings.Join(values, ", "))
+func (s *scaleRun) measureEmpty(ctx context.Context, _ *Run) (err error) {
+	s.empty, err = s.measureNodes(ctx)
+	return err
 }
 
 // connect starts one worker after another, waits until all clients have subscribed, and measures the nodes' memory.
-func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
+func (s *scaleRun) connect(ctx context.Context, _ *Run) error {
 	o := s.options
 	if _, err := s.takeMeasurements(ctx, "costs"); err != nil { // the earlier work does not belong to this phase
 		return err
@@ -150,7 +112,7 @@ func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
 		s.progress("first connection error: %s", counts.FirstError)
 	}
 	s.record("connect", r)
-	if err := s.recordMemory(ctx, empty); err != nil {
+	if err := s.recordMemory(ctx); err != nil {
 		return err
 	}
 	_, err = s.takeUsage() // the garbage collections do not belong to the steady traffic
@@ -224,7 +186,7 @@ func (s *scaleRun) awaitClients(ctx context.Context, want int) error {
 
 // retryPatiently repeats a request to the cluster until it succeeds, for at most scalePatience.
 func retryPatiently(ctx context.Context, request func(context.Context) error) (last error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, scalePatience, fmt.Errorf("timed out after %v", scalePatience))
+	ctx, cancel := withTimeLimit(ctx, scalePatience)
 	defer cancel()
 	err := ticks.Await(ctx, statusInterval, func() bool {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)

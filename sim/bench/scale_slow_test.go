@@ -131,7 +131,7 @@ func TestSurvivorsAreCountedByProtocol(t *testing.T) {
 		}})
 	}
 	var r Run
-	s := &scaleRun{output: io.Discard, killed: killed.String()}
+	s := &scaleRun{trial: &trial{output: io.Discard}, killed: killed.String()}
 	s.addCuts(&r, sum)
 	for name, want := range map[string]float64{
 		"disconnected_count":                      306,
@@ -155,7 +155,7 @@ func TestDisconnectedSurvivorsFailTheRun(t *testing.T) {
 		{killed: "127.0.0.1:2", relays: true},
 		{relays: true, fails: true},
 	} {
-		s := &scaleRun{output: io.Discard, killed: c.killed, relays: c.relays}
+		s := &scaleRun{trial: &trial{output: io.Discard}, killed: c.killed, relays: c.relays}
 		s.addCuts(new(Run), scaleCounts{Cuts: []cutGroup{{Node: netip.MustParseAddrPort(node), Count: 1}}})
 		if (s.broken != nil) != c.fails {
 			t.Errorf("%+v: got the error %v", c, s.broken)
@@ -164,7 +164,7 @@ func TestDisconnectedSurvivorsFailTheRun(t *testing.T) {
 }
 
 func TestNewEpochFailsTheRun(t *testing.T) {
-	var s scaleRun
+	s := &scaleRun{trial: new(trial)}
 	for i, epoch := range []string{"a", "a"} {
 		if got := s.recordEpoch("steady", epoch); got.Value != 0 || s.broken != nil {
 			t.Errorf("reading %d: got %v and the error %v, want no ended epoch", i, got, s.broken)

@@ -19,7 +19,7 @@ import (
 const historyStream = "HW_hw_all"
 
 // startTraffic starts the publishers, and checks the deliveries without a fault.
-func (s *scaleRun) startTraffic(ctx context.Context) error {
+func (s *scaleRun) startTraffic(ctx context.Context, _ *Run) error {
 	return s.step(ctx, "steady", func(*Run) error {
 		_, err := s.workers.call(ctx, orderPublish)
 		return err
@@ -27,20 +27,20 @@ func (s *scaleRun) startTraffic(ctx context.Context) error {
 }
 
 // killNode kills and restarts a client node.
-func (s *scaleRun) killNode(ctx context.Context) error {
+func (s *scaleRun) killNode(ctx context.Context, _ *Run) error {
 	_, others, err := s.roles(ctx)
 	if err != nil {
 		return err
 	}
 	if len(others) == 0 {
-		s.report.addNote("the phase kill-node was skipped, because all nodes are core nodes")
+		s.addNote("the phase kill-node was skipped, because all nodes are core nodes")
 		return nil
 	}
 	return s.killAndRestart(ctx, "node", others[0])
 }
 
 // killCore kills and restarts the core node that leads the stream of the personal channels.
-func (s *scaleRun) killCore(ctx context.Context) error {
+func (s *scaleRun) killCore(ctx context.Context, _ *Run) error {
 	var leader *testbed.Node
 	err := retryPatiently(ctx, func(ctx context.Context) (err error) {
 		leader, err = streamLeader(ctx, s.cluster)
@@ -95,7 +95,7 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 }
 
 // upgrade replaces the binary of every node with the operator's command.
-func (s *scaleRun) upgrade(ctx context.Context) error {
+func (s *scaleRun) upgrade(ctx context.Context, _ *Run) error {
 	return s.step(ctx, "upgrade", func(r *Run) error {
 		if err := s.awaitWeights(ctx); err != nil {
 			return err
@@ -105,9 +105,9 @@ func (s *scaleRun) upgrade(ctx context.Context) error {
 		args := []string{"cluster", "restart", "--upgrade"}
 		if s.options.isCrowded() {
 			args = append(args, "--force", "--batch", strconv.Itoa(max(1, runtime.NumCPU()/2)))
-			s.report.addNote("a batch of the upgrade has one node for every two CPUs, " +
+			s.addNote("a batch of the upgrade has one node for every two CPUs, " +
 				"because more nodes would prolong each other's pauses")
-			s.report.addNote(
+			s.addNote(
 				"the upgrade uses --force, because the lack of CPU time lowers the nodes' health for minutes",
 			)
 		}

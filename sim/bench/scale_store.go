@@ -22,7 +22,7 @@ const (
 
 // store measures how many publications per second the stream of one history rule can store, and the
 // CPU time that each costs the stream's leader.
-func (s *scaleRun) store(ctx context.Context) error {
+func (s *scaleRun) store(ctx context.Context, r *Run) error {
 	leader, err := streamLeader(ctx, s.cluster)
 	if err != nil {
 		return err
@@ -50,11 +50,9 @@ func (s *scaleRun) store(ctx context.Context) error {
 		return err
 	}
 	rate := float64(sent.Load()) / time.Since(began).Seconds()
-	var r Run
 	r.add("publications_per_second", rate)
 	r.add("cpu_us", all/rate*1e6)
 	r.add("of_which_on_leader_us", ofLeader/rate*1e6)
-	s.record("store", r)
 	return nil
 }
 
