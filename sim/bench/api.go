@@ -148,7 +148,7 @@ func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions
 			broker.Stop()
 			_ = os.RemoveAll(dir)
 		}}
-	err = writeCentrifugoConfig(file, o.tls.centrifugoListeners(at[0], at[1]), broker.Addrs.NATS)
+	err = writeCentrifugoConfig(file, centrifugoNATSConfig(o.tls.centrifugoListeners(at[0], at[1]), broker.Addrs.NATS))
 	if err == nil {
 		err = m.Start()
 	}

@@ -44,9 +44,6 @@ type appRun struct {
 	product appProduct
 
 	// Set by the function that starts the servers.
-	cluster        *testbed.Cluster
-	redis          redisGroup // has no servers for hawser
-	plan           populationPlan
 	victim         func() (*testbed.Node, error) // chooses the node to kill
 	measureHistory func() (bytes float64, err error)
 	idLifetime     time.Duration // how long the servers remember the ID of a publication that has no idempotency key
@@ -100,12 +97,7 @@ func (a *appRun) listPhases() []trialPhase {
 	}
 }
 
-// close stops the servers before the clients, so that they do not spend time on closing connections.
-func (a *appRun) close() {
-	a.redis.close()
-	if a.cluster != nil {
-		a.cluster.Close()
-	}
+func (a *appRun) closeClients() {
 	if a.population != nil {
 		a.population.close()
 	}

@@ -3,17 +3,14 @@ package bench
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"hawser/cluster/fabric/streams"
 	"hawser/edge/node/config"
-	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 )
 
@@ -35,68 +32,21 @@ func (a *appRun) startHawser(ctx context.Context, _ *Run) error {
 		a.filling.raiseLimits(settings, roomRule)
 	}
 	launch := withEnvironment(a.launch, a.options.fill.coreEnvironment()...)
-	certificate, err := a.newCluster(testbed.Config{Name: "node", Launch: launch, Settings: settings})
-	if err != nil {
+	if err := a.createWithTLS(testbed.Config{Name: "node", Launch: launch, Settings: settings}); err != nil {
 		return err
 	}
-	for range clusterNodes {
-		n, err := setUpNode(ctx, a.cluster, certificate, &a.plan)
-		if err == nil {
-			err = n.Start()
-		}
-		if err == nil {
-			err = n.Await(ctx, nil)
-		}
-		if err != nil {
-			return err
-		}
+	if err := a.setUpNodes(ctx, clusterNodes, (*testbed.Node).Start); err != nil {
+		return err
 	}
-	a.plan.ConfigDir, a.idLifetime = a.cluster.Nodes()[0].Dir, streams.DuplicateWindow
+	a.idLifetime = streams.DuplicateWindow
 	a.victim = func() (*testbed.Node, error) { return streamLeader(ctx, a.cluster) }
 	a.measureHistory = func() (float64, error) { return measureStreams(ctx, a.cluster) }
-	if err := a.cluster.AwaitHealthy(ctx); err != nil {
-		return err
-	}
 	return awaitReplicas(ctx, a.cluster)
-}
-
-// awaitReplicas waits until every stream has a current replica on each node. A stream that the first node
-// has created gains its other replicas only after the cluster has formed.
-func awaitReplicas(ctx context.Context, c *testbed.Cluster) error {
-	ctx, cancel := context.WithTimeout(ctx, testbed.StepTimeout)
-	defer cancel()
-	err := ticks.Await(ctx, statusInterval, func() bool {
-		status, err := testbed.Admin(c.Nodes()...).Cluster(ctx)
-		if err != nil || status.NATS == nil {
-			return false
-		}
-		for _, stream := range status.NATS.Streams {
-			if stream.Leader == "" || stream.Replicas < clusterNodes || stream.Missing > 0 {
-				return false
-			}
-		}
-		return len(status.NATS.Streams) > 0
-	})
-	if err != nil {
-		return fmt.Errorf("wait for %d replicas of every stream: %w", clusterNodes, err)
-	}
-	return nil
-}
-
-// newCluster creates an empty cluster, and the certificate for its client ports.
-func (a *appRun) newCluster(cfg testbed.Config) (certificate testbed.Certificate, err error) {
-	if a.cluster, err = testbed.NewCluster(cfg); err != nil {
-		return certificate, err
-	}
-	certificate, err = testbed.WriteCertificate(a.cluster.Dir)
-	a.plan.CAFile = certificate.CertFile
-	return certificate, err
 }
 
 // startCentrifugo starts Redis and three Centrifugo nodes. Like hawser's, their API has a port without TLS.
 func (a *appRun) startCentrifugo(ctx context.Context, _ *Run) error {
-	certificate, err := a.newCluster(testbed.Config{})
-	if err != nil {
+	if err := a.createWithTLS(testbed.Config{}); err != nil {
 		return err
 	}
 	at, err := freeAddresses(3 * clusterNodes)
@@ -108,26 +58,24 @@ func (a *appRun) startCentrifugo(ctx context.Context, _ *Run) error {
 		return err
 	}
 	a.redis.isDurable = a.product == appDurableCentrifugo
-	if err := a.redis.start(ctx, a.options.redis, dir, certificate, at[2*clusterNodes:]); err != nil {
+	if err := a.redis.start(ctx, a.options.redis, dir, a.certificate, at[2*clusterNodes:]); err != nil {
 		return err
 	}
 	redis := a.redis.centrifugoSettings()
-	secure := tlsOptions{enabled: true, certFile: certificate.CertFile, keyFile: certificate.KeyFile}
+	secure := tlsOptions{enabled: true, certFile: a.certificate.CertFile, keyFile: a.certificate.KeyFile}
 	for i := range clusterNodes {
-		id, edge, internal := "node-"+strconv.Itoa(i+1), at[2*i], at[2*i+1]
-		file := filepath.Join(dir, id+".json")
-		text, err := json.Marshal(centrifugoAppConfig(secure.centrifugoListeners(edge, internal), redis, secret, a.filling.retained()))
-		if err := errors.Join(err, os.WriteFile(file, text, 0o600)); err != nil {
+		edge, internal := at[2*i], at[2*i+1]
+		settings := centrifugoAppConfig(secure.centrifugoListeners(edge, internal), redis, secret, a.filling.retained())
+		if err := a.addCentrifugo(a.options.centrifugo, internal, settings); err != nil {
 			return err
 		}
-		a.cluster.Add(centrifugoNode(id, a.options.centrifugo, file, internal))
 		a.plan.Edges = append(a.plan.Edges, netip.MustParseAddrPort(edge))
 		a.plan.APIs = append(a.plan.APIs, "http://"+internal)
 	}
 	a.plan.ConfigDir, a.plan.CentrifugoShare, a.plan.App.IsCentrifugo = dir, 1, true
 	a.victim = func() (*testbed.Node, error) { return a.cluster.Nodes()[0], nil } // the nodes have no roles
 	a.measureHistory = func() (float64, error) { return a.redis.measure(ctx) }
-	return a.cluster.Start(ctx, a.cluster.Nodes()...)
+	return a.startNodes(ctx)
 }
 
 // writeSecrets writes the token secret and the API key to the files in which a population expects them.

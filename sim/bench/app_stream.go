@@ -45,8 +45,7 @@ func (a *appRun) listStreamPhases() []trialPhase {
 
 // startStream starts the three servers of the bare stream.
 func (a *appRun) startStream(ctx context.Context, _ *Run) error {
-	certificate, err := a.newCluster(testbed.Config{})
-	if err != nil {
+	if err := a.createWithTLS(testbed.Config{}); err != nil {
 		return err
 	}
 	at, err := freeAddresses(2 * clusterNodes)
@@ -62,8 +61,8 @@ func (a *appRun) startStream(ctx context.Context, _ *Run) error {
 			Routes:   routes,
 			Index:    i,
 			Dir:      filepath.Join(a.cluster.Dir, id),
-			CertFile: certificate.CertFile,
-			KeyFile:  certificate.KeyFile,
+			CertFile: a.certificate.CertFile,
+			KeyFile:  a.certificate.KeyFile,
 		})
 		if err != nil {
 			return err
@@ -76,7 +75,7 @@ func (a *appRun) startStream(ctx context.Context, _ *Run) error {
 		})
 		a.plan.APIs = append(a.plan.APIs, "http://"+api)
 	}
-	return a.cluster.Start(ctx, a.cluster.Nodes()...)
+	return a.startNodes(ctx)
 }
 
 // saturateStream sends the bare stream the requests that saturate a product.

@@ -22,25 +22,16 @@ type appLoad struct {
 	rss, memory float64 // bytes
 }
 
-// pids returns the process IDs of all servers, including Redis.
-func (a *appRun) pids() (all []int) {
-	for _, n := range append(a.cluster.Nodes(), a.redis.servers...) {
-		all = append(all, n.Process().Pid())
-	}
-	return all
-}
-
-// meters returns a meter for every server process. They read /proc, so measuring costs the servers nothing.
-func (a *appRun) meters() (all server.Meters) {
-	for _, pid := range a.pids() {
-		all = append(all, server.NewMeter("", pid))
-	}
-	return all
-}
+// meters returns a meter for every server process, including Redis.
+func (a *appRun) meters() server.Meters { return procMeters(a.processes()) }
 
 func (a *appRun) readUsage(ctx context.Context) (u appUsage, err error) {
+	var pids []int
+	for _, n := range a.processes() {
+		pids = append(pids, n.Process().Pid())
+	}
 	if u.Usage, err = a.meters().Read(ctx); err == nil {
-		u.memory, err = server.ReadResident(a.pids()...)
+		u.memory, err = server.ReadResident(pids...)
 	}
 	return u, err
 }

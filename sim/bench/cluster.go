@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -130,27 +129,23 @@ func (o clusterOptions) channel(client int) string {
 func (o clusterOptions) preset() preset {
 	p := preset{name: "cluster", conns: o.conns, format: o.format, timeout: clusterTimeout}
 	p.report = newReport(o.options)
-	add := func(name string, o clusterOptions, open clusterOpener, notes ...string) {
+	add := func(name string, o clusterOptions, notes ...string) {
 		p.targets = append(p.targets, presetTarget{name, notes, func(t *trial) workload {
-			return &clusterRun{trial: t, options: o, open: open, isCentrifugo: name == "centrifugo"}
+			return &clusterRun{trial: t, options: o, isCentrifugo: name == "centrifugo"}
 		}})
 	}
 	name := "hawser"
 	if o.placement != "relay" {
 		name += " " + o.placement
 	}
-	add(name, o, openHawserCluster)
+	add(name, o)
 	switch o.other {
 	case "accept":
 		o.placement = o.other
-		add("hawser accept", o, openHawserCluster)
+		add("hawser accept", o)
 	case "centrifugo":
-		add("centrifugo", o, openCentrifugoCluster,
+		add("centrifugo", o,
 			"centrifugo: CPU and memory include its NATS server, which is embedded in an otherwise idle hawser node")
 	}
 	return p
 }
-
-// clusterOpener starts a cluster. The caller must close the cluster even if an error is
-// returned.
-type clusterOpener func(ctx context.Context, launch server.Launcher, o clusterOptions) (*cluster, error)

@@ -12,7 +12,7 @@ import (
 // runDeliver publishes a message to every channel through NATS and waits until every client
 // has received one. It repeats these steps for the time given by --duration.
 func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
-	p, err := fabric.DialPublisher(s.cluster.nats, "")
+	p, err := fabric.DialPublisher(s.nats, "")
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 		return err
 	}
 	s.swarm.takeCounts()
-	all := s.cluster.meters()
+	all := s.adminMeters()
 	before, err := all.Read(ctx)
 	if err != nil {
 		return err

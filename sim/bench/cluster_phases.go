@@ -55,7 +55,7 @@ func runReconnect(ctx context.Context, s *clusterRun, r *Run) error {
 // to connect all clients. The --window flag limits the number of concurrent connection
 // attempts.
 func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) error {
-	all := s.cluster.meters()
+	all := s.adminMeters()
 	before, err := all.Read(ctx)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -19,11 +20,10 @@ type clusterRun struct {
 	// Immutable.
 	*trial
 	options      clusterOptions
-	open         clusterOpener
 	isCentrifugo bool
 
 	// Set by start.
-	cluster *cluster
+	nats    string // URL for publishing
 	swarm   *swarm
 	clients *roamers
 	empty   clusterWeight // resource usage of the nodes before any client connects
@@ -45,35 +45,40 @@ func (s *clusterRun) listPhases() []trialPhase {
 // start starts the servers and creates the clients, but does not connect them.
 func (s *clusterRun) start(ctx context.Context, _ *Run) (err error) {
 	o := s.options
-	if s.cluster, err = s.open(ctx, s.launch, o); err != nil {
+	startServers, path, protocol := s.startHawser, "/ws/demo", dialect(nil)
+	if s.isCentrifugo {
+		startServers, path, protocol = s.startCentrifugo, "/connection/websocket?cf_protocol=protobuf", centrifugal{}
+	}
+	if err := startServers(ctx); err != nil {
 		return err
 	}
-	c := s.cluster
 	// Measure memory before any client connects, so that memory allocated during startup is
 	// not attributed to clients.
-	if s.empty, err = c.measureMemory(ctx, o.rest); err != nil {
+	if s.empty, err = s.measureMemory(ctx); err != nil {
 		return err
 	}
-	at := c.clientAddrs()[0]
-	u, err := url.Parse("ws://" + at.String() + c.path)
+	var edges []netip.AddrPort
+	for _, n := range s.cluster.Nodes() {
+		edges = append(edges, netip.MustParseAddrPort(n.Edge))
+	}
+	u, err := url.Parse("ws://" + edges[0].String() + path)
 	if err != nil {
 		return fmt.Errorf("bench: %w", err)
 	}
-	s.swarm, err = newSwarm(swarmConfig{url: u, addr: at, codec: o.codec(), dialect: c.dialect,
+	s.swarm, err = newSwarm(swarmConfig{url: u, addr: edges[0], codec: o.codec(), dialect: protocol,
 		engine: o.engine, window: max(o.conns, o.window)})
 	if err != nil {
 		return err
 	}
-	s.clients = newRoamers(s.swarm, c.clientAddrs(), o.conns, o.channel)
+	s.clients = newRoamers(s.swarm, edges, o.conns, o.channel)
 	return nil
 }
 
-func (s *clusterRun) close() {
+func (s *clusterRun) closeClients() {
 	if s.clients != nil {
 		s.clients.close()
 		s.swarm.close()
 	}
-	s.cluster.close()
 }
 
 // clusterWait is the timeout for all clients to connect.
@@ -93,39 +98,27 @@ type clusterWeight struct {
 	files float64 // number of open file descriptors
 }
 
-// measureMemory forces a garbage collection on all nodes, waits for the given idle time,
+// measureMemory forces a garbage collection on all nodes, waits for --rest,
 // and reads the nodes' memory usage. It triggers the collection by requesting a heap
 // profile. During the idle time, the nodes release the 10 MB that they allocated for the
 // profile.
-func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
-	all := c.meters()
+func (s *clusterRun) measureMemory(ctx context.Context) (w clusterWeight, err error) {
+	all := s.adminMeters()
 	all.Collect(ctx)
-	if err := pause(ctx, rest); err != nil {
+	if err := pause(ctx, s.options.rest); err != nil {
 		return w, err
 	}
 	if w.usage, err = all.Read(ctx); err != nil {
 		return w, err
 	}
-	w.files, err = c.sumMetric(ctx, "process_open_fds")
+	w.files, err = s.sumMetric(ctx, "process_open_fds")
 	return w, err
-}
-
-// sumMetric returns the total of a metric across all nodes.
-func (c *cluster) sumMetric(ctx context.Context, name string) (sum float64, err error) {
-	for _, m := range c.Nodes() {
-		values, err := m.Metrics(ctx)
-		if err != nil {
-			return 0, err
-		}
-		sum += values[name]
-	}
-	return sum, nil
 }
 
 // addWeight waits for an idle period and then records the memory and file descriptors used
 // per client.
 func (s *clusterRun) addWeight(ctx context.Context, r *Run) error {
-	w, err := s.cluster.measureMemory(ctx, s.options.rest)
+	w, err := s.measureMemory(ctx)
 	if err != nil {
 		return err
 	}
@@ -146,7 +139,7 @@ const sessionsSettle = 5 * time.Second
 // sessions. It does nothing if the servers are not hawser nodes, because other products do
 // not relay connections.
 func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
-	if s.cluster.dialect != nil {
+	if s.isCentrifugo {
 		return nil
 	}
 	p, err := s.readPlacement(ctx)

@@ -35,8 +35,8 @@ type presetTarget struct {
 type workload interface {
 	// listPhases returns the phases in the order in which they run. The first one starts the servers.
 	listPhases() []trialPhase
-	// close stops whatever the phases have started. It is also called after an error.
-	close()
+	// closeClients stops whatever the phases have started, except for the servers. It is also called after an error.
+	closeClients()
 }
 
 // trialPhase is one part of a trial. The values that it adds to the Run are recorded under its name, even if

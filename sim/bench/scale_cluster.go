@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"runtime"
 	"slices"
@@ -32,26 +31,17 @@ const (
 )
 
 // form sets up and starts the nodes one at a time, and waits until the cluster is healthy.
-func (s *scaleRun) form(ctx context.Context, r *Run) (err error) {
+func (s *scaleRun) form(ctx context.Context, r *Run) error {
 	cfg, err := s.clusterConfig()
 	if err != nil {
 		return err
 	}
-	if s.cluster, err = testbed.NewCluster(cfg); err != nil {
-		return err
-	}
-	certificate, err := testbed.WriteCertificate(s.cluster.Dir)
-	if err != nil {
+	if err := s.createWithTLS(cfg); err != nil {
 		return err
 	}
 	s.progress("forming a cluster of %d nodes", s.options.nodes)
 	began := time.Now()
-	for range s.options.nodes {
-		if err := s.addNode(ctx, certificate); err != nil {
-			return err
-		}
-	}
-	if err := s.cluster.AwaitHealthy(ctx); err != nil {
+	if err := s.setUpNodes(ctx, s.options.nodes, s.startNode); err != nil {
 		return err
 	}
 	took := time.Since(began)
@@ -65,7 +55,7 @@ func (s *scaleRun) form(ctx context.Context, r *Run) (err error) {
 	r.add("form_seconds", took.Seconds())
 	r.add("core_nodes_count", float64(len(cores)))
 	r.add("non_core_nodes_count", float64(len(others)))
-	s.plan.CAFile, s.plan.ConfigDir = certificate.CertFile, cores[0].Dir
+	s.plan.ConfigDir = cores[0].Dir
 	s.plan.RoomSize, s.plan.Engine = s.options.roomSize, s.options.engine
 	s.plan.SpareNodes = min(1, len(others))
 	s.addNote("the nodes' detection of network jitter is disabled, because they compete for CPU time")
@@ -126,37 +116,6 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	return cfg, err
 }
 
-// addNode sets up a node, starts it and waits until it is ready.
-func (s *scaleRun) addNode(ctx context.Context, certificate testbed.Certificate) error {
-	n, err := setUpNode(ctx, s.cluster, certificate, &s.plan)
-	if err != nil {
-		return err
-	}
-	return s.startNode(ctx, n)
-}
-
-// setUpNode configures another node with TLS for clients, and adds its addresses to the plan.
-func setUpNode(
-	ctx context.Context,
-	c *testbed.Cluster,
-	certificate testbed.Certificate,
-	plan *populationPlan,
-) (*testbed.Node, error) {
-	n, err := c.SetUp(ctx, func(n *testbed.Node) testbed.Settings {
-		return testbed.Settings{
-			"edge.tls_cert_file": certificate.CertFile,
-			"edge.tls_key_file":  certificate.KeyFile,
-			"cluster.public_url": "wss://" + n.Edge,
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	plan.Edges = append(plan.Edges, netip.MustParseAddrPort(n.Edge))
-	plan.APIs = append(plan.APIs, "http://"+n.API)
-	return n, nil
-}
-
 // isCrowded reports whether the machine has so few CPUs that the idle nodes alone use much of them.
 func (o scaleOptions) isCrowded() bool { return o.nodes > nodesPerCPU*runtime.NumCPU() }
 
@@ -168,9 +127,9 @@ func (o scaleOptions) schedule(start func() error) error {
 	return start()
 }
 
-// startNode starts a node and waits until it is ready. On a crowded machine, the nodes after the first three
+// startNode starts the process of a node. On a crowded machine, the nodes after the first three
 // get one thread and a lower priority. An equal share would starve the core nodes, which work for all others.
-func (s *scaleRun) startNode(ctx context.Context, n *testbed.Node) error {
+func (s *scaleRun) startNode(n *testbed.Node) error {
 	isCore := slices.Index(s.cluster.Nodes(), n) < ring.DefaultCoreSize
 	yields := s.options.isCrowded() && !isCore
 	if isCore {
@@ -182,10 +141,7 @@ func (s *scaleRun) startNode(ctx context.Context, n *testbed.Node) error {
 	if err == nil && yields {
 		err = n.Process().LowerPriority()
 	}
-	if err != nil {
-		return err
-	}
-	return n.Await(ctx, nil)
+	return err
 }
 
 // roles returns the core nodes and the other nodes, in the order in which they joined.

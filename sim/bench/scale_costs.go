@@ -11,7 +11,6 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/support/ticks"
-	"hawser/sim/bench/server"
 	"hawser/sim/testbed"
 )
 
@@ -143,15 +142,8 @@ func (s *scaleRun) measureCosts(ctx context.Context) error {
 
 // countExamined returns the number of messages that have reached the forwarding node. None of this benchmark's
 // messages needs that node.
-func (s *scaleRun) countExamined(ctx context.Context) (sum float64, err error) {
-	for _, n := range s.cluster.Nodes() {
-		m, err := n.Metrics(ctx)
-		if err != nil {
-			return 0, fmt.Errorf("measure %s: %w", n.ID, err)
-		}
-		sum += m["hawser_fabric_examined_total"]
-	}
-	return sum, nil
+func (s *scaleRun) countExamined(ctx context.Context) (float64, error) {
+	return s.sumMetric(ctx, "hawser_fabric_examined_total")
 }
 
 // measureCPU returns how many CPUs all nodes and the given core nodes have used on average during the work.
@@ -175,11 +167,7 @@ func (s *scaleRun) measureCPU(
 // readCPU reads /proc, because a request for metrics would itself cost the nodes CPU time.
 func (s *scaleRun) readCPU(ctx context.Context, cores []*testbed.Node) (use cpuUse, err error) {
 	read := func(nodes []*testbed.Node) (time.Duration, error) {
-		var meters server.Meters
-		for _, n := range nodes {
-			meters = append(meters, server.NewMeter("", n.Process().Pid()))
-		}
-		u, err := meters.Read(ctx)
+		u, err := procMeters(nodes).Read(ctx)
 		return u.CPU, err
 	}
 	use.at = time.Now()

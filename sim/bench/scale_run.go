@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"hawser/proto/support/ticks"
-	"hawser/sim/testbed"
 )
 
 const (
@@ -32,8 +31,6 @@ type scaleRun struct {
 	reactions reactionMeter // the nodes' output updates it
 
 	log     *os.File // nil without --log
-	cluster *testbed.Cluster
-	plan    populationPlan // the fields that all workers share
 	workers scaleWorkers
 	reads   readMeter
 	usage   phaseMeter
@@ -61,11 +58,7 @@ func (s *scaleRun) listPhases() []trialPhase {
 	}
 }
 
-// close stops the nodes before the workers, so that they do not spend time on closing connections.
-func (s *scaleRun) close() {
-	if s.cluster != nil {
-		s.cluster.Close()
-	}
+func (s *scaleRun) closeClients() {
 	s.workers.close()
 	if s.log != nil {
 		_ = s.log.Close() // the log does not affect the results

@@ -15,9 +15,6 @@ import (
 	"hawser/sim/testbed"
 )
 
-// historyStream is the stream for the history rule that "hawser cluster init" creates.
-const historyStream = "HW_hw_all"
-
 // startTraffic starts the publishers, and checks the deliveries without a fault.
 func (s *scaleRun) startTraffic(ctx context.Context, _ *Run) error {
 	return s.step(ctx, "steady", func(*Run) error {
@@ -52,26 +49,6 @@ func (s *scaleRun) killCore(ctx context.Context, _ *Run) error {
 	return s.killAndRestart(ctx, "core", leader)
 }
 
-// streamLeader returns the node that leads historyStream.
-func streamLeader(ctx context.Context, c *testbed.Cluster) (*testbed.Node, error) {
-	nodes := c.Nodes()
-	status, err := testbed.Admin(nodes...).Cluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if status.NATS != nil {
-		for _, n := range nodes {
-			leads := func(stream api.NATSStream) bool {
-				return stream.Leader == n.ID && stream.Name == historyStream
-			}
-			if slices.ContainsFunc(status.NATS.Streams, leads) {
-				return n, nil
-			}
-		}
-	}
-	return nil, fmt.Errorf("no node leads the stream %s", historyStream)
-}
-
 func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.Node) error {
 	s.progress("killing %s, which has clients at %s and its API at %s", n.ID, n.Edge, n.API)
 	err := s.step(ctx, "kill "+role, func(*Run) error {
@@ -86,7 +63,10 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 	return s.step(ctx, "restart "+role, func(r *Run) error {
 		s.killed = ""
 		began := time.Now()
-		if err := s.startNode(ctx, n); err != nil {
+		if err := s.startNode(n); err != nil {
+			return err
+		}
+		if err := n.Await(ctx, nil); err != nil {
 			return err
 		}
 		r.add("ready_seconds", time.Since(began).Seconds())

@@ -25,12 +25,14 @@ type trial struct {
 	mu     sync.Mutex // serializes the progress lines, which a child's output can cause
 	output io.Writer  // guarded by mu
 
+	deployment
 	broken error // describes the violated guarantees; it fails the command, but does not stop the later phases
 }
 
 // runPhases performs the wanted phases until one fails, and then stops the servers and the clients.
 func (t *trial) runPhases(ctx context.Context) error {
-	defer t.workload.close()
+	defer t.workload.closeClients()
+	defer t.closeServers() // first, so that the servers do not spend time on closing connections
 	for _, phase := range t.workload.listPhases() {
 		if !phase.isWanted {
 			continue
