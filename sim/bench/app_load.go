@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"strconv"
-	"time"
 )
 
 const (
@@ -26,23 +25,19 @@ type appThroughput struct {
 // confirmation, so a backlog lowers the rate.
 func (a *appRun) measureThroughput(ctx context.Context, t *scaleTraffic, start func()) (appThroughput, error) {
 	_, first := t.countPersonal()
-	before, err := a.meters().Read(ctx)
+	use, err := measureCPU(ctx, a.meters(), func() error {
+		start()
+		if err := pause(ctx, a.options.step); err != nil {
+			return err
+		}
+		t.finish()
+		return nil
+	})
 	if err != nil {
 		return appThroughput{}, err
 	}
-	began := time.Now()
-	start()
-	if err := pause(ctx, a.options.step); err != nil {
-		return appThroughput{}, err
-	}
-	t.finish()
-	seconds := time.Since(began).Seconds()
-	after, err := a.meters().Read(ctx)
 	_, last := t.countPersonal()
-	return appThroughput{
-		rate:       float64(last-first) / seconds,
-		cpuPercent: 100 * (after.CPU - before.CPU).Seconds() / seconds,
-	}, err
+	return appThroughput{rate: float64(last-first) / use.period.Seconds(), cpuPercent: 100 * use.cpus()}, nil
 }
 
 // sweep measures each rate of --sweep as a case of its own, and ends after the first overload.

@@ -133,26 +133,20 @@ func (a *appRun) measureEmpty(ctx context.Context, r *Run) (err error) {
 }
 
 // connect measures the CPU time until every client has subscribed and has the member list of its room.
-func (a *appRun) connect(ctx context.Context, r *Run) (err error) {
-	o, meters := a.options, a.meters()
-	before, err := meters.Read(ctx)
-	if err != nil {
-		return err
-	}
-	if a.population, err = newPopulation(a.plan); err != nil {
-		return err
-	}
-	duration := time.Duration(o.conns) * intervalOf(a.plan.ConnectRate)
-	if err := a.profile(ctx, "connect", duration, func() error { return a.awaitClients(ctx, 0) }); err != nil {
-		return err
-	}
-	after, err := meters.Read(ctx)
+func (a *appRun) connect(ctx context.Context, r *Run) error {
+	use, err := measureCPU(ctx, a.meters(), func() (err error) {
+		if a.population, err = newPopulation(a.plan); err != nil {
+			return err
+		}
+		duration := time.Duration(a.options.conns) * intervalOf(a.plan.ConnectRate)
+		return a.profile(ctx, "connect", duration, func() error { return a.awaitClients(ctx, 0) })
+	})
 	if err != nil {
 		return err
 	}
 	counts := a.check(ctx)
 	a.totals.add(counts)
-	r.addCPU(before, after, true, time.Microsecond, "server_cpu_us_per_connection", o.conns)
+	r.addCost("server_cpu_us_per_connection", use, time.Microsecond, a.options.conns)
 	r.add("failed_attempts_count", float64(counts.Failed))
 	r.add("presence_events_count", float64(counts.PresenceEvents))
 	return nil

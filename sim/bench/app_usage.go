@@ -52,7 +52,7 @@ func (a *appRun) observe(ctx context.Context, d time.Duration) (load appLoad, er
 		if err != nil {
 			return load, err
 		}
-		load.cpuPercent = 100 * (u.CPU - before.CPU).Seconds() / took.Seconds()
+		load.cpuPercent = 100 * cpuUse{u.CPU - before.CPU, took}.cpus()
 		load.rss += float64(u.RSS) / memorySamples
 		load.memory += float64(u.memory) / memorySamples
 	}

@@ -29,19 +29,16 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 		return err
 	}
 	s.swarm.takeCounts()
-	all := s.adminMeters()
-	before, err := all.Read(ctx)
-	if err != nil {
-		return err
-	}
 	sum := new(tally)
-	for began := time.Now(); time.Since(began) < s.options.duration; {
-		if err := s.runRound(ctx, p, payload); err != nil {
-			return err
+	use, err := measureCPU(ctx, s.adminMeters(), func() error {
+		for began := time.Now(); time.Since(began) < s.options.duration; {
+			if err := s.runRound(ctx, p, payload); err != nil {
+				return err
+			}
+			sum.add(s.swarm.takeCounts())
 		}
-		sum.add(s.swarm.takeCounts())
-	}
-	after, err := all.Read(ctx)
+		return nil
+	})
 	if err != nil {
 		return err
 	}
@@ -53,7 +50,7 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 	r.add("lost_count", float64(lost))
 	r.add("lost_in_moves_count", float64(inMoves))
 	r.add("duplicated_count", float64(sum.duplicated))
-	r.addCPU(before, after, true, time.Nanosecond, "server_cpu_ns_per_delivery", sum.received)
+	r.addCost("server_cpu_ns_per_delivery", use, time.Nanosecond, sum.received)
 	return s.addWeight(ctx, r)
 }
 

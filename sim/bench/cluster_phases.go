@@ -55,26 +55,18 @@ func runReconnect(ctx context.Context, s *clusterRun, r *Run) error {
 // to connect all clients. The --window flag limits the number of concurrent connection
 // attempts.
 func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) error {
-	all := s.adminMeters()
-	before, err := all.Read(ctx)
-	if err != nil {
-		return err
-	}
-	s.clients.takeCounts()
 	atOnce := s.clients.window.Swap(int64(s.options.window))
 	defer s.clients.window.Store(atOnce)
-	began := time.Now()
-	do()
-	if err := s.awaitClients(ctx, 0); err != nil {
-		return err
-	}
-	took := time.Since(began)
-	after, err := all.Read(ctx)
+	use, err := measureCPU(ctx, s.adminMeters(), func() error {
+		s.clients.takeCounts()
+		do()
+		return s.awaitClients(ctx, 0)
+	})
 	if err != nil {
 		return err
 	}
-	r.add("connections_per_second", float64(s.options.conns)/took.Seconds())
-	r.addCPU(before, after, true, time.Microsecond, "server_cpu_us_per_connection", s.options.conns)
+	r.add("connections_per_second", float64(s.options.conns)/use.period.Seconds())
+	r.addCost("server_cpu_us_per_connection", use, time.Microsecond, s.options.conns)
 	return s.addPlaces(ctx, r)
 }
 

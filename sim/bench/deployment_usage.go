@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"hawser/sim/bench/server"
 	"hawser/sim/testbed"
@@ -45,4 +46,30 @@ func (d *deployment) sumMetric(ctx context.Context, name string) (sum float64, e
 		sum += m[name]
 	}
 	return sum, nil
+}
+
+// cpuUse is the CPU time that some servers have spent during a period.
+type cpuUse struct{ spent, period time.Duration }
+
+// measureCPU returns the CPU use during the work.
+func measureCPU(ctx context.Context, meter server.Meter, work func() error) (cpuUse, error) {
+	before, err := meter.Read(ctx)
+	if err != nil {
+		return cpuUse{}, err
+	}
+	began := time.Now()
+	if err := work(); err != nil {
+		return cpuUse{}, err
+	}
+	period := time.Since(began)
+	after, err := meter.Read(ctx)
+	return cpuUse{after.CPU - before.CPU, period}, err
+}
+
+// cpus returns the mean number of busy CPUs.
+func (u cpuUse) cpus() float64 { return u.spent.Seconds() / u.period.Seconds() }
+
+// addCost adds the CPU time for each of n operations in the given unit, unless n is 0.
+func (r *Run) addCost(name string, u cpuUse, unit time.Duration, n int) {
+	r.addCPU(server.Usage{}, server.Usage{CPU: u.spent}, true, unit, name, n)
 }

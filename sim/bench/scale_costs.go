@@ -25,12 +25,6 @@ const (
 	filledCostPrefix = "cost.filled" // of the channels that --fill gives a message
 )
 
-// cpuUse is the CPU time of all nodes and of the core nodes at one moment.
-type cpuUse struct {
-	at         time.Time
-	all, cores time.Duration
-}
-
 // runCosts runs the phase "costs" before the workers connect. It then waits until the nodes have dropped
 // the channels of that phase, which would otherwise distort the measurement of their memory.
 func (s *scaleRun) runCosts(ctx context.Context, _ *Run) error {
@@ -103,7 +97,7 @@ func (s *scaleRun) measureCosts(ctx context.Context) error {
 	if err := p.clients.awaitAll(ctx, s.options.duration); err != nil {
 		return err
 	}
-	idle, idleCores, err := s.measureCPU(ctx, cores, func() error { return pause(ctx, s.options.duration) })
+	idle, idleCores, err := s.measureBusyCPUs(ctx, cores, func() error { return pause(ctx, s.options.duration) })
 	if err != nil {
 		return err
 	}
@@ -113,7 +107,7 @@ func (s *scaleRun) measureCosts(ctx context.Context) error {
 			return err
 		}
 		began := time.Now()
-		all, ofCores, err := s.measureCPU(ctx, cores, func() error {
+		all, ofCores, err := s.measureBusyCPUs(ctx, cores, func() error {
 			if err := op.run(ctx, op.each); err != nil {
 				return err
 			}
@@ -146,35 +140,18 @@ func (s *scaleRun) countExamined(ctx context.Context) (float64, error) {
 	return s.sumMetric(ctx, "hawser_fabric_examined_total")
 }
 
-// measureCPU returns how many CPUs all nodes and the given core nodes have used on average during the work.
-func (s *scaleRun) measureCPU(
+// measureBusyCPUs returns how many CPUs all nodes and the given core nodes have used on average during the work.
+func (s *scaleRun) measureBusyCPUs(
 	ctx context.Context,
 	cores []*testbed.Node,
 	work func() error,
 ) (all, ofCores float64, err error) {
-	before, err := s.readCPU(ctx, cores)
-	if err == nil {
-		err = work()
-	}
-	if err != nil {
-		return 0, 0, err
-	}
-	after, err := s.readCPU(ctx, cores)
-	elapsed := float64(after.at.Sub(before.at))
-	return float64(after.all-before.all) / elapsed, float64(after.cores-before.cores) / elapsed, err
-}
-
-// readCPU reads /proc, because a request for metrics would itself cost the nodes CPU time.
-func (s *scaleRun) readCPU(ctx context.Context, cores []*testbed.Node) (use cpuUse, err error) {
-	read := func(nodes []*testbed.Node) (time.Duration, error) {
-		u, err := procMeters(nodes).Read(ctx)
-		return u.CPU, err
-	}
-	use.at = time.Now()
-	if use.all, err = read(s.cluster.Nodes()); err == nil {
-		use.cores, err = read(cores)
-	}
-	return use, err
+	var part cpuUse
+	whole, err := measureCPU(ctx, procMeters(s.cluster.Nodes()), func() (err error) {
+		part, err = measureCPU(ctx, procMeters(cores), work)
+		return err
+	})
+	return whole.cpus(), part.cpus(), err
 }
 
 func costChannel(prefix, personal string, number int) string {

@@ -34,7 +34,7 @@ func (s *scaleRun) store(ctx context.Context, r *Run) error {
 	defer traffic.close()
 	var sent atomic.Int64
 	began := time.Now()
-	all, ofLeader, err := s.measureCPU(ctx, []*testbed.Node{leader}, func() error {
+	all, ofLeader, err := s.measureBusyCPUs(ctx, []*testbed.Node{leader}, func() error {
 		group, ctx := errgroup.WithContext(ctx)
 		for range storeBatches {
 			group.Go(func() (err error) {
