@@ -92,7 +92,7 @@ func (a *appRun) listPhases() []trialPhase {
 		{"reconnect", true, a.reconnect},
 		{"sweep", len(o.sweep) > 0, a.sweep},
 		{"saturation", o.saturate, a.saturate},
-		{"crash", true, a.crash},
+		{"crash", true, a.measureCrash},
 		{"total", true, a.addTotals},
 	}
 }
@@ -200,7 +200,7 @@ func (a *appRun) reconnect(ctx context.Context, r *Run) error {
 	p.traffic.start(ctx, a.plan)
 	for _, client := range p.clients.all[:min(appDrops, len(p.clients.all))] {
 		client.drop()
-		if err := errors.Join(a.awaitSubscriptions(ctx, 0), pause(ctx, dropInterval)); err != nil {
+		if err := errors.Join(p.clients.awaitConnected(ctx, 0), pause(ctx, dropInterval)); err != nil {
 			return err
 		}
 	}
@@ -215,8 +215,8 @@ func (a *appRun) reconnect(ctx context.Context, r *Run) error {
 	return nil
 }
 
-// crash kills a node under traffic. The node stays down.
-func (a *appRun) crash(ctx context.Context, r *Run) error {
+// measureCrash kills a node under traffic. The node stays down.
+func (a *appRun) measureCrash(ctx context.Context, r *Run) error {
 	p := a.population
 	if err := a.awaitClients(ctx, 0); err != nil { // an overload may have disconnected some
 		return err
@@ -236,11 +236,7 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 		Loss: func(ledger.Client, *ledger.Feed, string) bool { return true },
 		Lead: time.Second,
 	})()
-	victim.Kill()
-	if err := pause(ctx, a.options.afterCrash); err != nil {
-		return err
-	}
-	if err := a.awaitClients(ctx, quietPeriod); err != nil {
+	if err := a.crash(ctx, a.options.afterCrash, victim); err != nil {
 		return err
 	}
 	p.traffic.finish()
@@ -251,8 +247,7 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 		return err
 	}
 	faults := a.countFaults()
-	r.add("cut_percent", 100*float64(clients.cuts)/float64(a.options.conns))
-	r.addBack(&clients.back)
+	a.addOutage(r, clients)
 	r.add("member_list_max_ms", float64(counts.LongestMemberList.Microseconds())/1000)
 	r.addTraffic(counts)
 	r.add("failed_calls_count", float64(counts.FailedCalls))
@@ -264,7 +259,7 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 // awaitClients waits until all clients have their subscriptions and member lists, and none has changed for
 // the given period.
 func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
-	if err := a.awaitSubscriptions(ctx, calm); err != nil {
+	if err := a.population.clients.awaitConnected(ctx, calm); err != nil {
 		return err
 	}
 	ctx, cancel := withTimeLimit(ctx, clusterWait)
@@ -275,15 +270,7 @@ func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
 	return nil
 }
 
-// awaitSubscriptions is like awaitClients, but does not wait for the member lists.
-func (a *appRun) awaitSubscriptions(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := withTimeLimit(ctx, clusterWait)
-	defer cancel()
-	if err := a.population.clients.awaitAll(ctx, calm); err != nil {
-		return errors.Join(err, a.population.swarm.takeCounts().firstError)
-	}
-	return nil
-}
+func (a *appRun) awaitRecovery(ctx context.Context) error { return a.awaitClients(ctx, quietPeriod) }
 
 // check returns the events since the previous check, and prints the first error of each kind.
 func (a *appRun) check(ctx context.Context) scaleCounts {

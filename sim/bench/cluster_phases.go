@@ -60,7 +60,7 @@ func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) err
 	use, err := measureCPU(ctx, s.adminMeters(), func() error {
 		s.clients.takeCounts()
 		do()
-		return s.awaitClients(ctx, 0)
+		return s.clients.awaitConnected(ctx, 0)
 	})
 	if err != nil {
 		return err
@@ -70,33 +70,18 @@ func (s *clusterRun) measureConnects(ctx context.Context, r *Run, do func()) err
 	return s.addPlaces(ctx, r)
 }
 
-// quietPeriod is how long all clients must stay connected before the cluster is considered
-// to have recovered from a fault. Relayed clients detect a failed node later than directly
-// connected clients do.
-const quietPeriod = 2 * time.Second
-
 // runKill kills the second node to simulate a crash, then restarts it.
 func runKill(ctx context.Context, s *clusterRun, r *Run) error {
 	victim := s.cluster.Nodes()[1]
 	s.clients.takeCounts()
-	victim.Kill()
-	if err := s.awaitClients(ctx, quietPeriod); err != nil {
+	if err := s.crash(ctx, 0, victim); err != nil {
 		return err
 	}
-	s.addCuts(r, s.clients.takeCounts())
+	s.addOutage(r, s.clients.takeCounts())
 	if err := s.cluster.Start(ctx, victim); err != nil {
 		return err
 	}
 	return s.addPlaces(ctx, r)
-}
-
-// addCuts records in r how many clients were disconnected and for how long.
-func (s *clusterRun) addCuts(r *Run, count clientStats) {
-	r.add("cut_percent", 100*float64(count.cuts)/float64(s.options.conns))
-	if count.cuts > 0 {
-		r.addBack(&count.back)
-		s.progress("%d connections lost; first error: %v", count.cuts, count.first)
-	}
 }
 
 // runRestart performs a rolling restart of all nodes.
@@ -112,12 +97,12 @@ func runRestart(ctx context.Context, s *clusterRun, r *Run) error {
 		}
 	}
 	took := time.Since(began)
-	if err := s.awaitClients(ctx, quietPeriod); err != nil {
+	if err := s.awaitRecovery(ctx); err != nil {
 		return err
 	}
 	count := s.clients.takeCounts()
 	r.add("restart_seconds", took.Seconds())
 	r.add("moved_count", float64(count.moves))
-	s.addCuts(r, count)
+	s.addOutage(r, count)
 	return s.addPlaces(ctx, r)
 }

@@ -3,6 +3,7 @@ package bench
 import (
 	"container/heap"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -289,6 +290,19 @@ func (r *roamers) awaitAll(ctx context.Context, calm time.Duration) error {
 			return fmt.Errorf("bench: %d of %d clients are connected: %w", up, len(r.all), err)
 		}
 	}
+}
+
+// clusterWait is the timeout for all clients to connect.
+const clusterWait = 5 * time.Minute
+
+// awaitConnected is like awaitAll, but gives up after clusterWait. Its error includes the first connection error.
+func (r *roamers) awaitConnected(ctx context.Context, calm time.Duration) error {
+	ctx, cancel := withTimeLimit(ctx, clusterWait)
+	defer cancel()
+	if err := r.awaitAll(ctx, calm); err != nil {
+		return errors.Join(err, r.swarm.takeCounts().firstError)
+	}
+	return nil
 }
 
 // callQueue implements heap.Interface, ordered by due time.

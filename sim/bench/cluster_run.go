@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"hawser/proto/latency"
 	"hawser/sim/bench/server"
 )
 
@@ -81,15 +80,8 @@ func (s *clusterRun) closeClients() {
 	}
 }
 
-// clusterWait is the timeout for all clients to connect.
-const clusterWait = 5 * time.Minute
-
-// awaitClients waits until all clients are connected and no client has changed state for
-// the given period.
-func (s *clusterRun) awaitClients(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := withTimeLimit(ctx, clusterWait)
-	defer cancel()
-	return s.clients.awaitAll(ctx, calm)
+func (s *clusterRun) awaitRecovery(ctx context.Context) error {
+	return s.clients.awaitConnected(ctx, quietPeriod)
 }
 
 // clusterWeight is the combined resource usage of all nodes.
@@ -205,14 +197,4 @@ func (s *clusterRun) readPlacement(ctx context.Context) (p clusterPlaces, err er
 		return p, errors.New("bench: the nodes do not report any connections")
 	}
 	return p, nil
-}
-
-// addBack records the quantiles of the time that clients took to reconnect.
-func (r *Run) addBack(h *latency.Histogram) {
-	for _, q := range []struct {
-		name string
-		q    float64
-	}{{"p50", 0.5}, {"p99", 0.99}, {"last", 1}} {
-		r.add("back_"+q.name+"_ms", float64(h.Quantile(q.q).Microseconds())/1000)
-	}
 }

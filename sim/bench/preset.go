@@ -35,6 +35,8 @@ type presetTarget struct {
 type workload interface {
 	// listPhases returns the phases in the order in which they run. The first one starts the servers.
 	listPhases() []trialPhase
+	// awaitRecovery waits until all clients are back after a fault.
+	awaitRecovery(context.Context) error
 	// closeClients stops whatever the phases have started, except for the servers. It is also called after an error.
 	closeClients()
 }

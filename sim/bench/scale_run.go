@@ -177,6 +177,10 @@ func (s *scaleRun) awaitClients(ctx context.Context, want int) error {
 	}
 }
 
+func (s *scaleRun) awaitRecovery(ctx context.Context) error {
+	return s.awaitClients(ctx, s.options.conns)
+}
+
 // retryPatiently repeats a request to the cluster until it succeeds, for at most scalePatience.
 func retryPatiently(ctx context.Context, request func(context.Context) error) (last error) {
 	ctx, cancel := withTimeLimit(ctx, scalePatience)

@@ -121,10 +121,7 @@ func (s *scaleRun) awaitWeights(ctx context.Context) error {
 // it checks the ledgers. Checking after every step keeps a later fault's notices from hiding a loss.
 func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) error) error {
 	var own Run
-	if err := errors.Join(action(&own), pause(ctx, s.options.duration)); err != nil {
-		return err
-	}
-	if err := s.awaitClients(ctx, s.options.conns); err != nil {
+	if err := s.disturb(ctx, s.options.duration, func() error { return action(&own) }); err != nil {
 		return err
 	}
 	counts, err := s.workers.call(ctx, orderCheck)
