@@ -116,15 +116,12 @@ func (o appOptions) validate() error {
 	for _, rate := range o.sweep {
 		err = cmp.Or(err, checkRanges(flagRange{"sweep", float64(rate), 1, maxRate}))
 	}
+	err = cmp.Or(err, checkDuration("after-crash", o.afterCrash), checkDuration("step", o.step))
 	switch {
 	case err != nil:
 		return err
-	case o.afterCrash <= 0 || o.afterCrash > maxDuration:
-		return fmt.Errorf("--after-crash %v: must be greater than 0 and at most %v", o.afterCrash, maxDuration)
 	case o.idle < 0 || o.idle > maxDuration:
 		return fmt.Errorf("--idle %v: must be between 0 and %v", o.idle, maxDuration)
-	case o.step <= 0 || o.step > maxDuration:
-		return fmt.Errorf("--step %v: must be greater than 0 and at most %v", o.step, maxDuration)
 	case !slices.IsSorted(o.sweep) || len(slices.Compact(slices.Clone(o.sweep))) < len(o.sweep):
 		return fmt.Errorf("--sweep %v: each rate must be higher than the previous one", o.sweep)
 	case o.durableRedis && o.centrifugo == "":

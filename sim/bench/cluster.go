@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -83,8 +84,8 @@ func (o clusterOptions) validate() error {
 	if err := checkFiles(o.conns * 3 / 2); err != nil {
 		return fmt.Errorf("a cluster node needs up to 3 file descriptors for every 2 clients: %w", err)
 	}
-	if o.channels < 1 || o.channels > maxChannels {
-		return fmt.Errorf("--channels %d: must be between 1 and %d", o.channels, maxChannels)
+	if err := checkRanges(flagRange{"channels", float64(o.channels), 1, maxChannels}); err != nil {
+		return err
 	}
 	if len(o.weights) != clusterNodes {
 		return fmt.Errorf("--weights: got %d values, but there are %d nodes", len(o.weights), clusterNodes)
@@ -109,15 +110,7 @@ func (o clusterOptions) validate() error {
 	default:
 		return fmt.Errorf("--compare %q: must be \"accept\" or \"centrifugo\"", o.other)
 	}
-	if o.rest <= 0 || o.rest > maxDuration {
-		return fmt.Errorf("--rest %v: must be greater than 0 and at most %v", o.rest, maxDuration)
-	}
-	for _, name := range o.phases {
-		if !slices.Contains(clusterPhaseNames(), name) {
-			return fmt.Errorf("--phases %q: must be one of %s", name, strings.Join(clusterPhaseNames(), ", "))
-		}
-	}
-	return nil
+	return cmp.Or(checkDuration("rest", o.rest), checkPhases(o.phases, clusterPhaseNames()))
 }
 
 // channel returns the name of the channel that the given client subscribes to.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -168,3 +169,15 @@ func writeCentrifugoConfig(file string, config map[string]any) error {
 
 // freeAddresses returns n unused addresses on the host for which a testbed.Certificate is valid.
 func freeAddresses(n int) ([]string, error) { return testbed.FreeAddressesOn("127.0.0.1", n) }
+
+// withEnvironment gives the child processes additional variables. It removes the user's HAWSER_ variables,
+// which may refer to another cluster.
+func withEnvironment(launch server.Launcher, variables ...string) server.Launcher {
+	return func(args ...string) (*exec.Cmd, error) {
+		command, err := launch(args...)
+		if err == nil {
+			command.Env = append(testbed.Environ(), variables...)
+		}
+		return command, err
+	}
+}

@@ -4,16 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os/exec"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"hawser/sim/bench/server"
-	"hawser/sim/testbed"
 )
 
 // Limits of the `hawser bench scale` command.
@@ -113,21 +110,15 @@ func (o scaleOptions) validate() error {
 		flagRange{"publish-rate", o.publishRate, 1, maxRate},
 		flagRange{"room-rate", o.roomRate, 1, maxRate},
 	)
+	err = cmp.Or(err, checkDuration("duration", o.duration), checkPhases(o.phases, scalePhases))
 	switch {
 	case err != nil:
 		return err
-	case o.duration <= 0 || o.duration > maxDuration:
-		return fmt.Errorf("--duration %v: must be greater than 0 and at most %v", o.duration, maxDuration)
 	case o.timeout <= 0:
 		return fmt.Errorf("--timeout %v: must be greater than 0", o.timeout)
 	case o.protocol != "proto" || o.other != "":
 		return errors.New("--protocol and --compare are not supported by the scale command; for Centrifugo clients, " +
 			"use --centrifugo-share")
-	}
-	for _, name := range o.phases {
-		if !slices.Contains(scalePhases, name) {
-			return fmt.Errorf("--phases %q: must be one of %s", name, strings.Join(scalePhases, ", "))
-		}
 	}
 	for _, entry := range o.nodeSettings {
 		if key, value, _ := strings.Cut(entry, "="); key == "" || value == "" {
@@ -135,22 +126,6 @@ func (o scaleOptions) validate() error {
 		}
 	}
 	return o.checkMachine()
-}
-
-// flagRange is the value of a numeric flag with its limits.
-type flagRange struct {
-	flag               string
-	value, least, most float64
-}
-
-// checkRanges returns an error for the first flag that is outside its limits or is not a number.
-func checkRanges(all ...flagRange) error {
-	for _, n := range all {
-		if !(n.value >= n.least && n.value <= n.most) {
-			return fmt.Errorf("--%s %v: must be between %.0f and %.0f", n.flag, formatNumber(n.value), n.least, n.most)
-		}
-	}
-	return nil
 }
 
 // checkMachine returns an error if this machine cannot hold the clients.
@@ -169,18 +144,6 @@ func (o scaleOptions) checkMachine() error {
 		return fmt.Errorf("--conns %d: this machine has enough memory for at most %d connections", o.conns, fit)
 	}
 	return nil
-}
-
-// withEnvironment gives the child processes additional variables. It removes the user's HAWSER_ variables,
-// which may refer to another cluster.
-func withEnvironment(launch server.Launcher, variables ...string) server.Launcher {
-	return func(args ...string) (*exec.Cmd, error) {
-		command, err := launch(args...)
-		if err == nil {
-			command.Env = append(testbed.Environ(), variables...)
-		}
-		return command, err
-	}
 }
 
 // preset measures one hawser cluster.
