@@ -13,9 +13,11 @@
 //     (stall.go).
 //   - A crowd uses several server and client processes to open more connections than the
 //     file descriptor limit of one process allows (crowd.go).
-//   - The cluster benchmark runs three servers through a series of phases, each reported as
-//     a Run (cluster_phases.go). Its clients, called roamers, reconnect and follow move
-//     requests. A visit is one connection of a roamer.
+//   - A preset is one of the benchmarks cluster, app and scale, which share a runner (preset.go). It has a
+//     trial for each target. A trial runs phases, each reported as a Run (trial.go), on a deployment, which
+//     is the target's servers (deployment.go). A workload provides the phases and the clients.
+//   - The cluster benchmark measures three servers without TLS or history (cluster_phases.go). Its
+//     clients, called roamers, reconnect and follow move requests. A visit is one connection of a roamer.
 //   - The scale benchmark forms a cluster of any size and checks it through failures and an
 //     upgrade (scale.go). Each of its worker processes has a population: roamers, their
 //     publishers and their ledger. An audit connects one roamer to that ledger, in hawser's
@@ -74,6 +76,10 @@
 // concurrent attempts only in the phases where all clients connect simultaneously. After a
 // fault, clients wait up to 50 ms as the protocol requires, and the reported reconnect
 // times include that delay. The number of relayed sessions comes from the nodes' metrics.
+//
+// The presets measure memory differently, so their figures cannot be compared. The cluster benchmark sums the
+// servers' metrics after a garbage collection and an idle period. The scale benchmark reports the mean of each
+// role directly after a collection. The app benchmark forces none, and takes the mean over a phase.
 //
 // The app benchmark reads the CPU and memory usage of every server, including Redis, from /proc.
 // It reports the publications that a crash has lost or repeated, but does not fail because of them.
