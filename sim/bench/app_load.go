@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"strconv"
-	"time"
 )
 
 const (
@@ -26,27 +25,23 @@ type appThroughput struct {
 // confirmation, so a backlog lowers the rate.
 func (a *appRun) measureThroughput(ctx context.Context, t *scaleTraffic, start func()) (appThroughput, error) {
 	_, first := t.countPersonal()
-	before, err := a.meters().Read(ctx)
+	use, err := measureCPU(ctx, a.meters(), func() error {
+		start()
+		if err := pause(ctx, a.options.step); err != nil {
+			return err
+		}
+		t.finish()
+		return nil
+	})
 	if err != nil {
 		return appThroughput{}, err
 	}
-	began := time.Now()
-	start()
-	if err := pause(ctx, a.options.step); err != nil {
-		return appThroughput{}, err
-	}
-	t.finish()
-	seconds := time.Since(began).Seconds()
-	after, err := a.meters().Read(ctx)
 	_, last := t.countPersonal()
-	return appThroughput{
-		rate:       float64(last-first) / seconds,
-		cpuPercent: 100 * (after.CPU - before.CPU).Seconds() / seconds,
-	}, err
+	return appThroughput{rate: float64(last-first) / use.period.Seconds(), cpuPercent: 100 * use.cpus()}, nil
 }
 
 // sweep measures each rate of --sweep as a case of its own, and ends after the first overload.
-func (a *appRun) sweep(ctx context.Context, template *Run) error {
+func (a *appRun) sweep(ctx context.Context, _ *Run) error {
 	plan, traffic := a.plan, a.population.traffic
 	plan.MaxPublishing = sweepCallers
 	for _, rate := range a.options.sweep {
@@ -56,18 +51,17 @@ func (a *appRun) sweep(ctx context.Context, template *Run) error {
 		if err != nil {
 			return err
 		}
-		r := *template
-		r.Case = strconv.Itoa(rate)
+		r := Run{Case: strconv.Itoa(rate)}
 		r.addThroughput(got)
 		isOverloaded := got.rate < sustainedShare*plan.PublishRate
 		a.checkStep(ctx, &r, earlier, isOverloaded)
 		if isOverloaded {
 			r.add("overloaded_count", 1)
-			a.report.Runs = append(a.report.Runs, r)
+			a.record("sweep", r)
 			break
 		}
 		r.add("overloaded_count", 0)
-		a.report.Runs = append(a.report.Runs, r)
+		a.record("sweep", r)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -13,7 +12,6 @@ import (
 
 	"hawser/proto/latency"
 	"hawser/proto/support/ticks"
-	"hawser/sim/bench/server"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
 )
@@ -28,21 +26,24 @@ const (
 	dropInterval = 10 * time.Millisecond
 )
 
-var errClusterWait = fmt.Errorf("timed out after %v", clusterWait)
+// appProduct is the name of a target of `hawser bench app`.
+type appProduct string
 
-// appRun measures one product for `hawser bench app`. Only the goroutine that runs the command may use it.
+const (
+	appHawser            appProduct = "hawser"
+	appBareStream        appProduct = "bare-stream"
+	appCentrifugo        appProduct = "centrifugo"
+	appDurableCentrifugo appProduct = "centrifugo-durable"
+)
+
+// appRun is the workload of `hawser bench app`.
 type appRun struct {
 	// Immutable.
-	name     string
-	options  appOptions
-	launch   server.Launcher
-	progress io.Writer
-	report   *Report
+	*trial
+	options appOptions
+	product appProduct
 
 	// Set by the function that starts the servers.
-	cluster        *testbed.Cluster
-	redis          redisGroup // has no servers for hawser
-	plan           populationPlan
 	victim         func() (*testbed.Node, error) // chooses the node to kill
 	measureHistory func() (bytes float64, err error)
 	idLifetime     time.Duration // how long the servers remember the ID of a publication that has no idempotency key
@@ -53,36 +54,8 @@ type appRun struct {
 	totals     appTotals
 }
 
-// appPhase is one part of a run. It is reported as the scenario "app NAME" if it has added values to the Run.
-type appPhase struct {
-	name     string
-	isWanted bool
-	run      func(context.Context, *Run) error
-}
-
-// listPhases returns the phases of a product. The crash comes last, because the killed node stays down.
-func (a *appRun) listPhases(start func(context.Context, *Run) error) []appPhase {
-	o := a.options
-	return []appPhase{
-		{"start", true, start},
-		{"empty", true, a.measureEmpty},
-		{"store", o.stored > 0, a.store},
-		{"fill", o.fill.size > 0, a.fill}, // later, so that it decides where each channel's last message lies
-		{"connect", true, a.connect},
-		{"idle", o.idle > 0, a.idle},
-		{"steady", true, a.steady},
-		{"reconnect", true, a.reconnect},
-		{"sweep", len(o.sweep) > 0, a.sweep},
-		{"saturation", o.saturate, a.saturate},
-		{"crash", true, a.crash},
-		{"total", true, a.addTotals},
-	}
-}
-
-// run performs the phases and stops the servers.
-func (a *appRun) run(ctx context.Context, phases []appPhase) error {
-	defer a.close()
-	o, began := a.options, time.Now()
+func newAppRun(t *trial, o appOptions, product appProduct) *appRun {
+	a := &appRun{trial: t, options: o, product: product}
 	a.plan = populationPlan{
 		Engine:      o.engine,
 		Clients:     o.conns,
@@ -96,28 +69,35 @@ func (a *appRun) run(ctx context.Context, phases []appPhase) error {
 	if o.fill.size > 0 {
 		a.filling = newFilling(o.fill.size, o.payload, a.plan.historyChannels())
 	}
-	for _, phase := range phases {
-		if !phase.isWanted {
-			continue
-		}
-		fmt.Fprintf(a.progress, "app: %s: %v: %s\n", a.name, time.Since(began).Round(time.Second), phase.name)
-		r := Run{Target: a.name, Scenario: "app " + phase.name, Conns: o.conns}
-		if err := phase.run(ctx, &r); err != nil {
-			return fmt.Errorf("%s: %s: %w", a.name, phase.name, err)
-		}
-		if len(r.Values) > 0 {
-			a.report.Runs = append(a.report.Runs, r)
-		}
-	}
-	return nil
+	return a
 }
 
-// close stops the servers before the clients, so that they do not spend time on closing connections.
-func (a *appRun) close() {
-	a.redis.close()
-	if a.cluster != nil {
-		a.cluster.Close()
+// listPhases puts the crash last, because the killed node stays down.
+func (a *appRun) listPhases() []trialPhase {
+	o, start := a.options, a.startCentrifugo
+	switch a.product {
+	case appBareStream:
+		return a.listStreamPhases()
+	case appHawser:
+		start = a.startHawser
 	}
+	return []trialPhase{
+		{"start", true, start},
+		{"empty", true, a.measureEmpty},
+		{"store", o.stored > 0, a.store},
+		{"fill", o.fill.size > 0, a.fill}, // later, so that it decides where each channel's last message lies
+		{"connect", true, a.connect},
+		{"idle", o.idle > 0, a.idle},
+		{"steady", true, a.steady},
+		{"reconnect", true, a.reconnect},
+		{"sweep", len(o.sweep) > 0, a.sweep},
+		{"saturation", o.saturate, a.saturate},
+		{"crash", true, a.measureCrash},
+		{"total", true, a.addTotals},
+	}
+}
+
+func (a *appRun) closeClients() {
 	if a.population != nil {
 		a.population.close()
 	}
@@ -125,7 +105,7 @@ func (a *appRun) close() {
 
 // fill stores the history of --fill.
 func (a *appRun) fill(ctx context.Context, r *Run) error {
-	a.report.addNote("with --fill, the memory per connection is unreliable, " +
+	a.addNote("with --fill, the memory per connection is unreliable, " +
 		"because the servers also cache and release stored history")
 	err := a.filling.run(ctx, a.plan, r, a.measureHistory)
 	if err == nil {
@@ -153,26 +133,20 @@ func (a *appRun) measureEmpty(ctx context.Context, r *Run) (err error) {
 }
 
 // connect measures the CPU time until every client has subscribed and has the member list of its room.
-func (a *appRun) connect(ctx context.Context, r *Run) (err error) {
-	o, meters := a.options, a.meters()
-	before, err := meters.Read(ctx)
-	if err != nil {
-		return err
-	}
-	if a.population, err = newPopulation(a.plan); err != nil {
-		return err
-	}
-	duration := time.Duration(o.conns) * intervalOf(a.plan.ConnectRate)
-	if err := a.profile(ctx, "connect", duration, func() error { return a.awaitClients(ctx, 0) }); err != nil {
-		return err
-	}
-	after, err := meters.Read(ctx)
+func (a *appRun) connect(ctx context.Context, r *Run) error {
+	use, err := measureCPU(ctx, a.meters(), func() (err error) {
+		if a.population, err = newPopulation(a.plan); err != nil {
+			return err
+		}
+		duration := time.Duration(a.options.conns) * intervalOf(a.plan.ConnectRate)
+		return a.profile(ctx, "connect", duration, func() error { return a.awaitClients(ctx, 0) })
+	})
 	if err != nil {
 		return err
 	}
 	counts := a.check(ctx)
 	a.totals.add(counts)
-	r.addCPU(before, after, true, time.Microsecond, "server_cpu_us_per_connection", o.conns)
+	r.addCost("server_cpu_us_per_connection", use, time.Microsecond, a.options.conns)
 	r.add("failed_attempts_count", float64(counts.Failed))
 	r.add("presence_events_count", float64(counts.PresenceEvents))
 	return nil
@@ -226,7 +200,7 @@ func (a *appRun) reconnect(ctx context.Context, r *Run) error {
 	p.traffic.start(ctx, a.plan)
 	for _, client := range p.clients.all[:min(appDrops, len(p.clients.all))] {
 		client.drop()
-		if err := errors.Join(a.awaitSubscriptions(ctx, 0), pause(ctx, dropInterval)); err != nil {
+		if err := errors.Join(p.clients.awaitConnected(ctx, 0), pause(ctx, dropInterval)); err != nil {
 			return err
 		}
 	}
@@ -241,8 +215,8 @@ func (a *appRun) reconnect(ctx context.Context, r *Run) error {
 	return nil
 }
 
-// crash kills a node under traffic. The node stays down.
-func (a *appRun) crash(ctx context.Context, r *Run) error {
+// measureCrash kills a node under traffic. The node stays down.
+func (a *appRun) measureCrash(ctx context.Context, r *Run) error {
 	p := a.population
 	if err := a.awaitClients(ctx, 0); err != nil { // an overload may have disconnected some
 		return err
@@ -262,35 +236,33 @@ func (a *appRun) crash(ctx context.Context, r *Run) error {
 		Loss: func(ledger.Client, *ledger.Feed, string) bool { return true },
 		Lead: time.Second,
 	})()
-	victim.Kill()
-	if err := pause(ctx, a.options.afterCrash); err != nil {
-		return err
-	}
-	if err := a.awaitClients(ctx, quietPeriod); err != nil {
+	if err := a.crash(ctx, a.options.afterCrash, victim); err != nil {
 		return err
 	}
 	p.traffic.finish()
 	clients := p.clients.takeCounts()
 	counts := a.check(ctx)
 	a.totals.add(counts)
+	if err := context.Cause(ctx); err != nil { // an interrupted check counts the pending publications as lost
+		return err
+	}
 	faults := a.countFaults()
-	r.add("cut_percent", 100*float64(clients.cuts)/float64(a.options.conns))
-	r.addBack(&clients.back)
+	a.addOutage(r, clients)
 	r.add("member_list_max_ms", float64(counts.LongestMemberList.Microseconds())/1000)
 	r.addTraffic(counts)
 	r.add("failed_calls_count", float64(counts.FailedCalls))
 	r.addFaults(faults)
 	r.add("presence_events_count", float64(counts.PresenceEvents))
-	return context.Cause(ctx)
+	return nil
 }
 
 // awaitClients waits until all clients have their subscriptions and member lists, and none has changed for
 // the given period.
 func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
-	if err := a.awaitSubscriptions(ctx, calm); err != nil {
+	if err := a.population.clients.awaitConnected(ctx, calm); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, errClusterWait)
+	ctx, cancel := withTimeLimit(ctx, clusterWait)
 	defer cancel()
 	if err := ticks.Await(ctx, 20*time.Millisecond, a.population.hasMemberLists); err != nil {
 		return fmt.Errorf("wait for the member lists: %w", err)
@@ -298,22 +270,14 @@ func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
 	return nil
 }
 
-// awaitSubscriptions is like awaitClients, but does not wait for the member lists.
-func (a *appRun) awaitSubscriptions(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, errClusterWait)
-	defer cancel()
-	if err := a.population.clients.awaitAll(ctx, calm); err != nil {
-		return errors.Join(err, a.population.swarm.takeCounts().firstError)
-	}
-	return nil
-}
+func (a *appRun) awaitRecovery(ctx context.Context) error { return a.awaitClients(ctx, quietPeriod) }
 
 // check returns the events since the previous check, and prints the first error of each kind.
 func (a *appRun) check(ctx context.Context) scaleCounts {
 	counts := a.population.check(ctx)
 	for _, text := range append([]string{counts.FirstError, counts.FirstCallError}, counts.Examples...) {
 		if text != "" {
-			fmt.Fprintf(a.progress, "app: %s: %s\n", a.name, text)
+			a.progress("%s", text)
 		}
 	}
 	return counts
@@ -336,9 +300,9 @@ func histogramOf(durations []time.Duration) *latency.Histogram {
 	return h
 }
 
-// profile calls run. With --cpu-profiles, it also profiles every node for the given duration.
+// profile calls run. With --cpu-profiles, it also profiles every hawser node for the given duration.
 func (a *appRun) profile(ctx context.Context, phase string, d time.Duration, run func() error) error {
-	if a.options.profiles == "" {
+	if a.options.profiles == "" || a.product != appHawser {
 		return run()
 	}
 	var profiling errgroup.Group

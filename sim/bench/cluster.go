@@ -1,10 +1,8 @@
 package bench
 
 import (
-	"context"
-	"errors"
+	"cmp"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,7 +54,7 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 			return o.validate()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runCluster(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch)
+			return o.preset().run(cmd, launch)
 		}}
 	f := cmd.Flags()
 	f.IntVar(&o.conns, "conns", clusterConns, "total number of clients")
@@ -86,8 +84,8 @@ func (o clusterOptions) validate() error {
 	if err := checkFiles(o.conns * 3 / 2); err != nil {
 		return fmt.Errorf("a cluster node needs up to 3 file descriptors for every 2 clients: %w", err)
 	}
-	if o.channels < 1 || o.channels > maxChannels {
-		return fmt.Errorf("--channels %d: must be between 1 and %d", o.channels, maxChannels)
+	if err := checkRanges(flagRange{"channels", float64(o.channels), 1, maxChannels}); err != nil {
+		return err
 	}
 	if len(o.weights) != clusterNodes {
 		return fmt.Errorf("--weights: got %d values, but there are %d nodes", len(o.weights), clusterNodes)
@@ -112,15 +110,7 @@ func (o clusterOptions) validate() error {
 	default:
 		return fmt.Errorf("--compare %q: must be \"accept\" or \"centrifugo\"", o.other)
 	}
-	if o.rest <= 0 || o.rest > maxDuration {
-		return fmt.Errorf("--rest %v: must be greater than 0 and at most %v", o.rest, maxDuration)
-	}
-	for _, name := range o.phases {
-		if !slices.Contains(clusterPhaseNames(), name) {
-			return fmt.Errorf("--phases %q: must be one of %s", name, strings.Join(clusterPhaseNames(), ", "))
-		}
-	}
-	return nil
+	return cmp.Or(checkDuration("rest", o.rest), checkPhases(o.phases, clusterPhaseNames()))
 }
 
 // channel returns the name of the channel that the given client subscribes to.
@@ -128,66 +118,27 @@ func (o clusterOptions) channel(client int) string {
 	return "bench.cluster." + strconv.Itoa(client%o.channels)
 }
 
-// runCluster measures a hawser cluster and, if requested, a second cluster for comparison.
-// After an error, it prints the results collected so far.
-func runCluster(ctx context.Context, out, progress io.Writer, o clusterOptions, launch server.Launcher) error {
-	ctx, stop := withInterrupt(ctx)
-	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterTimeout, fmt.Errorf("bench: cluster: timed out after %v", clusterTimeout))
-	defer cancel()
-	report := newReport(o.options)
+// preset measures a hawser cluster and, if requested, a second cluster for comparison.
+func (o clusterOptions) preset() preset {
+	p := preset{name: "cluster", conns: o.conns, format: o.format, timeout: clusterTimeout}
+	p.report = newReport(o.options)
+	add := func(name string, o clusterOptions, notes ...string) {
+		p.targets = append(p.targets, presetTarget{name, notes, func(t *trial) workload {
+			return &clusterRun{trial: t, options: o, isCentrifugo: name == "centrifugo"}
+		}})
+	}
 	name := "hawser"
 	if o.placement != "relay" {
 		name += " " + o.placement
 	}
-	err := report.measureCluster(ctx, progress, name, o, launch, openHawserCluster)
-	if err == nil && o.other == "accept" {
+	add(name, o)
+	switch o.other {
+	case "accept":
 		o.placement = o.other
-		err = report.measureCluster(ctx, progress, "hawser accept", o, launch, openHawserCluster)
-	} else if err == nil && o.other == "centrifugo" {
-		report.addNote("centrifugo: CPU and memory include its NATS server, which is embedded in an otherwise idle hawser node")
-		err = report.measureCluster(ctx, progress, "centrifugo", o, launch, openCentrifugoCluster)
+		add("hawser accept", o)
+	case "centrifugo":
+		add("centrifugo", o,
+			"centrifugo: CPU and memory include its NATS server, which is embedded in an otherwise idle hawser node")
 	}
-	if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) { // some libraries return ctx.Err() without the cause
-		err = fmt.Errorf("%w: %w", cause, err)
-	}
-	if len(report.Runs) == 0 {
-		return err
-	}
-	report.computeRatios()
-	return errors.Join(err, report.write(out, o.format))
-}
-
-// clusterOpener starts a cluster. The caller must close the cluster even if an error is
-// returned.
-type clusterOpener func(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error)
-
-// measureCluster starts a cluster and runs the selected phases on it.
-func (r *Report) measureCluster(ctx context.Context, progress io.Writer, name string, o clusterOptions, launch server.Launcher, open clusterOpener) error {
-	fmt.Fprintf(progress, "cluster: %s: starting %d nodes\n", name, clusterNodes)
-	c, err := open(ctx, launch, name, o)
-	defer c.close()
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	s, err := newClusterRun(ctx, c, o, progress)
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	defer s.close()
-	for _, phase := range clusterPhases {
-		if phase.name != "connect" && !slices.Contains(o.phases, phase.name) || !slices.Contains(c.phases, phase.name) {
-			continue
-		}
-		fmt.Fprintf(progress, "cluster: %s: %s\n", name, phase.name)
-		run := Run{Target: name, Scenario: "cluster " + phase.name, Conns: o.conns}
-		err := phase.run(ctx, s, &run)
-		if len(run.Values) > 0 {
-			r.Runs = append(r.Runs, run)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %s: %w", name, phase.name, err)
-		}
-	}
-	return nil
+	return p
 }

@@ -4,66 +4,84 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
+	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
-	"hawser/proto/latency"
 	"hawser/sim/bench/server"
 )
 
-// clusterRun holds the cluster and the clients that the benchmark phases operate on. Only
-// the goroutine that runs the command may use it.
+// clusterRun is the workload of `hawser bench cluster`.
 type clusterRun struct {
-	// Immutable after newClusterRun.
-	cluster  *cluster
-	options  clusterOptions
-	progress io.Writer
-	swarm    *swarm
-	clients  *roamers
-	empty    clusterWeight // resource usage of the nodes before any client connects
+	// Immutable.
+	*trial
+	options      clusterOptions
+	isCentrifugo bool
+
+	// Set by start.
+	nats    string // URL for publishing
+	swarm   *swarm
+	clients *roamers
+	empty   clusterWeight // resource usage of the nodes before any client connects
 
 	number uint32 // sequence number of the next message on each channel
 }
 
-func newClusterRun(ctx context.Context, c *cluster, o clusterOptions, progress io.Writer) (*clusterRun, error) {
-	s := &clusterRun{cluster: c, options: o, progress: progress}
-	var err error
+func (s *clusterRun) listPhases() []trialPhase {
+	all := []trialPhase{{"start", true, s.start}}
+	for _, p := range clusterPhases {
+		isChosen := p.name == "connect" || slices.Contains(s.options.phases, p.name)
+		isPossible := !s.isCentrifugo || slices.Contains(centrifugoPhases, p.name)
+		run := func(ctx context.Context, r *Run) error { return p.run(ctx, s, r) }
+		all = append(all, trialPhase{p.name, isChosen && isPossible, run})
+	}
+	return all
+}
+
+// start starts the servers and creates the clients, but does not connect them.
+func (s *clusterRun) start(ctx context.Context, _ *Run) (err error) {
+	o := s.options
+	startServers, path, protocol := s.startHawser, "/ws/demo", dialect(nil)
+	if s.isCentrifugo {
+		startServers, path, protocol = s.startCentrifugo, "/connection/websocket?cf_protocol=protobuf", centrifugal{}
+	}
+	if err := startServers(ctx); err != nil {
+		return err
+	}
 	// Measure memory before any client connects, so that memory allocated during startup is
 	// not attributed to clients.
-	if s.empty, err = c.measureMemory(ctx, o.rest); err != nil {
-		return nil, err
+	if s.empty, err = s.measureMemory(ctx); err != nil {
+		return err
 	}
-	at := c.clientAddrs()[0]
-	u, err := url.Parse("ws://" + at.String() + c.path)
+	var edges []netip.AddrPort
+	for _, n := range s.cluster.Nodes() {
+		edges = append(edges, netip.MustParseAddrPort(n.Edge))
+	}
+	u, err := url.Parse("ws://" + edges[0].String() + path)
 	if err != nil {
-		return nil, fmt.Errorf("bench: %w", err)
+		return fmt.Errorf("bench: %w", err)
 	}
-	s.swarm, err = newSwarm(swarmConfig{url: u, addr: at, codec: o.codec(), dialect: c.dialect,
+	s.swarm, err = newSwarm(swarmConfig{url: u, addr: edges[0], codec: o.codec(), dialect: protocol,
 		engine: o.engine, window: max(o.conns, o.window)})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s.clients = newRoamers(s.swarm, c.clientAddrs(), o.conns, o.channel)
-	return s, nil
+	s.clients = newRoamers(s.swarm, edges, o.conns, o.channel)
+	return nil
 }
 
-func (s *clusterRun) close() {
-	s.clients.close()
-	s.swarm.close()
+func (s *clusterRun) closeClients() {
+	if s.clients != nil {
+		s.clients.close()
+		s.swarm.close()
+	}
 }
 
-// clusterWait is the timeout for all clients to connect.
-const clusterWait = 5 * time.Minute
-
-// awaitClients waits until all clients are connected and no client has changed state for
-// the given period.
-func (s *clusterRun) awaitClients(ctx context.Context, calm time.Duration) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("timed out after %v", clusterWait))
-	defer cancel()
-	return s.clients.awaitAll(ctx, calm)
+func (s *clusterRun) awaitRecovery(ctx context.Context) error {
+	return s.clients.awaitConnected(ctx, quietPeriod)
 }
 
 // clusterWeight is the combined resource usage of all nodes.
@@ -72,39 +90,27 @@ type clusterWeight struct {
 	files float64 // number of open file descriptors
 }
 
-// measureMemory forces a garbage collection on all nodes, waits for the given idle time,
+// measureMemory forces a garbage collection on all nodes, waits for --rest,
 // and reads the nodes' memory usage. It triggers the collection by requesting a heap
 // profile. During the idle time, the nodes release the 10 MB that they allocated for the
 // profile.
-func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clusterWeight, err error) {
-	all := c.meters()
+func (s *clusterRun) measureMemory(ctx context.Context) (w clusterWeight, err error) {
+	all := s.adminMeters()
 	all.Collect(ctx)
-	if err := pause(ctx, rest); err != nil {
+	if err := pause(ctx, s.options.rest); err != nil {
 		return w, err
 	}
 	if w.usage, err = all.Read(ctx); err != nil {
 		return w, err
 	}
-	w.files, err = c.sumMetric(ctx, "process_open_fds")
+	w.files, err = s.sumMetric(ctx, "process_open_fds")
 	return w, err
-}
-
-// sumMetric returns the total of a metric across all nodes.
-func (c *cluster) sumMetric(ctx context.Context, name string) (sum float64, err error) {
-	for _, m := range c.Nodes() {
-		values, err := m.Metrics(ctx)
-		if err != nil {
-			return 0, err
-		}
-		sum += values[name]
-	}
-	return sum, nil
 }
 
 // addWeight waits for an idle period and then records the memory and file descriptors used
 // per client.
 func (s *clusterRun) addWeight(ctx context.Context, r *Run) error {
-	w, err := s.cluster.measureMemory(ctx, s.options.rest)
+	w, err := s.measureMemory(ctx)
 	if err != nil {
 		return err
 	}
@@ -125,7 +131,7 @@ const sessionsSettle = 5 * time.Second
 // sessions. It does nothing if the servers are not hawser nodes, because other products do
 // not relay connections.
 func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
-	if s.cluster.dialect != nil {
+	if s.isCentrifugo {
 		return nil
 	}
 	p, err := s.readPlacement(ctx)
@@ -191,14 +197,4 @@ func (s *clusterRun) readPlacement(ctx context.Context) (p clusterPlaces, err er
 		return p, errors.New("bench: the nodes do not report any connections")
 	}
 	return p, nil
-}
-
-// addBack records the quantiles of the time that clients took to reconnect.
-func (r *Run) addBack(h *latency.Histogram) {
-	for _, q := range []struct {
-		name string
-		q    float64
-	}{{"p50", 0.5}, {"p99", 0.99}, {"last", 1}} {
-		r.add("back_"+q.name+"_ms", float64(h.Quantile(q.q).Microseconds())/1000)
-	}
 }

@@ -2,20 +2,15 @@ package bench
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os/exec"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"hawser/sim/bench/server"
-	"hawser/sim/testbed"
 )
 
 // Limits of the `hawser bench scale` command.
@@ -77,7 +72,7 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 			return o.validate()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runScale(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, withEnvironment(launch))
+			return o.preset().run(cmd, withEnvironment(launch))
 		},
 	}
 	f := cmd.Flags()
@@ -115,21 +110,15 @@ func (o scaleOptions) validate() error {
 		flagRange{"publish-rate", o.publishRate, 1, maxRate},
 		flagRange{"room-rate", o.roomRate, 1, maxRate},
 	)
+	err = cmp.Or(err, checkDuration("duration", o.duration), checkPhases(o.phases, scalePhases))
 	switch {
 	case err != nil:
 		return err
-	case o.duration <= 0 || o.duration > maxDuration:
-		return fmt.Errorf("--duration %v: must be greater than 0 and at most %v", o.duration, maxDuration)
 	case o.timeout <= 0:
 		return fmt.Errorf("--timeout %v: must be greater than 0", o.timeout)
 	case o.protocol != "proto" || o.other != "":
 		return errors.New("--protocol and --compare are not supported by the scale command; for Centrifugo clients, " +
 			"use --centrifugo-share")
-	}
-	for _, name := range o.phases {
-		if !slices.Contains(scalePhases, name) {
-			return fmt.Errorf("--phases %q: must be one of %s", name, strings.Join(scalePhases, ", "))
-		}
 	}
 	for _, entry := range o.nodeSettings {
 		if key, value, _ := strings.Cut(entry, "="); key == "" || value == "" {
@@ -137,22 +126,6 @@ func (o scaleOptions) validate() error {
 		}
 	}
 	return o.checkMachine()
-}
-
-// flagRange is the value of a numeric flag with its limits.
-type flagRange struct {
-	flag               string
-	value, least, most float64
-}
-
-// checkRanges returns an error for the first flag that is outside its limits or is not a number.
-func checkRanges(all ...flagRange) error {
-	for _, n := range all {
-		if !(n.value >= n.least && n.value <= n.most) {
-			return fmt.Errorf("--%s %v: must be between %.0f and %.0f", n.flag, formatNumber(n.value), n.least, n.most)
-		}
-	}
-	return nil
 }
 
 // checkMachine returns an error if this machine cannot hold the clients.
@@ -173,38 +146,15 @@ func (o scaleOptions) checkMachine() error {
 	return nil
 }
 
-// withEnvironment gives the child processes additional variables. It removes the user's HAWSER_ variables,
-// which may refer to another cluster.
-func withEnvironment(launch server.Launcher, variables ...string) server.Launcher {
-	return func(args ...string) (*exec.Cmd, error) {
-		command, err := launch(args...)
-		if err == nil {
-			command.Env = append(testbed.Environ(), variables...)
-		}
-		return command, err
-	}
-}
-
-// runScale runs the benchmark and prints the report. After an error, it prints the results so far.
-func runScale(ctx context.Context, out, progress io.Writer, o scaleOptions, launch server.Launcher) error {
-	ctx, stop := withInterrupt(ctx)
-	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, o.timeout, fmt.Errorf("timed out after --timeout %v", o.timeout))
-	defer cancel()
-	s := &scaleRun{
-		options: o,
-		launch:  launch,
-		output:  progress,
-		began:   time.Now(),
-		report:  newReport(o.options),
-	}
-	s.report.Payload = 0 // the ledger chooses the payloads
-	s.report.addNote(o.fill.describeLimit())
-	s.filling = s.planFilling()
-	defer s.close()
-	err := s.run(ctx)
-	if len(s.report.Runs) == 0 {
-		return err
-	}
-	return errors.Join(err, s.report.write(out, o.format))
+// preset measures one hawser cluster.
+func (o scaleOptions) preset() preset {
+	p := preset{name: "scale", conns: o.conns, format: o.format, timeout: o.timeout, report: newReport(o.options)}
+	p.timeoutErr = fmt.Errorf("timed out after --timeout %v", o.timeout)
+	p.report.Payload = 0 // the ledger chooses the payloads
+	p.targets = []presetTarget{{"hawser", []string{o.fill.describeLimit()}, func(t *trial) workload {
+		s := &scaleRun{trial: t, options: o}
+		s.filling = s.planFilling()
+		return s
+	}}}
+	return p
 }

@@ -15,11 +15,8 @@ import (
 	"hawser/sim/testbed"
 )
 
-// historyStream is the stream for the history rule that "hawser cluster init" creates.
-const historyStream = "HW_hw_all"
-
 // startTraffic starts the publishers, and checks the deliveries without a fault.
-func (s *scaleRun) startTraffic(ctx context.Context) error {
+func (s *scaleRun) startTraffic(ctx context.Context, _ *Run) error {
 	return s.step(ctx, "steady", func(*Run) error {
 		_, err := s.workers.call(ctx, orderPublish)
 		return err
@@ -27,20 +24,20 @@ func (s *scaleRun) startTraffic(ctx context.Context) error {
 }
 
 // killNode kills and restarts a client node.
-func (s *scaleRun) killNode(ctx context.Context) error {
+func (s *scaleRun) killNode(ctx context.Context, _ *Run) error {
 	_, others, err := s.roles(ctx)
 	if err != nil {
 		return err
 	}
 	if len(others) == 0 {
-		s.report.addNote("the phase kill-node was skipped, because all nodes are core nodes")
+		s.addNote("the phase kill-node was skipped, because all nodes are core nodes")
 		return nil
 	}
 	return s.killAndRestart(ctx, "node", others[0])
 }
 
 // killCore kills and restarts the core node that leads the stream of the personal channels.
-func (s *scaleRun) killCore(ctx context.Context) error {
+func (s *scaleRun) killCore(ctx context.Context, _ *Run) error {
 	var leader *testbed.Node
 	err := retryPatiently(ctx, func(ctx context.Context) (err error) {
 		leader, err = streamLeader(ctx, s.cluster)
@@ -50,26 +47,6 @@ func (s *scaleRun) killCore(ctx context.Context) error {
 		return err
 	}
 	return s.killAndRestart(ctx, "core", leader)
-}
-
-// streamLeader returns the node that leads historyStream.
-func streamLeader(ctx context.Context, c *testbed.Cluster) (*testbed.Node, error) {
-	nodes := c.Nodes()
-	status, err := testbed.Admin(nodes...).Cluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if status.NATS != nil {
-		for _, n := range nodes {
-			leads := func(stream api.NATSStream) bool {
-				return stream.Leader == n.ID && stream.Name == historyStream
-			}
-			if slices.ContainsFunc(status.NATS.Streams, leads) {
-				return n, nil
-			}
-		}
-	}
-	return nil, fmt.Errorf("no node leads the stream %s", historyStream)
 }
 
 func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.Node) error {
@@ -86,7 +63,10 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 	return s.step(ctx, "restart "+role, func(r *Run) error {
 		s.killed = ""
 		began := time.Now()
-		if err := s.startNode(ctx, n); err != nil {
+		if err := s.startNode(n); err != nil {
+			return err
+		}
+		if err := n.Await(ctx, nil); err != nil {
 			return err
 		}
 		r.add("ready_seconds", time.Since(began).Seconds())
@@ -95,7 +75,7 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 }
 
 // upgrade replaces the binary of every node with the operator's command.
-func (s *scaleRun) upgrade(ctx context.Context) error {
+func (s *scaleRun) upgrade(ctx context.Context, _ *Run) error {
 	return s.step(ctx, "upgrade", func(r *Run) error {
 		if err := s.awaitWeights(ctx); err != nil {
 			return err
@@ -105,9 +85,9 @@ func (s *scaleRun) upgrade(ctx context.Context) error {
 		args := []string{"cluster", "restart", "--upgrade"}
 		if s.options.isCrowded() {
 			args = append(args, "--force", "--batch", strconv.Itoa(max(1, runtime.NumCPU()/2)))
-			s.report.addNote("a batch of the upgrade has one node for every two CPUs, " +
+			s.addNote("a batch of the upgrade has one node for every two CPUs, " +
 				"because more nodes would prolong each other's pauses")
-			s.report.addNote(
+			s.addNote(
 				"the upgrade uses --force, because the lack of CPU time lowers the nodes' health for minutes",
 			)
 		}
@@ -141,10 +121,7 @@ func (s *scaleRun) awaitWeights(ctx context.Context) error {
 // it checks the ledgers. Checking after every step keeps a later fault's notices from hiding a loss.
 func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) error) error {
 	var own Run
-	if err := errors.Join(action(&own), pause(ctx, s.options.duration)); err != nil {
-		return err
-	}
-	if err := s.awaitClients(ctx, s.options.conns); err != nil {
+	if err := s.disturb(ctx, s.options.duration, func() error { return action(&own) }); err != nil {
 		return err
 	}
 	counts, err := s.workers.call(ctx, orderCheck)
