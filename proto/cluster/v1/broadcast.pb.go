@@ -34,8 +34,6 @@ type BroadcastBatch struct {
 	Publications []*BroadcastPublication `protobuf:"bytes,1,rep,name=publications,proto3" json:"publications,omitempty"`
 	// True if publications of any tenant may have been lost before this batch.
 	Missed bool `protobuf:"varint,2,opt,name=missed,proto3" json:"missed,omitempty"`
-	// Unused. See "losses".
-	DroppedTenants []string `protobuf:"bytes,3,rep,name=dropped_tenants,json=droppedTenants,proto3" json:"dropped_tenants,omitempty"`
 	// True if the sender is stopping and has sent everything. The recipient closes the stream.
 	Last bool `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
 	// A random number that identifies the sending process.
@@ -97,13 +95,6 @@ func (x *BroadcastBatch) GetMissed() bool {
 		return x.Missed
 	}
 	return false
-}
-
-func (x *BroadcastBatch) GetDroppedTenants() []string {
-	if x != nil {
-		return x.DroppedTenants
-	}
-	return nil
 }
 
 func (x *BroadcastBatch) GetLast() bool {
@@ -348,11 +339,10 @@ var File_cluster_v1_broadcast_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_broadcast_proto_rawDesc = "" +
 	"\n" +
-	"\x1acluster/v1/broadcast.proto\x12\x11hawser.cluster.v1\"\xf0\x02\n" +
+	"\x1acluster/v1/broadcast.proto\x12\x11hawser.cluster.v1\"\xcd\x02\n" +
 	"\x0eBroadcastBatch\x12K\n" +
 	"\fpublications\x18\x01 \x03(\v2'.hawser.cluster.v1.BroadcastPublicationR\fpublications\x12\x16\n" +
-	"\x06missed\x18\x02 \x01(\bR\x06missed\x12'\n" +
-	"\x0fdropped_tenants\x18\x03 \x03(\tR\x0edroppedTenants\x12\x12\n" +
+	"\x06missed\x18\x02 \x01(\bR\x06missed\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x18\n" +
 	"\aprocess\x18\x05 \x01(\x06R\aprocess\x12\x16\n" +
 	"\x06number\x18\x06 \x01(\x04R\x06number\x12\x14\n" +
@@ -361,7 +351,7 @@ const file_cluster_v1_broadcast_proto_rawDesc = "" +
 	"\n" +
 	"written_ms\x18\t \x01(\x03R\twrittenMs\x128\n" +
 	"\x06losses\x18\n" +
-	" \x03(\v2 .hawser.cluster.v1.BroadcastLossR\x06losses\"i\n" +
+	" \x03(\v2 .hawser.cluster.v1.BroadcastLossR\x06lossesJ\x04\b\x03\x10\x04\"i\n" +
 	"\x14BroadcastPublication\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vpublication\x18\x02 \x01(\fR\vpublication\x12\x17\n" +

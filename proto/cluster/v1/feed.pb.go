@@ -82,7 +82,7 @@ type Heartbeat struct {
 	Settings *Settings `protobuf:"bytes,27,opt,name=settings,proto3" json:"settings,omitempty"`
 	// True if the node has stopped serving because its link to another node is broken.
 	StandsAside bool `protobuf:"varint,28,opt,name=stands_aside,json=standsAside,proto3" json:"stands_aside,omitempty"`
-	// ID of the other node whose NATS server the node uses. Release 0.4.0 omits this field.
+	// ID of the other node whose NATS server the node uses.
 	CoreNode string `protobuf:"bytes,29,opt,name=core_node,json=coreNode,proto3" json:"core_node,omitempty"`
 	// True while the node is too slow to keep its own deadlines. Release 0.7.0 omits this field.
 	Late          bool `protobuf:"varint,30,opt,name=late,proto3" json:"late,omitempty"`
@@ -339,9 +339,8 @@ type Settings struct {
 	// Configuration key of the secret with which the digests are keyed. It is empty if there is none.
 	KeyedBy string `protobuf:"bytes,2,opt,name=keyed_by,json=keyedBy,proto3" json:"keyed_by,omitempty"`
 	// Configuration keys that a reload could not apply, because they require a restart.
-	PendingRestart []string `protobuf:"bytes,3,rep,name=pending_restart,json=pendingRestart,proto3" json:"pending_restart,omitempty"`
-	// Release 0.3.0 and earlier do not set this field.
-	BackendPorts *BackendPorts `protobuf:"bytes,4,opt,name=backend_ports,json=backendPorts,proto3" json:"backend_ports,omitempty"`
+	PendingRestart []string      `protobuf:"bytes,3,rep,name=pending_restart,json=pendingRestart,proto3" json:"pending_restart,omitempty"`
+	BackendPorts   *BackendPorts `protobuf:"bytes,4,opt,name=backend_ports,json=backendPorts,proto3" json:"backend_ports,omitempty"`
 	// The version of the stored settings that the node uses, or 0 if it uses its files.
 	StoredVersion uint64 `protobuf:"varint,5,opt,name=stored_version,json=storedVersion,proto3" json:"stored_version,omitempty"`
 	// True if the node has no channel rules and requires grants. The digests omit both that and a
@@ -1519,7 +1518,7 @@ type RelayAnswer struct {
 	// Reason for the rejection: draining, full, wrong_node, wrong_cluster, bad_request or
 	// unknown_trunk.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// True if the shared connection can be suspended and resumed. Release 0.3.0 does not set it.
+	// True if the shared connection can be suspended and resumed.
 	Resumable     bool `protobuf:"varint,3,opt,name=resumable,proto3" json:"resumable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -523,7 +523,6 @@ type ChannelsAnswer struct {
 	Channels []*ChannelsAnswer_Channel `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
 	More     bool                      `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// The number of the tenant's connections, in the response to a SubscribersAsk without channels.
-	// Release 0.3.0 and earlier do not set this field.
 	Connections   *uint64 `protobuf:"varint,3,opt,name=connections,proto3,oneof" json:"connections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -594,9 +593,8 @@ type ChangeAsk struct {
 	HasPublicClaims bool                   `protobuf:"varint,30,opt,name=has_public_claims,json=hasPublicClaims,proto3" json:"has_public_claims,omitempty"` // auth.public_claims does not apply to claims; release 0.7.0 ignores this
 	Refresh         bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`                                           // if true, apply expires_ms and claims
 	Withdrawn       []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`                                        // blocks that keep the client from restoring the ended subscriptions
-	// Release 0.3.0 and earlier ignore the following fields.
-	Data        []byte `protobuf:"bytes,10,opt,name=data,proto3" json:"data,omitempty"`                                   // sent to Centrifugo clients with each new subscription
-	KickMembers bool   `protobuf:"varint,11,opt,name=kick_members,json=kickMembers,proto3" json:"kick_members,omitempty"` // close the connections that have the user only in a presence channel
+	Data            []byte                 `protobuf:"bytes,10,opt,name=data,proto3" json:"data,omitempty"`                                                 // sent to Centrifugo clients with each new subscription
+	KickMembers     bool                   `protobuf:"varint,11,opt,name=kick_members,json=kickMembers,proto3" json:"kick_members,omitempty"`               // close the connections that have the user only in a presence channel
 	// If not 0, the user's tokens from before this time in Unix milliseconds are revoked. The request
 	// then also shortens the expiry, which is all that a node of an earlier release can do.
 	RevokeTokensMs int64 `protobuf:"varint,12,opt,name=revoke_tokens_ms,json=revokeTokensMs,proto3" json:"revoke_tokens_ms,omitempty"`
@@ -609,7 +607,6 @@ type ChangeAsk struct {
 	LiftTokenDemand bool `protobuf:"varint,16,opt,name=lift_token_demand,json=liftTokenDemand,proto3" json:"lift_token_demand,omitempty"` // accept the user's revoked tokens again
 	// If not 0, a refresh applies only to the connections from before this time in Unix milliseconds.
 	OpenedBeforeMs int64 `protobuf:"varint,17,opt,name=opened_before_ms,json=openedBeforeMs,proto3" json:"opened_before_ms,omitempty"`
-	// Release 0.5.0 and earlier ignore the following fields.
 	// Removes the user, or the user's session, from the nodes that are marked as down. Such a request contains no
 	// other change, and does nothing if there is no such node.
 	Removal *Removal `protobuf:"bytes,18,opt,name=removal,proto3" json:"removal,omitempty"`
@@ -1171,7 +1168,7 @@ type BlocksAsk struct {
 	After    string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`        // pagination cursor: return blocks that sort after this key
 	Channels bool                   `protobuf:"varint,4,opt,name=channels,proto3" json:"channels,omitempty"` // if true, select blocks that have a channel; if false, select the others
 	Tokens   bool                   `protobuf:"varint,5,opt,name=tokens,proto3" json:"tokens,omitempty"`     // if true, select the users with revoked tokens instead; since 1.6
-	// Replaces digest to select the list of removals, so that release 0.5.0 returns nothing.
+	// Replaces digest to select the list of removals.
 	RemovalsDigest []byte `protobuf:"bytes,6,opt,name=removals_digest,json=removalsDigest,proto3" json:"removals_digest,omitempty"`
 	// Replaces digest to select the lifetimes of the accepted tokens, so that release 0.7.0 returns nothing.
 	LifetimesDigest []byte `protobuf:"bytes,7,opt,name=lifetimes_digest,json=lifetimesDigest,proto3" json:"lifetimes_digest,omitempty"`
@@ -1261,14 +1258,13 @@ func (x *BlocksAsk) GetLifetimesDigest() []byte {
 // BlocksAnswer reports how many connections the blocks closed, and contains a page of the
 // node's own blocks. Since 1.3.
 type BlocksAnswer struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Sessions uint32                 `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
-	Blocks   []*Block               `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	More     bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	// Release 0.5.0 and earlier omit the following fields.
-	IsCurrent     bool  `protobuf:"varint,4,opt,name=is_current,json=isCurrent,proto3" json:"is_current,omitempty"` // the node has taken part in every removal that has succeeded
-	SentMs        int64 `protobuf:"varint,5,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"`          // the node's clock in Unix milliseconds
-	IsServing     bool  `protobuf:"varint,6,opt,name=is_serving,json=isServing,proto3" json:"is_serving,omitempty"` // the node serves its clients, even if it is not current; release 0.7.0 omits it
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sessions      uint32                 `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
+	Blocks        []*Block               `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	IsCurrent     bool                   `protobuf:"varint,4,opt,name=is_current,json=isCurrent,proto3" json:"is_current,omitempty"` // the node has taken part in every removal that has succeeded
+	SentMs        int64                  `protobuf:"varint,5,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"`          // the node's clock in Unix milliseconds
+	IsServing     bool                   `protobuf:"varint,6,opt,name=is_serving,json=isServing,proto3" json:"is_serving,omitempty"` // the node serves its clients, even if it is not current; release 0.7.0 omits it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1346,7 +1342,7 @@ func (x *BlocksAnswer) GetIsServing() bool {
 }
 
 // ForwardAsk makes a node pass a request on to a node that the sender cannot reach. It is sent on
-// _hw.node.<id>.forward. Release 0.5.0 and earlier do not serve it.
+// _hw.node.<id>.forward.
 type ForwardAsk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // ID of the recipient

@@ -250,10 +250,9 @@ type Claim struct {
 	// The rest of a transferred member's grace period, in milliseconds. Since 1.6.
 	GraceMs uint32 `protobuf:"varint,10,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
 	// True if the transfer lists every member of the channel, including all that are in their
-	// grace period. Release 0.3.0 and earlier do not set this field.
+	// grace period.
 	Complete bool `protobuf:"varint,11,opt,name=complete,proto3" json:"complete,omitempty"`
-	// True if the client has chosen the data, and no backend has signed it. Release 0.3.0 and
-	// earlier do not set this field.
+	// True if the client has chosen the data, and no backend has signed it.
 	Unsigned      bool `protobuf:"varint,12,opt,name=unsigned,proto3" json:"unsigned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

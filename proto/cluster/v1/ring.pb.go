@@ -256,7 +256,7 @@ type State struct {
 	// sent in ring updates.
 	Answered []*Answered `protobuf:"bytes,15,rep,name=answered,proto3" json:"answered,omitempty"`
 	// Keys that the nodes use to encrypt TLS session tickets. This field is absent unless the
-	// nodes share their keys. It was added in release 0.2.0 and requires command set 2.
+	// nodes share their keys. It requires command set 2.
 	TicketKeys *TicketKeys `protobuf:"bytes,16,opt,name=ticket_keys,json=ticketKeys,proto3" json:"ticket_keys,omitempty"`
 	// Registered and removed tenants, sorted by name. They contain secrets and are not sent in ring
 	// updates. This field and the next require command set 3.
@@ -878,8 +878,7 @@ func (x *TenantRecord) GetSuccessor() bool {
 	return false
 }
 
-// TicketKeys holds the keys that allow a client to resume its TLS session on any node. It was
-// added in release 0.2.0.
+// TicketKeys holds the keys that allow a client to resume its TLS session on any node.
 type TicketKeys struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Starts at 1 and increases with each change.

@@ -1505,7 +1505,7 @@ type Session struct {
 	Commands []*v1.ClientMessage `protobuf:"bytes,20,rep,name=commands" json:"commands,omitempty"`
 	// Error responses for the other unanswered commands.
 	Failures []*v1.ServerMessage `protobuf:"bytes,21,rep,name=failures" json:"failures,omitempty"`
-	// The client's name is that of an SDK. Release 0.5.0 and earlier do not set this field.
+	// The client's name is that of an SDK.
 	UsesSdk bool `protobuf:"varint,22,opt,name=uses_sdk,json=usesSdk" json:"uses_sdk,omitempty"`
 	// The source of the channel patterns. Release 0.7.0 does not set this field.
 	Credential    *Credential `protobuf:"bytes,23,opt,name=credential" json:"credential,omitempty"`

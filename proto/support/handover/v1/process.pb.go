@@ -56,7 +56,7 @@ type Process struct {
 	Steps []*Step `protobuf:"bytes,13,rep,name=steps,proto3" json:"steps,omitempty"`
 	// The suspended relay connections on which this node is the entry node and the home node.
 	//
-	// Release 0.3.0 would misread a state with trunks, tunnels or event streams. They are written
+	// Trunks, tunnels and event streams are written
 	// only for a binary that has declared in its check that it reads them.
 	EntryTrunks   []*Trunk `protobuf:"bytes,14,rep,name=entry_trunks,json=entryTrunks,proto3" json:"entry_trunks,omitempty"`
 	HomeTrunks    []*Trunk `protobuf:"bytes,15,rep,name=home_trunks,json=homeTrunks,proto3" json:"home_trunks,omitempty"`
@@ -715,8 +715,7 @@ type EventStream struct {
 	Replies [][]byte `protobuf:"bytes,14,rep,name=replies,proto3" json:"replies,omitempty"`
 	// Present if the stream is read-only.
 	Follower *Follower `protobuf:"bytes,15,opt,name=follower,proto3" json:"follower,omitempty"`
-	// Takes the place of secret if the stream carries the binary subprotocol. Release 0.5.0 would drop
-	// the frames of such a stream, but closes one that has no secret.
+	// Takes the place of secret if the stream carries the binary subprotocol.
 	BinarySecret  string `protobuf:"bytes,16,opt,name=binary_secret,json=binarySecret,proto3" json:"binary_secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -46,7 +46,7 @@ type State struct {
 	Probing bool `protobuf:"varint,7,opt,name=probing,proto3" json:"probing,omitempty"`
 	// Not set by releases that do not buffer messages during the pause.
 	Replay *Replay `protobuf:"bytes,8,opt,name=replay,proto3" json:"replay,omitempty"`
-	// How far the publications without history of other regions have been delivered. Not set by release 0.4.0.
+	// How far the publications without history of other regions have been delivered.
 	BroadcastCursors []*v1.BroadcastCursor `protobuf:"bytes,9,rep,name=broadcast_cursors,json=broadcastCursors,proto3" json:"broadcast_cursors,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
