@@ -202,3 +202,29 @@ func TestFailedClientIsARiskAfterABreak(t *testing.T) {
 	m.run(3 * timeout)
 	m.wantWarned("n5")
 }
+
+// TestLateClientAddsNoLoad covers a client node that has lost contact with the core nodes, because it lacks CPU time.
+// Every node reads the heartbeats of the core nodes, so these must not become more frequent or larger.
+func TestLateClientAddsNoLoad(t *testing.T) {
+	for _, isLate := range []bool{true, false} {
+		m := newCoreMesh(t)
+		m.announcement = []byte("rules")
+		m.run(2 * interval)
+		m.muted = "n4"
+		m.run(2 * timeout)
+		core, h := m.tables["n1"], m.tables["n4"].NextHeartbeat(m.now)
+		core.NextHeartbeat(m.now)
+		h.IsLate, h.Unlinked = isLate, []string{"n2"}
+		core.Receive(h, m.now)
+		if core.HasNews() == isLate {
+			t.Errorf("late: %v; the core node sends an early heartbeat: %v", isLate, core.HasNews())
+		}
+		next := core.NextHeartbeat(m.now)
+		if !slices.ContainsFunc(next.Hears, func(h Heard) bool { return h.Node == "n4" }) {
+			t.Errorf("late: %v; the next heartbeat does not list the client node: %v", isLate, next.Hears)
+		}
+		if slices.ContainsFunc(next.Hears, func(h Heard) bool { return h.Announcement != nil }) {
+			t.Errorf("late: %v; the next heartbeat repeats announcements: %v", isLate, next.Hears)
+		}
+	}
+}

@@ -284,8 +284,10 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 		t.number++
 	}
 	h.Number, t.changed = t.number, false
-	knowsBrokenLink := !h.IsClient &&
-		slices.ContainsFunc(t.peers, func(p *peer) bool { return p.heard && len(p.last.Unlinked) > 0 })
+	// A client node has no links of its own. If it reports one as broken while no core node does, it is merely late.
+	knowsBrokenLink := slices.ContainsFunc(t.peers, func(p *peer) bool {
+		return p.heard && t.isFellowCore(p) && len(p.last.Unlinked) > 0
+	})
 	for _, p := range t.peers {
 		if p.heard && !t.isFellowClient(p) {
 			heard := Heard{Status: p.last.Status, Linked: p.linked}
@@ -339,6 +341,8 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 		t.changed = true // the peer has changed its external server, and its messages wait for this node's heartbeat
 	}
 	wasHeard, wasLinked := p.heard, p.linked
+	// A late client node often loses contact and returns. Every node would have to read an early heartbeat about that.
+	canWait := h.IsClient && h.IsLate && p.everLinked
 	wasPrompt := now.Sub(p.startedBy)-h.Uptime < t.cfg.Interval // only then may h correct the drift between the clocks
 	p.linked, p.echo = false, 0
 	for _, other := range h.Hears {
@@ -388,7 +392,7 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 		t.recordLoss(now)
 	}
 	isNewlyHeard, isNewlyLinked := p.heard && !wasHeard, p.linked && !wasLinked
-	t.changed = t.changed || isNewlyHeard || isNewlyLinked
+	t.changed = t.changed || (isNewlyHeard || isNewlyLinked) && !canWait
 }
 
 func (t *Table) relay(h Heard, now time.Time) {
