@@ -86,6 +86,9 @@ func (dr *Directory) fetchMissed(ctx context.Context) (sources absence.Sources) 
 		if dr.absence.Outage() > access.MaxAbsence {
 			dr.access.ReconnectAll()
 		}
+		if !dr.absence.IsCatchingUp() && !dr.deps.Broker.Fabric().IsExternal() {
+			return sources // the return of the lease begins another round, and the rest visits every channel and actor
+		}
 		if dr.absence.HasServed() { // a purge does not wait for an absent node
 			dr.deps.Broker.Fabric().AssumeMissedPurges()
 			dr.deps.System.DropCachedData(time.Now())
