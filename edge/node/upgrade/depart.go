@@ -91,23 +91,22 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	d.report.Moved = up.moveUncarriable(ctx, d.carrier)
 	up.deps.App.EndKeepAlive(ctx)
 	up.deps.Fabric.Role().HandOffClients(ctx) // some may have returned if the previous steps took minutes
-	resumeWrites := up.system.PauseWrites()
+	var resumeWrites func()
+	err = repeatWhileLate(ctx, up.env.Lateness.IsLate, up.deps.Fabric.Absence().Serves, func() (err error) {
+		resumeWrites = up.system.PauseWrites()
+		if err = up.announce(ctx, d); err != nil {
+			resumeWrites()
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
 	defer func() {
 		if err != nil {
 			resumeWrites()
 		}
 	}()
-	if err := up.finishWrites(ctx, writesTimeout); err != nil {
-		return err
-	}
-	if err := errors.Join(context.Cause(ctx), d.checked.Unchanged()); err != nil {
-		return err
-	}
-	announce, cancel := context.WithTimeout(ctx, announceTimeout)
-	defer cancel()
-	if err := up.beginPause(announce); err != nil {
-		return fmt.Errorf("cannot announce the pause to the cluster: %w", err)
-	}
 	up.state.process.reportPause(true)
 	calls, cancel := context.WithTimeout(ctx, callsTimeout)
 	defer cancel()
@@ -132,6 +131,22 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	}
 	up.deps.Edge.Stop()
 	up.startBacklog(d)
+	return nil
+}
+
+// announce begins the pause once the clients' writes have finished.
+func (up *Upgrader) announce(ctx context.Context, d *departure) error {
+	if err := up.finishWrites(ctx, writesTimeout); err != nil {
+		return err
+	}
+	if err := errors.Join(context.Cause(ctx), d.checked.Unchanged()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	if err := up.beginPause(ctx); err != nil {
+		return fmt.Errorf("cannot announce the pause to the cluster: %w", err)
+	}
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric/absence"
 	"hawser/cluster/membership"
 	"hawser/edge/node/messaging"
+	"hawser/proto/support/lateness"
 	pausev1 "hawser/proto/support/pause/v1"
 	"hawser/proto/support/ticks"
 )
@@ -31,6 +32,8 @@ const (
 	clusterPoll = time.Millisecond
 	// cancelWait limits how long cancelPause waits for the leader.
 	cancelWait = time.Second
+	// servingPoll is how often repeatWhileLate checks whether the node serves.
+	servingPoll = 100 * time.Millisecond
 
 	// settleWait is how long a new process may take to pass its first health check before its
 	// clients are told that it is degraded.
@@ -68,6 +71,22 @@ func (up *Upgrader) beginPause(ctx context.Context) error {
 		up.env.Log.Info("cannot hand over the JetStream leadership before the upgrade", "node", up.env.Node, "err", err)
 	}
 	return nil
+}
+
+// repeatWhileLate repeats an attempt to begin the pause that has failed because the node was behind. A late node can
+// lose its lease although the cluster is healthy. Between the attempts, it waits until the node serves again.
+func repeatWhileLate(ctx context.Context, isLate, serves func() bool, attempt func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, lateness.Extend(announceTimeout, true))
+	defer cancel()
+	for {
+		err := attempt()
+		if !errors.Is(err, absence.ErrBehind) || !isLate() {
+			return err
+		}
+		if !ticks.Sleep(ctx, servingPoll) || ticks.Await(ctx, servingPoll, serves) != nil {
+			return err
+		}
+	}
 }
 
 // otherNodes returns the other nodes that may be running.
