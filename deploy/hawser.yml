@@ -266,9 +266,7 @@ edge:
   # handshake. Default node. With "node", a session ticket is valid only on the node
   # that issued it. With "cluster", the ticket is valid on every node, and the leader
   # rotates the ticket keys. To use "cluster", set it on all nodes and give them the
-  # same auth.resume_secret. Shared tickets take effect once every node runs a release
-  # that supports them. After that, nodes cannot be downgraded to an older release.
-  # Accepts node or cluster.
+  # same auth.resume_secret. Accepts node or cluster.
   tls_tickets: node
   # Selects whether the node uses eBPF to determine why client TCP connections failed.
   # Default auto. The results appear in the output of "hawser session autopsy". The

@@ -82,8 +82,8 @@ func (c *Client) SetHealthPolicy(ctx context.Context, body api.HealthPolicy, opt
 
 // SetCommandSet calls PUT /v1/cluster/command-set.
 //
-// Enable a newer version of the set of Raft commands, once all nodes have been upgraded. This
-// cannot be undone.
+// Enable a newer version of the set of Raft commands, which cannot be undone. The leader enables
+// the version that this release needs by itself.
 func (c *Client) SetCommandSet(ctx context.Context, set uint32, opts ...Option) (*api.Outcome, error) {
 	return call[api.Outcome](ctx, c, "PUT", "/v1/cluster/command-set", nil, api.CommandSet{CommandSet: set}, opts)
 }
@@ -345,9 +345,8 @@ func (c *Client) Settings(ctx context.Context) (*api.Settings, error) {
 
 // ChangeSettings calls POST /v1/settings.
 //
-// Validate new shared settings on every node, store them and wait until they are in effect. The
-// request supports Idempotency-Key. The first change enables Raft command set 4, which releases
-// before 0.4.0 do not support. The caller must check the Pending field of the result.
+// Validate new shared settings on every node, store them and wait until they are in effect.
+// The request supports Idempotency-Key. The caller must check the Pending field of the result.
 func (c *Client) ChangeSettings(ctx context.Context, body api.ChangeSettings, opts ...Option) (*api.SettingsOutcome, error) {
 	return call[api.SettingsOutcome](ctx, c, "POST", "/v1/settings", nil, body, opts)
 }
@@ -422,8 +421,7 @@ func (c *Client) Regions(ctx context.Context, opts ...Option) (*api.Regions, err
 
 // InviteRegion calls POST /v1/region-invitations.
 //
-// Create a token with which one other region can link to this region. The first token enables Raft
-// command set 3, which releases before 0.3.0 do not support.
+// Create a token with which one other region can link to this region.
 func (c *Client) InviteRegion(ctx context.Context, body api.InviteRegion, opts ...Option) (*api.RegionInvitation, error) {
 	return call[api.RegionInvitation](ctx, c, "POST", "/v1/region-invitations", nil, body, opts)
 }

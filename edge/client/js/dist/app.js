@@ -167,7 +167,7 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
   } catch (error) {
     const { code, temporary } = error;
     if (isCancellation(error) && !reader.failure) return { status: "cancelled", text: stored };
-    if (!temporary && code !== ENDED && code !== 409 && fence) await sendCompatibly(send, [{ op: "end", key, status: "cancelled", failed: true, fence }]).catch(() => {
+    if (!temporary && code !== ENDED && code !== 409 && fence) await send([{ op: "end", key, status: "cancelled", failed: true, fence }]).catch(() => {
     });
     throw reader.failure ? reader.failure.cause : error;
   } finally {
@@ -183,19 +183,11 @@ async function sendWithRetries(send, ops) {
   const deadline = performance.now() + RETRY_MS;
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1e3)) {
     try {
-      return await sendCompatibly(send, ops);
+      return await send(ops);
     } catch (error) {
       if (!error.temporary || performance.now() >= deadline) throw error;
     }
     await delay(pauseMs);
-  }
-}
-async function sendCompatibly(send, ops) {
-  try {
-    return await send(ops);
-  } catch (error) {
-    if (error.code !== 400 || !ops.some((op) => op.op === "end" && op.failed)) throw error;
-    return send(ops.map((op) => op.op === "end" ? { ...op, failed: false } : op));
   }
 }
 function delay(ms) {

@@ -433,9 +433,9 @@ var DEFAULT_PART_BYTES = 24 << 10;
 var MIN_GAIN_BYTES = 256;
 var GUARDS = /* @__PURE__ */ new Map([
   // This update decodes, but cannot be applied, because its only item follows an item that does not exist. Before
-  // 0.4.0 first writes on a connection, it applies all records to a new document. It therefore never writes.
+  // such a provider first writes on a connection, it applies all records to a new document. It therefore never writes.
   ["y:guard:0:1", "AQH/////DwCB/////w8BAQA="],
-  // 0.4.0 reports the name of this invalid record as an error.
+  // It reports the name of this invalid record as an error.
   ["y:upgrade-the-hawser-sdk-to-open-this-document:0:1", ""]
 ]);
 var INITIALIZED_KEY = "y-initialized";
