@@ -11,8 +11,6 @@ import (
 // responses contain no key material.
 func TestTicketKeys(t *testing.T) {
 	g := newRig(t, nil, "n1", "n2")
-	wantReason(t, g.ask("n2", "POST", "/v1/tls/tickets/rotate", nil), api.ReasonUnsupported) // command set 1 does not support ticket keys
-	into[api.Outcome](t, g.ask("n2", "PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: 2}))
 	for range 2 { // the first rotation creates the initial key
 		into[api.Outcome](t, g.ask("n2", "POST", "/v1/tls/tickets/rotate", nil))
 	}

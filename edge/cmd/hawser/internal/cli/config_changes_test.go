@@ -43,12 +43,13 @@ func writeFiles(t *testing.T, files map[string]string) {
 
 func TestCheckNamesClosedDefaults(t *testing.T) {
 	const hook, rules = `hooks: {url: "https://app.example.org", connect: true}` + "\n", `channels: [{pattern: ">", subscribe: token}]` + "\n"
+	const outbox = `outbox: {url: "postgres://db.example.org/shop", tenants: [app]}`
 	t.Chdir(t.TempDir())
 	for text, want := range map[string][]string{
 		hook: {"subscribing needs a grant", "claims from the connect hook are dropped"},
-		hook + rules + "auth: {app_claims: [role]}":                               nil,
-		"auth: {allow_anonymous: true}":                                           nil,
-		rules + `outbox: {url: "postgres://db.example.org/shop", tenants: [app]}`: nil,
+		hook + rules + "auth: {app_claims: [role]}": nil,
+		"auth: {allow_anonymous: true}":             nil,
+		"auth: {allow_anonymous: true}\n" + outbox:  nil,
 	} {
 		writeFiles(t, map[string]string{"hawser.yml": text})
 		checkNotes(t, want...)

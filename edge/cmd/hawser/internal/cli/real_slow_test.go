@@ -5,6 +5,8 @@ package cli
 import (
 	"context"
 	"net/http"
+	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -58,5 +60,23 @@ func awaitNodes(t *testing.T, admin string) {
 		if ctx.Err() != nil {
 			t.Fatalf("the node is not in the ring: %+v", r)
 		}
+	}
+}
+
+// TestBannerPublishesWithBash runs the banner's request to the embedded NATS server.
+func TestBannerPublishesWithBash(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("bash is not installed")
+	}
+	r := hawser.Start(t, nil, freePorts(t))
+	script := regexp.MustCompile(`exec 3<>.*`).FindString(readBanner(t, r))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if out, err := exec.CommandContext(ctx, "bash", "-c", script).CombinedOutput(); !strings.Contains(string(out), `"position"`) {
+		t.Errorf("%s: got %q, %v, want the publication's position", script, out, err)
+	}
+	r.Signals <- syscall.SIGTERM
+	if code := r.Wait(); code != command.ExitOK {
+		t.Errorf("exit %d, want 0", code)
 	}
 }

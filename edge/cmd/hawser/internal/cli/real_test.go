@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
@@ -52,24 +51,6 @@ func readBanner(t *testing.T, r *commandtest.Running) string {
 		text.WriteString(r.Stdout.Text() + "\n")
 	}
 	return text.String()
-}
-
-// TestBannerPublishesWithBash runs the banner's request to the embedded NATS server.
-func TestBannerPublishesWithBash(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("bash is not installed")
-	}
-	r := hawser.Start(t, nil, freePorts(t))
-	script := regexp.MustCompile(`exec 3<>.*`).FindString(readBanner(t, r))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if out, err := exec.CommandContext(ctx, "bash", "-c", script).CombinedOutput(); !strings.Contains(string(out), `"position"`) {
-		t.Errorf("%s: got %q, %v, want the publication's position", script, out, err)
-	}
-	r.Signals <- syscall.SIGTERM
-	if code := r.Wait(); code != command.ExitOK {
-		t.Errorf("exit %d, want 0", code)
-	}
 }
 
 // TestDevServes runs the first command in the README. It verifies that the demo page is

@@ -59,7 +59,8 @@ func TestFlagWording(t *testing.T) {
 	for _, name := range []string{
 		"cluster/admin/ops_core.go", "cluster/admin/ops_enroll.go", "cluster/admin/stop.go",
 		"cluster/backup/configuration.go", "cluster/backup/format.go", "cluster/membership/natsgroup.go",
-		"edge/node/backends/outbox.go", "edge/node/settings/change.go", "edge/protocols/pusher/pushernode/tenant.go",
+		"edge/node/backends/outbox.go", "edge/node/settings/change.go", "edge/node/settings/effects.go",
+		"edge/protocols/pusher/pushernode/tenant.go",
 	} {
 		text, err := os.ReadFile("../../../../../" + name)
 		if err != nil {
