@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"iter"
 
 	"hawser/proto/cause"
@@ -94,9 +95,16 @@ func amendingRecords(b *clusterv1.JournalBatch) iter.Seq2[connKey, *clusterv1.Jo
 // amendHistory applies later corrections to the records of a session, so that a connection
 // that was wrongly recorded as lost appears as a single connection. The connection's
 // node_lost record and the record of its restoration are omitted. Its close record is
-// changed to use the original segment and connection number.
+// changed to use the original segment and connection number. If the client had already left, the node_lost record
+// stays, and the later records of that connection are omitted.
 func amendHistory(found []SessionRecord, amended map[connKey]*clusterv1.JournalRecord) []SessionRecord {
-	first := make(map[connKey]connKey)
+	first, isLost := make(map[connKey]connKey), make(map[connKey]bool)
+	resumedAt := make(map[uint64]int64) // by pairKey
+	for _, h := range found {
+		if r := h.Record; r.GetResumed() && !IsClose(h) && r.GetPriorConn() == 0 {
+			resumedAt[pairKey(r, r.GetGeneration())] = r.GetTimeMs()
+		}
+	}
 	kept := found[:0]
 	for _, h := range found {
 		r := h.Record
@@ -109,19 +117,37 @@ func amendHistory(found []SessionRecord, amended map[connKey]*clusterv1.JournalR
 			first[key] = prior
 			continue
 		}
-		if a := amended[key]; a != nil && cause.Code(r.GetCause()) == cause.NodeLost {
-			if a.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN {
-				continue
-			}
-			a.Conn = r.GetConn()
-			h.Record, h.Writer, h.Corrected = a, h.Node, true
+		original, restored := first[key]
+		if restored && isLost[original] {
+			continue
 		}
-		if original, restored := first[key]; restored {
+		if a := amended[key]; a != nil && cause.Code(r.GetCause()) == cause.NodeLost {
+			switch at, hasResumed := resumedAt[pairKey(r, r.GetGeneration()+1)]; {
+			case hasResumed && confirmsLoss(a, at):
+				isLost[cmp.Or(original, key)] = true
+			case a.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN:
+				continue
+			default:
+				a.Conn = r.GetConn()
+				h.Record, h.Writer, h.Corrected = a, h.Node, true
+			}
+		}
+		if restored {
 			h.Segment, h.Record.Conn = original.Segment, original.number
 		}
 		kept = append(kept, h)
 	}
 	return kept
+}
+
+// confirmsLoss reports whether a node_lost record stands despite its amendment, given that the session resumed at the
+// given time. A node that wakes from a hang sees only that the client has gone, and does not know why.
+func confirmsLoss(amendment *clusterv1.JournalRecord, resumedAt int64) bool {
+	if amendment.GetKind() == clusterv1.JournalKind_JOURNAL_KIND_OPEN {
+		return true
+	}
+	isDisconnect := cause.Code(amendment.GetCause()).IsDisconnect(cause.EndNumber(amendment.GetEnd()))
+	return !isDisconnect && resumedAt <= amendment.GetTimeMs()
 }
 
 // restoredCause is the key in SegmentReport.Causes for connections that continue in a later

@@ -17,9 +17,10 @@ const (
 // resumePairs pairs each disconnect with the connection that resumed its session. Either may come first in
 // the journal. The zero value is ready to use. Times are Unix milliseconds.
 type resumePairs struct {
-	disconnects unpaired[int64]
-	resumes     unpaired[resume]
-	aged        int64 // when advance last aged the entries
+	disconnects recent[int64]
+	resumes     recent[resume]
+	paired      recent[int64] // resume.arrived of the pairs that are complete
+	aged        int64         // when advance last aged the entries
 }
 
 type resume struct {
@@ -40,13 +41,16 @@ func (p *resumePairs) advance(now int64) {
 		p.aged = now
 		p.disconnects.age()
 		p.resumes.age()
+		p.paired.age()
 	}
 }
 
 // addResume returns the time of the disconnect that preceded the open record r, if it is known already.
 func (p *resumePairs) addResume(r *clusterv1.JournalRecord, back resume) (ended int64, ok bool) {
 	key := pairKey(r, r.GetGeneration())
-	if ended, ok = p.disconnects.take(key); !ok {
+	if ended, ok = p.disconnects.take(key); ok {
+		p.paired.put(key, back.arrived)
+	} else {
 		p.resumes.put(key, back)
 	}
 	return ended, ok
@@ -55,7 +59,9 @@ func (p *resumePairs) addResume(r *clusterv1.JournalRecord, back resume) (ended 
 // addDisconnect returns the resume that followed the close record r, if it is known already.
 func (p *resumePairs) addDisconnect(r *clusterv1.JournalRecord, ended int64) (back resume, ok bool) {
 	key := pairKey(r, r.GetGeneration()+1)
-	if back, ok = p.resumes.take(key); !ok {
+	if back, ok = p.resumes.take(key); ok {
+		p.paired.put(key, back.arrived)
+	} else {
 		p.disconnects.put(key, ended)
 	}
 	return back, ok
@@ -66,12 +72,17 @@ func (p *resumePairs) findResume(r *clusterv1.JournalRecord) (resume, bool) {
 	return p.resumes.get(pairKey(r, r.GetGeneration()+1))
 }
 
-// unpaired is a map of limited size, which forgets its older half at once.
-type unpaired[V any] struct{ newer, older map[uint64]V }
+// findPaired returns when the session resumed after the connection of r had been counted as a disconnect, if it did.
+func (p *resumePairs) findPaired(r *clusterv1.JournalRecord) (arrived int64, ok bool) {
+	return p.paired.get(pairKey(r, r.GetGeneration()+1))
+}
 
-func (u *unpaired[V]) age() { u.newer, u.older = nil, u.newer }
+// recent is a map of limited size, which forgets its older half at once.
+type recent[V any] struct{ newer, older map[uint64]V }
 
-func (u *unpaired[V]) put(key uint64, v V) {
+func (u *recent[V]) age() { u.newer, u.older = nil, u.newer }
+
+func (u *recent[V]) put(key uint64, v V) {
 	if len(u.newer) == maxUnpaired {
 		u.age()
 	}
@@ -81,14 +92,14 @@ func (u *unpaired[V]) put(key uint64, v V) {
 	u.newer[key] = v
 }
 
-func (u *unpaired[V]) get(key uint64) (v V, ok bool) {
+func (u *recent[V]) get(key uint64) (v V, ok bool) {
 	if v, ok = u.newer[key]; !ok {
 		v, ok = u.older[key]
 	}
 	return v, ok
 }
 
-func (u *unpaired[V]) take(key uint64) (v V, ok bool) {
+func (u *recent[V]) take(key uint64) (v V, ok bool) {
 	v, ok = u.get(key)
 	delete(u.newer, key)
 	delete(u.older, key)

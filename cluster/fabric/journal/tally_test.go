@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -116,15 +117,66 @@ func TestFiguresOfACrash(t *testing.T) {
 		t.Errorf("got %+v for an hour without records, want 200 connections", f)
 	}
 
-	restored := openRecord("0")
-	restored.PriorIncarnation, restored.PriorConn = 1, 1
-	s.write(Segment{"n1", 2}, crash+time.Minute, restored)
+}
+
+// TestFiguresOfAHang lets a node return after its connections were recorded as lost. A client that has waited for it
+// was not disconnected, but one that has resumed elsewhere was, whatever the node makes of its old socket.
+func TestFiguresOfAHang(t *testing.T) {
+	s, hung, back := newScript(), Segment{"n1", 1}, Segment{"n1", 2}
+	sessions := []string{"waits", "leaves", "leaves and is corrected", "left before"}
+	var lost []*clusterv1.JournalRecord
+	for _, session := range sessions {
+		s.write(hung, 0, openRecord(session))
+		lost = append(lost, closeRecord(session, cause.NodeLost))
+	}
+	s.write(Segment{"n2", 1}, 5*time.Second, resumeRecord(sessions[1]), resumeRecord(sessions[3]))
+	s.write(hung, 7*time.Second, lost...)
+	s.write(Segment{"n2", 1}, 9*time.Second, resumeRecord(sessions[2]))
+
+	amendments := []*clusterv1.JournalRecord{openRecord(sessions[0]), openRecord(sessions[1]),
+		closeRecord(sessions[2], cause.Replaced), closeRecord(sessions[3], cause.ClientClosed)}
+	amended := map[connKey]*clusterv1.JournalRecord{}
+	for i, r := range amendments {
+		r.PriorIncarnation, r.PriorConn = 1, uint64(i+1)
+		amended[connKey{hung, r.GetPriorConn()}] = r
+	}
+	s.write(back, time.Minute, amendments[:2]...)
+	now := s.since.Add(time.Minute)
+	for i, at := range []time.Time{now, s.since.Add(time.Second)} {
+		amendments[2+i].Kind, amendments[2+i].TimeMs = clusterv1.JournalKind_JOURNAL_KIND_CLOSE, at.UnixMilli()
+	}
+	s.add(&clusterv1.JournalBatch{Node: "n1", Incarnation: 2, TimeMs: now.UnixMilli(), Opened: 2,
+		State: clusterv1.JournalState_JOURNAL_STATE_OPEN, Corrections: amendments[2:]}, now)
+
 	_, total, _ := s.lossesSince(s.since)
 	charted := (&Tally{totals: s.totals}).CrashCloses(5 * time.Second)
-	f = s.figures(s.since, s.since.Add(time.Hour))
-	if f.Disconnects != 99 || total != 99 || charted[s.since.Add(crash+5*time.Second).Unix()] != 100 {
-		t.Errorf("after an amendment: got %d disconnects, %d losses and the chart %v, want 99, 99 and 100",
+	f := s.figures(s.since, s.since.Add(time.Hour))
+	if f.Disconnects != 2 || total != 2 || charted[s.since.Add(5*time.Second).Unix()] != 4 {
+		t.Errorf("got %d disconnects, %d losses and the chart %v, want 2, 2 and an unchanged 4",
 			f.Disconnects, total, charted)
+	}
+
+	for i, want := range [][]cause.Code{{cause.Replaced}, {cause.NodeLost}, {cause.NodeLost}, {cause.ClientClosed}} {
+		found := []SessionRecord{{Segment: hung, Record: lost[i]}}
+		if i > 0 {
+			resumed := resumeRecord(sessions[i])
+			resumed.TimeMs = s.since.Add(5 * time.Second).UnixMilli()
+			found = append(found, SessionRecord{Segment: Segment{"n2", 1}, Record: resumed})
+		}
+		if i < 2 { // the restored connection ends later
+			end := closeRecord(sessions[i], cause.Replaced)
+			end.Kind = clusterv1.JournalKind_JOURNAL_KIND_CLOSE
+			found = append(found, SessionRecord{Segment: back, Record: amendments[i]}, SessionRecord{Segment: back, Record: end})
+		}
+		var got []cause.Code
+		for _, h := range amendHistory(found, amended) {
+			if IsClose(h) {
+				got = append(got, cause.Code(h.Record.GetCause()))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the history of the client that %s has the closes %v, want %v", sessions[i], got, want)
+		}
 	}
 }
 

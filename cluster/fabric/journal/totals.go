@@ -224,6 +224,9 @@ func (s *totals) dateCrash(b *clusterv1.JournalBatch, written int64) *crash {
 func (s *totals) amend(b *clusterv1.JournalBatch, written int64) {
 	var survived map[connKey]bool
 	for prior, r := range amendingRecords(b) {
+		if at, hasResumed := s.resumes.findPaired(r); hasResumed && confirmsLoss(r, at) {
+			continue
+		}
 		if c := s.crashes[prior.Segment]; c != nil {
 			s.retract(c, written)
 		}
