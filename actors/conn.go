@@ -627,6 +627,8 @@ func (c *Conn) end(e session.Ended) {
 	}
 	s := c.system
 	defer s.alive.Add(-1)
+	s.ending.Add(1)
+	defer s.ending.Add(-1)
 	claims, isFinishing := s.private.claims(c), c.beginFinishing()
 	c.shard.send(detach{c})
 	if !isFinishing {

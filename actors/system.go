@@ -26,6 +26,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/refusals"
 	"hawser/proto/support/stacks"
+	"hawser/proto/support/ticks"
 )
 
 // Deps holds the dependencies of a System. A field is required unless its comment allows
@@ -167,6 +168,7 @@ type System struct {
 	traces         atomic.Pointer[[]ports.LiveTrace] // nil if there are no live traces
 	conns          atomic.Int64
 	alive          atomic.Int64  // number of connection actors that have not stopped
+	ending         atomic.Int64  // number of connections that may have left their shard, but are still recording their end
 	millis         atomic.Uint32 // the node's running time at the last Tick; wraps around after 49 days
 	next           atomic.Uint32 // round-robin counter for assigning connections to shards
 	lastPanic      atomic.Int64  // time of the last logged panic, in Unix seconds
@@ -764,6 +766,9 @@ func (s *System) Close(ctx context.Context) error {
 			return fmt.Errorf("actors: shutdown interrupted while %d connections were still open: %w",
 				s.Conns(), context.Cause(ctx))
 		}
+	}
+	if err := ticks.Await(ctx, time.Millisecond, func() bool { return s.ending.Load() == 0 }); err != nil {
+		return fmt.Errorf("actors: shutdown interrupted while connections were ending: %w", err)
 	}
 	s.releasePresence(true)
 	s.topics.close()
