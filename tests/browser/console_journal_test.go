@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"syscall"
 	"testing"
 
 	"hawser/edge/client"
@@ -51,7 +52,7 @@ func TestConsoleExplainsCrash(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  3,
 		Errors: harness.EvictionErrors,
-		Args:   []string{harness.NoRelays},
+		Args:   []string{harness.NoRelays, "--auth.hmac_secret=" + harness.Secret},
 	})
 	crowd := c.Gather(30, harness.ChannelNames(1))
 	ann := harness.NewSDK(t, nil, client.Config{
@@ -76,11 +77,33 @@ func TestConsoleExplainsCrash(t *testing.T) {
 	if got := tab.Text(id("rate-hour")); got == "0%" || got == "–" {
 		t.Errorf("got the disconnect rate %s after a crash", got)
 	}
+	tab.Wait(id("lost"), "their node stopped responding")
 	tab.screenshot("crash")
 	tab.Click(id("tab-sessions"))
 	tab.Fill(id("search-tenant"), "demo")
 	tab.Fill(id("search-user"), "ann")
 	tab.Click(id("search"))
 	tab.Wait(id("why-verdict"), "node_lost")
+	tab.Wait(id("why-verdict"), "The session resumed on")
 	tab.screenshot("crash-why")
+}
+
+// TestConsoleKickOnHungNode verifies that a kick does not claim to know what a silent node has done.
+func TestConsoleKickOnHungNode(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Errors: harness.EvictionErrors,
+		Args:   []string{harness.NoRelays, "--auth.hmac_secret=" + harness.Secret},
+	})
+	hung := harness.Without(c.Nodes, c.Leader())[0]
+	raw, reply := harness.ConnectRaw(t, hung.Process, `"token":"`+harness.MintToken(t, "--user=ann")+`"`)
+	defer raw.Conn.Close()
+	tab := b.Open("console", "http://"+c.Leader().Admin+"/console/#sessions/demo/"+reply.Connected.Session)
+	tab.Wait(id("kick")+":not([hidden])", "")
+	hung.Signal(syscall.SIGSTOP)
+	defer c.Crash(hung)
+	tab.Click(id("kick"))
+	tab.Wait(id("notice"), "The result is unknown. The session may still be connected on "+hung.ID)
 }

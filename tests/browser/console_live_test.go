@@ -84,6 +84,10 @@ func TestConsolePublishesAsTyped(t *testing.T) {
 		wantNext(t, received, text)
 		tab.Wait(id("notice"), "Published.")
 	}
+	tab.Fill(id("publish-data"), `{"a":1,}`)
+	tab.Click(id("publish"))
+	wantNext(t, received, `{"a":1,}`)
+	tab.Wait(id("notice"), "not valid JSON")
 	tab.CheckProblems(nil)
 }
 

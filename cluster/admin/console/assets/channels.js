@@ -94,12 +94,22 @@ async function refreshBusiest(round) {
   });
 }
 
+/** Reports whether a text starts like a JSON object or array, but is not one. */
+function isBrokenJSON(text) {
+  try {
+    JSON.parse(text);
+    return false;
+  } catch {
+    return /^\s*[[{]/.test(text);
+  }
+}
+
 function publish(path) {
   const text = $("publish-data").value;
   act("Publish", {
     path: `${path}/messages`,
     body: { data: text, event: $("publish-event").value.trim() }, // the node publishes a string's text byte for byte
-    describe: () => "Published.",
+    describe: () => (isBrokenJSON(text) ? "Published as text, because it is not valid JSON." : "Published."),
     onDone: () => $("publish-data").value === text && ($("publish-data").value = ""),
   });
 }

@@ -124,12 +124,17 @@ function onEvent(event) {
 }
 
 function openOverview(scope) {
-  new Poll(scope, refreshDisconnects, { every: 4500, patience: 4500, cards: ["disconnects"] });
+  const lost = openLost(scope);
+  let known; // the number of disconnects when the groups were last read
+  new Poll(scope, async (round) => {
+    const disconnects = await refreshDisconnects(round);
+    if (known !== undefined && disconnects !== known) lost.refresh();
+    known = disconnects;
+  }, { every: 4500, patience: 4500, cards: ["disconnects"] });
   new Poll(scope, refreshTopology, { every: 4500, patience: 4500, cards: ["topology"] });
   new Poll(scope, refreshRegions, { cards: ["regions"] });
   new Poll(scope, refreshForecast, { every: 60_000, cards: ["forecast"] });
   openTraffic(scope);
-  openLost(scope);
 }
 
 function openCluster(scope) {
@@ -210,5 +215,10 @@ $("token-form").addEventListener("submit", (event) => {
   event.preventDefault();
   useToken($("token").value.trim());
 });
-$("token-forget").addEventListener("click", () => useToken(""));
+const signOuts = new BroadcastChannel("hawser.console.sign-out"); // each tab has its own copy of the token
+signOuts.addEventListener("message", () => token.get() && useToken(""));
+$("token-forget").addEventListener("click", () => {
+  signOuts.postMessage(null);
+  useToken("");
+});
 start();

@@ -43,7 +43,10 @@ function makeRow({ id, name }) {
   return element("tr", {}, Object.assign(element("th", { text: name }), { scope: "row" }), ...cells);
 }
 
-/** @param {import("./scope.js").Scope} round */
+/**
+ * Shows the figures, and returns the number of disconnects in the last day, if it is known.
+ * @param {import("./scope.js").Scope} round
+ */
 export async function refreshDisconnects(round) {
   /** @type {{ hour?: Period, day?: Period, incomplete?: string, refusal?: string }} */
   const { hour, day, incomplete, refusal } = await round.get("/v1/journal/disconnects").catch((error) => {
@@ -64,4 +67,5 @@ export async function refreshDisconnects(round) {
     isShort && `The figures reach back only to ${dateTime(day.since)}.`,
   ];
   put($("disconnects-text"), notes.filter(Boolean).join(" "));
+  return day.count;
 }

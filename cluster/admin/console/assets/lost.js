@@ -3,7 +3,7 @@ import { $, clock, count, element, number, put, reconcile } from "./dom.js";
 import { Poll } from "./poll.js";
 import { JOURNAL_MS } from "./scope.js";
 
-/** Reads them. Each look reads a part of the journal, so it is a rare one. */
+/** Reads them. The leader groups the losses for each request, so requests are rare. */
 async function refreshLost(round) {
   let lost;
   try {
@@ -29,8 +29,9 @@ async function refreshLost(round) {
   put($("lost-text"), `${total} As of ${clock(Date.now())}.`);
 }
 
-/** Keeps the groups current until the scope ends. */
+/** Keeps the groups current until the scope ends, and returns their poll. */
 export function openLost(scope) {
   const poll = new Poll(scope, refreshLost, { every: 30_000, patience: Infinity, cards: ["lost", "lost-text"] });
   scope.on($("lost-since"), "change", () => poll.restart());
+  return poll;
 }

@@ -58,7 +58,8 @@ function showSearch(scope, explains) {
 }
 
 function submitSearch() {
-  const [tenant, user, id] = ["search-tenant", "search-user", "search-session"].map((field) => $(field).value.trim());
+  const [tenant, id] = ["search-tenant", "search-session"].map((field) => $(field).value.trim());
+  const user = $("search-user").value; // a user ID may start or end with a space
   $("search-tenant").setCustomValidity(id && !tenant ? "Enter a tenant as well. Session IDs are unique only within a tenant." : "");
   if (!$("search-form").reportValidity()) return;
   if (!id) asked = { tenant, user };
@@ -96,8 +97,11 @@ function kick(path) {
   act("Kick", {
     path: `${path}/kick`,
     body: { reason: "console" },
-    describe: (kicked) => (kicked.node ? `The session was disconnected from ${kicked.node} and cannot be resumed.` : "The session was not connected. It can no longer be resumed."),
-    warn: (kicked) => kicked.unanswered?.length && `It may still resume on ${kicked.unanswered.join(", ")}, which did not respond.`,
+    describe: ({ node, unanswered }) => {
+      if (unanswered?.length) return node ? `The session was disconnected from ${node}.` : "The result is unknown.";
+      return node ? `The session was disconnected from ${node} and cannot be resumed.` : "The session was not connected. It can no longer be resumed.";
+    },
+    warn: ({ node, unanswered }) => unanswered?.length && `The session may ${node ? "resume" : "still be connected"} on ${unanswered.join(", ")}, which did not respond. Kick it again later.`,
     onDone: () => ($("kick").hidden = true),
   });
 }
