@@ -96,13 +96,25 @@ func summarizeUser(found []journal.SessionRecord) string {
 	for _, h := range slices.Backward(found) {
 		if journal.IsClose(h) {
 			e := entryOf(h)
-			return fmt.Sprintf("The last connection that ended (%s, at %s) was %s", e.Cause, e.Time.Format(time.RFC3339), e.Text)
+			return fmt.Sprintf("The last connection that ended (%s, at %s) was %s%s",
+				e.Cause, e.Time.Format(time.RFC3339), e.Text, describeResume(found, h.Record))
 		}
 	}
 	if len(found) > 0 {
 		return "No connection of this user ended in the searched period."
 	}
 	return "The journal has no record of this user in the searched period."
+}
+
+// describeResume returns a further sentence if the session resumed after the given close record, and otherwise "".
+func describeResume(found []journal.SessionRecord, closed *clusterv1.JournalRecord) string {
+	for _, h := range found {
+		r := h.Record
+		if r.GetResumed() && r.GetSession() == closed.GetSession() && r.GetGeneration() > closed.GetGeneration() {
+			return fmt.Sprintf(" The session resumed on %s at %s.", h.Node, entryOf(h).Time.Format(time.RFC3339))
+		}
+	}
+	return ""
 }
 
 func entryOf(h journal.SessionRecord) api.AutopsyEntry {

@@ -404,6 +404,9 @@ func (g Group) String() string {
 		fmt.Fprintf(&b, " were disconnected with the cause %s", g.Code)
 	}
 	fmt.Fprintf(&b, ", starting at %s UTC", g.From.UTC().Format(time.DateTime))
+	if g.End == cause.EndNodeLost && g.To.Sub(g.From) > time.Minute { // several failures
+		fmt.Fprintf(&b, " and ending at %s UTC", g.To.UTC().Format(time.DateTime))
+	}
 	switch node := g.Node(); {
 	case node == "":
 	case g.Nodes[node] == g.Count:

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -105,7 +106,11 @@ func newSessionKick(p command.Process) *cobra.Command {
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (*api.Kicked, error) {
 		return c.KickSession(ctx, args[0], args[1], reason)
 	}, func(w io.Writer, k *api.Kicked) {
-		command.Row(w, "closed on", command.Dash(k.Node))
+		absence := "no node, because the session was not connected"
+		if len(k.Unanswered) > 0 {
+			absence = "no node that responded, so the session may still be connected"
+		}
+		command.Row(w, "closed on", cmp.Or(k.Node, absence))
 		command.Row(w, "blocked on", strings.Join(k.Refusing, ", "))
 		command.Row(w, "no response", strings.Join(k.Unanswered, ", "))
 	})

@@ -55,7 +55,8 @@ func newWhy(p command.Process) *cobra.Command {
 }
 
 func userTable(w io.Writer, a *api.UserAutopsy) {
-	fmt.Fprintf(w, "%s\nThe journal was searched back to %s.\n", a.Verdict, a.Since.Format(time.RFC3339))
+	fmt.Fprintln(w, a.Verdict)
+	fmt.Fprintf(w, "The journal was searched back to %s.\n", a.Since.Format(time.RFC3339))
 	if a.More {
 		fmt.Fprintln(w, "Older entries are not shown.")
 	}
