@@ -9,6 +9,8 @@ import (
 const (
 	joinWindow = 40 * time.Millisecond // shortest interval between records that only append
 	maxJoined  = 256                   // appends that are written without waiting for more
+	// maxJoinedBytes is the amount of text beside which the cost of a further change is negligible.
+	maxJoinedBytes = 4 << 10
 	// minSkip and maxSkip bound the number of writes that are not delayed after a delay has
 	// joined nothing.
 	minSkip, maxSkip = 4, 512
@@ -26,7 +28,7 @@ type joiner struct {
 // holdUntil returns the time until which the waiting requests are delayed, or the zero time.
 func (j *joiner) holdUntil(waiting []*request, now time.Time) time.Time {
 	until := j.lastWrite.Add(joinWindow)
-	if j.skip > 0 || !now.Before(until) || len(waiting) >= maxJoined || !areAppends(waiting) {
+	if j.skip > 0 || !now.Before(until) || len(waiting) >= maxJoined || !areAppends(waiting) || areLong(waiting) {
 		return time.Time{}
 	}
 	j.held = true
@@ -38,7 +40,10 @@ func (j *joiner) recordWrite(written []*request, now time.Time) {
 	if j.held = false; !areAppends(written) {
 		return
 	}
-	j.lastWrite = now
+	if j.lastWrite = now; areLong(written) {
+		j.lastWrite = time.Time{} // the next append may be the short rest of a long text
+		return
+	}
 	keys := map[string]bool{}
 	for _, r := range written {
 		keys[r.update.Ops[0].Key] = true
@@ -62,4 +67,13 @@ func areAppends(requests []*request) bool {
 		}
 	}
 	return len(requests) > 0
+}
+
+// areLong reports whether appends have at least maxJoinedBytes of text.
+func areLong(appends []*request) bool {
+	size := 0
+	for _, r := range appends {
+		size += len(r.update.Ops[0].Data)
+	}
+	return size >= maxJoinedBytes
 }
