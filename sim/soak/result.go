@@ -88,9 +88,6 @@ func (d *disconnects) fill(r *Result, performed map[Cause]int, deliveries map[su
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.account(time.Now())
-	rate := func(n int, clientSeconds float64) float64 {
-		return 100 * float64(n) * window.Seconds() / max(clientSeconds, 1e-9)
-	}
 	var clientSeconds float64
 	for _, kind := range r.Config.Kinds {
 		k, total := KindResult{Kind: kind, Disconnects: map[Cause]int{}, Deliveries: deliveries[kind]}, 0
@@ -118,6 +115,11 @@ func (d *disconnects) fill(r *Result, performed map[Cause]int, deliveries map[su
 	}
 	r.Rate, r.Peak = rate(r.Disconnects, clientSeconds), d.peak
 	r.ResumeP50, r.ResumeP99 = d.resumes.Quantile(.5), d.resumes.Quantile(.99)
+}
+
+// rate returns the disconnect rate in percent.
+func rate(n int, clientSeconds float64) float64 {
+	return 100 * float64(n) * window.Seconds() / max(clientSeconds, 1e-9)
 }
 
 // WriteText writes r as a report with tables.

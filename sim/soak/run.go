@@ -213,6 +213,10 @@ func awaitOnline(ctx context.Context, all []*member) error {
 
 // measure publishes and performs the actions.
 func (r *run) measure(ctx context.Context) (*Result, error) {
+	var before reading
+	if r.config.Combination == nil {
+		before = r.readReported(ctx)
+	}
 	r.began = time.Now()
 	r.disconnects.start()
 	for _, f := range r.feeds {
@@ -232,7 +236,7 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 		r.traffic.stop()
 		if ctx.Err() == nil {
 			result.Stalled = r.checkLastPublication(ctx)
-			result.Reported = r.readReported(ctx)
+			result.Reported = r.readReported(ctx).since(before)
 		}
 	}
 	deliveries := map[subscriber.Kind]ledger.Deliveries{}
