@@ -41,7 +41,7 @@ func TestHandoverFields(t *testing.T) {
 			carried: "handshake connect trace queued login channels memberData",
 			rebuilt: "opening decisions updates"},
 		reflect.TypeFor[session.Permit]():    {carried: "User Claims Data Publish EndsMs", dropped: "NeedsHook"},
-		reflect.TypeFor[session.Handshake](): {carried: "Token Remote Header Path Raw", rebuilt: "Group"},
+		reflect.TypeFor[session.Handshake](): {carried: "Token Remote Header Path Raw", rebuilt: "Group", dropped: "AcceptedAt"},
 		reflect.TypeFor[session.Selection](): {carried: "Filter Latest"},
 		reflect.TypeFor[ports.Wire]():        {carried: "Protocol Deflate", rebuilt: "Bytes"},
 		reflect.TypeFor[translated](): {

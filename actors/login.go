@@ -250,6 +250,7 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 		Resumed:       resumed,
 		From:          from,
 		Protocol:      c.dialectName(),
+		AcceptedAt:    c.session.Handshake().AcceptedAt,
 	}, func(err error) {
 		completed := result
 		completed.err = err

@@ -149,6 +149,8 @@ type OpenRecord struct {
 	Resumed                   bool   // true if the session had an earlier connection
 	From                      string // for a resumed session, the node that issued the resume token; empty if unknown
 	Protocol                  string // the name of the connection's dialect; empty for hawser's own protocols
+	// AcceptedAt repeats Handshake.AcceptedAt.
+	AcceptedAt time.Time
 	// Restores is the existing journal handle of an open connection that is being recorded
 	// again, because other nodes may have recorded the connection as lost. The handle
 	// remains valid. Restores is nil for a new connection.

@@ -89,6 +89,8 @@ type Handshake struct {
 	Path   string            // the request path if it has a suffix after the tenant, otherwise empty
 	Raw    *RawHandshake     // set only on a raw path
 	Group  uint16            // the client's group in ports.RTTMeter; set by package actors
+	// AcceptedAt is when the node accepted the client's socket. It is zero if that is unknown.
+	AcceptedAt time.Time
 }
 
 // New returns a session that is waiting for its connect command.

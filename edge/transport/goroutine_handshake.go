@@ -192,6 +192,7 @@ func (e *goroutineEngine) completeUpgrade(nc net.Conn, s *pendingConn, buf []byt
 		return false
 	}
 	nc.SetDeadline(time.Time{})
+	s.acceptedAt = in.Accepted
 	e.recorder.Handshake(time.Since(in.Accepted), s.Early)
 	if e.handOver(nc, s, buf) {
 		return true

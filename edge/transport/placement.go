@@ -65,6 +65,7 @@ type pendingConn struct {
 	admission.Request
 	remote      netip.Addr       // the address to which the per-IP connection limit applies
 	client      netip.Addr       // client address reported by a proxy or an entry node, if any
+	acceptedAt  time.Time        // see ports.Handshake.AcceptedAt
 	handshakeAt time.Time        // when the handshake completed; zero if the connection did not wait afterward
 	early       []byte           // bytes already read from the client
 	first       *message.Decoded // the decoded form of the first message in s.early; nil if not decoded yet
@@ -123,6 +124,7 @@ func (s *pendingConn) wireFormat() ports.Wire {
 // callback before any other code can use t.
 func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)) {
 	params := actors.AttachParams{Transport: t, Wire: s.wireFormat(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path, Raw: s.Raw}}
+	params.Handshake.AcceptedAt = s.acceptedAt
 	if !s.handshakeAt.IsZero() {
 		params.Age = time.Since(s.handshakeAt)
 	}

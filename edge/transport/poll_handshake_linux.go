@@ -163,7 +163,7 @@ func (s *pollSocket) upgrade(st *pendingConn) {
 		s.end()
 		return
 	}
-	st.HTTP = nil
+	st.HTTP, st.acceptedAt = nil, accepted
 	s.state = nil
 	e.recorder.Handshake(time.Since(accepted), st.Early)
 	if e.needsFirstMessage(st) {

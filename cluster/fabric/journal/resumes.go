@@ -24,7 +24,7 @@ type resumePairs struct {
 }
 
 type resume struct {
-	arrived  int64 // when the node received the request
+	arrived  int64 // when the client reached the node
 	accepted int64 // when the node answered it
 }
 

@@ -119,6 +119,19 @@ func TestFiguresOfACrash(t *testing.T) {
 
 }
 
+// TestCrashPrecedesTheHandshakes covers clients that all need as long to return, because their handshakes share a CPU.
+func TestCrashPrecedesTheHandshakes(t *testing.T) {
+	s, dead := newScript(), Segment{"n1", 1}
+	prompt, pooled := resumeRecord("prompt"), resumeRecord("pooled")
+	prompt.LivedMs, pooled.LivedMs = 100, 4000
+	s.write(dead, 0, openRecord("prompt"), openRecord("pooled"))
+	s.write(Segment{"n2", 1}, time.Minute, prompt, pooled)
+	s.write(dead, 2*time.Minute, closeRecord("prompt", cause.NodeLost), closeRecord("pooled", cause.NodeLost))
+	if f := s.figures(s.since, s.since.Add(time.Hour)); f.Reconnects != 2 || f.ReconnectP99 != 100*time.Millisecond {
+		t.Errorf("got %+v, want two reconnects after 100ms", f)
+	}
+}
+
 // TestFiguresOfAHang lets a node return after its connections were recorded as lost. A client that has waited for it
 // was not disconnected, but one that has resumed elsewhere was, whatever the node makes of its old socket.
 func TestFiguresOfAHang(t *testing.T) {

@@ -144,6 +144,9 @@ func (s *totals) addOpen(r *clusterv1.JournalRecord, at, written int64) {
 	}
 	// The client waits for its batch, unless the journal is failing.
 	back := resume{arrived: at, accepted: at}
+	if took := r.GetLivedMs(); took <= maxHandshake.Milliseconds() {
+		back.arrived -= took
+	}
 	if written-at <= maxBatchWait.Milliseconds() {
 		back.accepted = written
 	}
@@ -151,6 +154,10 @@ func (s *totals) addOpen(r *clusterv1.JournalRecord, at, written int64) {
 		s.addReconnect(ended, back)
 	}
 }
+
+// maxHandshake is the longest time before a resume that is attributed to the client's handshakes. An older socket may
+// have been waiting in a proxy's pool.
+const maxHandshake = 2 * time.Second
 
 // maxBatchWait is the longest time for which a record waits for its batch while the journal works.
 const maxBatchWait = 10 * batchInterval

@@ -59,6 +59,9 @@ func (a *Recorder) Open(o ports.OpenRecord, done func(error)) ports.JournalHandl
 		AppClaims:     o.Claims,
 		Protocol:      o.Protocol,
 	}
+	if o.Resumed && !o.AcceptedAt.IsZero() {
+		record.LivedMs = time.Since(o.AcceptedAt).Milliseconds()
+	}
 	if o.Restores != nil {
 		a.journal.Load().Restore(o.Restores.(*journal.Ticket), record)
 		done(nil)

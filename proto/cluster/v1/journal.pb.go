@@ -684,7 +684,8 @@ type JournalRecord struct {
 	// Close records of lost connections only: the client's network, as encoded by package
 	// losses.
 	Network uint64 `protobuf:"varint,15,opt,name=network,proto3" json:"network,omitempty"`
-	// Close records only: the connection's lifetime in milliseconds.
+	// In a close record, the connection's lifetime in milliseconds. In the open record of a resumed session, the time
+	// since the node accepted the socket, or 0 if that is unknown.
 	LivedMs int64 `protobuf:"varint,16,opt,name=lived_ms,json=livedMs,proto3" json:"lived_ms,omitempty"`
 	// The token claims listed in auth.app_claims, as a JSON object of at most 1 KiB. It is empty
 	// if there are no such claims or an older node wrote the record.
