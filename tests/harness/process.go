@@ -247,6 +247,19 @@ func (h *Process) Stop() {
 	}
 }
 
+// AwaitHalt waits for the process to end with a panic that contains the given text. Errors with that text are
+// expected too.
+func (h *Process) AwaitHalt(text string) {
+	h.T.Helper()
+	h.Exit()
+	isOther := func(line string) bool { return !strings.Contains(line, text) }
+	expected := slices.DeleteFunc(h.Log.Complaints(h.errors), isOther)
+	if !slices.ContainsFunc(expected, func(line string) bool { return strings.HasPrefix(line, "panic:") }) {
+		h.T.Errorf("the process has exited without a panic that contains %q", text)
+	}
+	h.errors = slices.Concat(h.errors, expected)
+}
+
 // Kill kills the process and waits for it to exit.
 func (h *Process) Kill() {
 	h.T.Helper()
@@ -406,6 +419,7 @@ func (j *Log) Complaints(allowed []string) (all []string) {
 		message, _ := fields["msg"].(string)
 		isCrash := strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:")
 		switch {
+		case slices.Contains(allowed, line):
 		case !isJSON && strings.Contains(line, "DATA RACE"):
 			// The report may be older than the part that String returns.
 			report, _, _ := strings.Cut(strings.Join(lines[i:], "\n"), "\n==================")

@@ -14,6 +14,7 @@ type change struct {
 var changes = []change{
 	{"configuration keys", "edge.stream_secret", `with "optional", a URL from an access log could impersonate a user`},
 	{"messages", "inquiry.proto ChangeAsk.revoke_until_ms", "a node that ignores the field keeps the token demand permanently"},
+	{"messages", "broadcast.proto BroadcastBatch.dropped_tenants", "only regions that are now refused have read it"},
 }
 
 // changedNames returns the names in changes that belong to a list.

@@ -75,8 +75,11 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 		got, err := s.client().Node(t.Context(), last.id)
 		return err == nil && got.State == "down"
 	})
-	last.AwaitServing()
-	if slices.Index(harness.Releases, release) >= 2 { // releases before 0.3.0 report that they are ready regardless
+	lacksCommandSet := slices.Index(harness.Releases, release) < 4 // the leader raises it now
+	if lacksCommandSet {
+		last.AwaitHalt("start a newer hawser")
+	} else {
+		last.AwaitServing()
 		testkit.Eventually(t, "the old node is not ready", func() bool {
 			return s.status(last, "/readyz") == http.StatusServiceUnavailable
 		})
@@ -84,7 +87,9 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 	first.Kill()
 	s.launch(first, present) // the old process must not keep an upgraded node from starting
 	s.await(s.nodes[:2]...)
-	last.Kill()
+	if !lacksCommandSet {
+		last.Kill()
+	}
 	s.launch(last, present)
 	s.await(s.nodes...)
 
