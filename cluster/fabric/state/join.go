@@ -73,7 +73,7 @@ func areAppends(requests []*request) bool {
 func areLong(appends []*request) bool {
 	size := 0
 	for _, r := range appends {
-		size += len(r.update.Ops[0].Data)
+		size += len(r.update.Ops[0].Text)
 	}
 	return size >= maxJoinedBytes
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -24,7 +25,7 @@ func TestAwaitedAppendsAreRarelyDelayed(t *testing.T) {
 
 func TestLongTextIsNotDelayed(t *testing.T) {
 	appendOf := func(size int) *request {
-		return &request{update: &clientv1.Update{Ops: []*clientv1.Operation{{Op: "append", Key: "t", Data: make([]byte, size)}}}}
+		return &request{update: &clientv1.Update{Ops: []*clientv1.Operation{{Op: "append", Key: "t", Text: strings.Repeat("a", size)}}}}
 	}
 	short, long := []*request{appendOf(10), appendOf(10)}, []*request{appendOf(16 << 10), appendOf(16 << 10)}
 	j, now := joiner{}, time.Unix(1, 0)
