@@ -64,20 +64,6 @@ func (r *Result) comparisons() []comparison {
 
 func (c comparison) agrees() bool { return math.Abs(c.cluster-c.clients) <= tolerance*c.clients }
 
-// Disagreements describes each figure of the cluster that differs from the clients' by more than a tenth.
-// The cluster cannot see the clients that give up on a paused node, so a run with pauses may have some.
-func (r *Result) Disagreements() (all []string) {
-	if r.Reported == nil {
-		return []string{"the cluster reported no figures"}
-	}
-	for _, c := range r.comparisons() {
-		if !c.agrees() {
-			all = append(all, fmt.Sprintf("%s: the cluster reports %.4g, the clients %.4g", c.name, c.cluster, c.clients))
-		}
-	}
-	return all
-}
-
 func (r *Result) writeAgreement(w io.Writer) {
 	if r.Reported == nil {
 		return
