@@ -195,6 +195,7 @@ type Ticket struct {
 // has a deadline.
 type waiter struct {
 	ticket *Ticket
+	record *clusterv1.JournalRecord
 	due    time.Time
 }
 
@@ -331,7 +332,7 @@ func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Tick
 	if futile {
 		t.done = nil
 	} else {
-		j.waiting = append(j.waiting, waiter{t, time.Now().Add(j.cfg.Wait)})
+		j.waiting = append(j.waiting, waiter{t, r, time.Now().Add(j.cfg.Wait)})
 	}
 	first := len(j.waiting) == 1
 	j.mu.Unlock()

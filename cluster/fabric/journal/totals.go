@@ -142,13 +142,9 @@ func (s *totals) addOpen(r *clusterv1.JournalRecord, at, written int64) {
 	if !r.GetResumed() {
 		return
 	}
-	// The client waits for its batch, unless the journal is failing.
-	back := resume{arrived: at, accepted: at}
+	back := resume{arrived: at, accepted: min(at+r.GetWaitedMs(), written)}
 	if took := r.GetLivedMs(); took <= maxHandshake.Milliseconds() {
 		back.arrived -= took
-	}
-	if written-at <= maxBatchWait.Milliseconds() {
-		back.accepted = written
 	}
 	if ended, ok := s.resumes.addResume(r, back); ok {
 		s.addReconnect(ended, back)
@@ -158,9 +154,6 @@ func (s *totals) addOpen(r *clusterv1.JournalRecord, at, written int64) {
 // maxHandshake is the longest time before a resume that is attributed to the client's handshakes. An older socket may
 // have been waiting in a proxy's pool.
 const maxHandshake = 2 * time.Second
-
-// maxBatchWait is the longest time for which a record waits for its batch while the journal works.
-const maxBatchWait = 10 * batchInterval
 
 // addClose counts a close record at the time "at". The client's time to reconnect starts at the time "ended".
 func (s *totals) addClose(b *clusterv1.JournalBatch, r *clusterv1.JournalRecord, at, ended int64) {

@@ -3,6 +3,7 @@ package journal
 import (
 	"time"
 
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/wakeup"
 )
 
@@ -53,8 +54,18 @@ func (j *Journal) takeDue(now time.Time) (done func(error), next time.Duration) 
 	}
 	j.skipWait = !j.cfg.Require
 	j.dropWaiting()
+	if w.ticket.segment == nil { // otherwise the record is being written
+		noteWait(w.record)
+	}
 	done, w.ticket.done = w.ticket.done, nil
 	return done, 0
+}
+
+// noteWait adds to the open record of a resumed session how long its client has waited for the journal so far.
+func noteWait(r *clusterv1.JournalRecord) {
+	if r.GetResumed() {
+		r.WaitedMs = max(time.Now().UnixMilli()-r.GetTimeMs(), 0)
+	}
 }
 
 // stopWaiting is called when the stream loses its leader. It lets all waiting connections

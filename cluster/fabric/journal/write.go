@@ -220,6 +220,9 @@ func (b *batch) add(e *queuedRecord) {
 		e.ticket.segment = b.segment
 		b.opens++
 		e.ticket.conn = b.segment.opened + b.opens
+		if e.ticket.done != nil {
+			noteWait(e.record)
+		}
 	}
 	e.record.Conn = e.ticket.conn
 	b.entries = append(b.entries, e)

@@ -159,3 +159,28 @@ func paceRecords(t *testing.T, wait time.Duration, produce func(queue func())) (
 	loop.Wait()
 	return batches, delay
 }
+
+// TestRecordStatesTheWait covers a client that still waits when its batch is built, and one that has stopped waiting.
+func TestRecordStatesTheWait(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		j := &Journal{cfg: Config{Wait: time.Second, Queue: 10}, ctx: t.Context(), current: new(segmentState)}
+		resume := func(session string) *clusterv1.JournalRecord {
+			r := resumeRecord(session)
+			r.TimeMs = time.Now().UnixMilli()
+			j.RecordOpen(r, func(error) {})
+			return r
+		}
+		timedOut := resume("timed out")
+		time.Sleep(time.Second)
+		j.releaseDue(time.Now())
+		unhindered := resume("unhindered") // the journal is failing, so this client does not wait
+		time.Sleep(time.Second)
+		j.skipWait = false
+		waiting := resume("waiting")
+		time.Sleep(20 * time.Millisecond)
+		j.nextBatch()
+		if a, b, c := timedOut.GetWaitedMs(), unhindered.GetWaitedMs(), waiting.GetWaitedMs(); a != 1000 || b != 0 || c != 20 {
+			t.Errorf("got waits of %d, %d and %d ms, want 1000, 0 and 20", a, b, c)
+		}
+	})
+}

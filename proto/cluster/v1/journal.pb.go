@@ -703,7 +703,10 @@ type JournalRecord struct {
 	Unestablished bool `protobuf:"varint,21,opt,name=unestablished,proto3" json:"unestablished,omitempty"`
 	// Close records only: the code with which the client closed the connection. It is 0 if the client
 	// sent no code, 1000 or 1001, if the node closed first, or if an older node wrote the record.
-	ClientCode    uint32 `protobuf:"varint,22,opt,name=client_code,json=clientCode,proto3" json:"client_code,omitempty"`
+	ClientCode uint32 `protobuf:"varint,22,opt,name=client_code,json=clientCode,proto3" json:"client_code,omitempty"`
+	// Open records of resumed sessions only: how long the client waited for the journal, in milliseconds.
+	// It omits the time that the write of the record's own batch takes.
+	WaitedMs      int64 `protobuf:"varint,23,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -888,6 +891,13 @@ func (x *JournalRecord) GetUnestablished() bool {
 func (x *JournalRecord) GetClientCode() uint32 {
 	if x != nil {
 		return x.ClientCode
+	}
+	return 0
+}
+
+func (x *JournalRecord) GetWaitedMs() int64 {
+	if x != nil {
+		return x.WaitedMs
 	}
 	return 0
 }
@@ -1422,7 +1432,7 @@ const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\bexisting\x18\x04 \x01(\bR\bexisting\"4\n" +
 	"\fJournalBreak\x12\x12\n" +
 	"\x04conn\x18\x01 \x01(\x04R\x04conn\x12\x10\n" +
-	"\x03tcp\x18\x02 \x01(\rR\x03tcp\"\x8f\x05\n" +
+	"\x03tcp\x18\x02 \x01(\rR\x03tcp\"\xac\x05\n" +
 	"\rJournalRecord\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.hawser.cluster.v1.JournalKindR\x04kind\x12\x12\n" +
 	"\x04conn\x18\x02 \x01(\x04R\x04conn\x12\x16\n" +
@@ -1452,7 +1462,8 @@ const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\bprotocol\x18\x14 \x01(\tR\bprotocol\x12$\n" +
 	"\runestablished\x18\x15 \x01(\bR\runestablished\x12\x1f\n" +
 	"\vclient_code\x18\x16 \x01(\rR\n" +
-	"clientCode\"\x97\x01\n" +
+	"clientCode\x12\x1b\n" +
+	"\twaited_ms\x18\x17 \x01(\x03R\bwaitedMs\"\x97\x01\n" +
 	"\vSessionsAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
