@@ -171,13 +171,13 @@ func TestRecordStatesTheWait(t *testing.T) {
 			return r
 		}
 		timedOut := resume("timed out")
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		j.releaseDue(time.Now())
 		unhindered := resume("unhindered") // the journal is failing, so this client does not wait
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		j.skipWait = false
 		waiting := resume("waiting")
-		time.Sleep(20 * time.Millisecond)
+		<-time.After(20 * time.Millisecond)
 		j.nextBatch()
 		if a, b, c := timedOut.GetWaitedMs(), unhindered.GetWaitedMs(), waiting.GetWaitedMs(); a != 1000 || b != 0 || c != 20 {
 			t.Errorf("got waits of %d, %d and %d ms, want 1000, 0 and 20", a, b, c)
