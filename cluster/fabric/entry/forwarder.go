@@ -280,6 +280,9 @@ func (r *Router) HandOver(ctx context.Context) (hasSubstitute bool, err error) {
 	if err == nil {
 		err = ticks.Await(ctx, bus.FlushPoll, func() bool { return !s.isActive.Load() })
 	}
+	if err == nil { // until NATS has read the end of the subscriptions, it sends this node a share of the messages
+		_ = r.endpoint.Lanes[0].Link.Flush(ctx)
+	}
 	return err == nil, err
 }
 
