@@ -204,6 +204,9 @@ func (r *rules) checkCentrifugoToken(t token, want scope, now time.Time) (centri
 	o, err := parseObject(t.payload)
 	var c centrifugoClaims
 	if err == nil {
+		err = o.checkNotRefresh()
+	}
+	if err == nil {
 		c, err = o.readCentrifugoClaims(r.claimNames())
 	}
 	if err != nil {

@@ -83,6 +83,9 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 	if err != nil {
 		return claims{}, err
 	}
+	if err := o.checkNotRefresh(); err != nil {
+		return claims{}, err
+	}
 	var c claims
 	if c.user, err = o.readUser(at.user); err != nil {
 		return claims{}, err
@@ -109,6 +112,27 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 		return claims{}, err
 	}
 	return c, nil
+}
+
+// refreshMarks lists the claims with which well-known issuers mark a refresh token.
+var refreshMarks = []struct{ claim, value string }{
+	{"token_type", "refresh"}, // Django's Simple JWT
+	{"type", "refresh"},       // Flask-JWT-Extended
+	{"typ", "Refresh"},        // Keycloak
+	{"typ", "Offline"},        // Keycloak's refresh token for offline access
+}
+
+// checkNotRefresh rejects a refresh token. Such a token often has the same key as an access token,
+// but it lives much longer, and only its issuer knows whether it has been revoked.
+func (o object) checkNotRefresh() error {
+	for _, mark := range refreshMarks {
+		value, _ := o.stringField(mark.claim) // a claim of another type is not a mark
+		if strings.EqualFold(value, mark.value) {
+			return fmt.Errorf("the %q claim is %q, so this is a refresh token; send an access token instead",
+				mark.claim, value)
+		}
+	}
+	return nil
 }
 
 // readUser returns the user ID, or "" if the token is for an anonymous client. Only the default claim may
