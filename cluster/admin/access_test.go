@@ -47,9 +47,13 @@ func TestRoles(t *testing.T) {
 			headers = bearer(c.token)
 		}
 		for _, node := range []string{"n1", "n2"} { // n2 forwards to the leader
-			if a := g.ask(node, c.method, c.path, nil, headers...); a.status != c.want {
+			a := g.ask(node, c.method, c.path, nil, headers...)
+			if a.status != c.want {
 				t.Errorf("%s: %s %s as %q: got %d %s, want %d",
 					node, c.method, c.path, c.token, a.status, a.body, c.want)
+			}
+			if role := a.header.Get("Hawser-Caller-Role"); c.want == 200 && c.token != "" && role != c.token {
+				t.Errorf("%s: %s %s as %q: got the role %q", node, c.method, c.path, c.token, role)
 			}
 		}
 	}

@@ -138,6 +138,9 @@ func (c *call) setDeadlines() (stop func()) {
 // out. It is also the time allowed for finishing a long-running response.
 const writeGrace = 5 * time.Second
 
+// headerCallerRole tells an authorized caller its role, so that the console offers only permitted actions.
+const headerCallerRole = "Hawser-Caller-Role"
+
 // admit authenticates and authorizes the caller. It then validates the query, the deadline
 // and the media type.
 func (c *call) admit() *api.Error {
@@ -148,6 +151,7 @@ func (c *call) admit() *api.Error {
 	if c.actor, err = c.s.authorize(c.r, c.op.role); err != nil {
 		return err
 	}
+	c.w.Header().Set(headerCallerRole, c.actor.Role.String())
 	if err := c.op.checkQuery(c.r); err != nil {
 		return err
 	}

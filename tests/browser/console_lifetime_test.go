@@ -57,6 +57,10 @@ func (g *Gate) awaitStreams(t *testing.T, want int64) {
 	testkit.Eventually(t, fmt.Sprintf("%d streams are open", want), func() bool { return g.streams.Load() == want })
 }
 
+// shownButtons is an expression that lists the visible buttons of the current page.
+const shownButtons = `[...document.querySelectorAll("main button")].filter((b) => b.checkVisibility())
+	.map((b) => b.dataset.testid).join(" ")`
+
 // TestConsoleChangeOfUser verifies that a page loads after the sign-in, and that nothing of it outlives the token.
 func TestConsoleChangeOfUser(t *testing.T) {
 	t.Parallel()
@@ -83,6 +87,7 @@ func TestConsoleChangeOfUser(t *testing.T) {
 	tab.Wait(id("notice"), "curly quote")
 	tab.signIn("operator")
 	tab.Wait(id("messages"), "first secret")
+	tab.awaitValue(shownButtons, "channel-open purge watch publish")
 	other := b.Open("other", g.URL+"/console/#channels/acme/news")
 	other.Wait(id("notice"), "Enter an admin token.")
 	other.signIn("operator")
@@ -103,6 +108,10 @@ func TestConsoleChangeOfUser(t *testing.T) {
 	tab.Wait(id("channel-facts"), "2 publications")
 	tab.Wait(id("messages-status"), "requires the operator role")
 	tab.wantAbsent("second secret")
+	tab.awaitValue(shownButtons, "channel-open watch")
+	tab.visit("#cluster")
+	tab.Wait(id("nodes"), "active")
+	tab.awaitValue(shownButtons, "plan explain")
 	tab.CheckProblems(lostRequests)
 }
 

@@ -84,7 +84,7 @@ function showShare(nodes) {
 function makeVoter(server) {
   const name = element("th", { class: "mono", text: server.id });
   name.scope = "row";
-  const button = element("button", { text: "Make leader", testid: `lead-${server.id}` });
+  const button = element("button", { class: "for-operator", text: "Make leader", testid: `lead-${server.id}` });
   button.type = "button";
   button.setAttribute("aria-label", `Make ${server.id} the leader`);
   button.addEventListener("click", () => act(`Transfer leadership to ${server.id}`, { path: "/v1/raft/transfer-leadership", body: { to: server.id } }));

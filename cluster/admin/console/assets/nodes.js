@@ -10,8 +10,8 @@ function makeRow(node) {
   const weight = element("input", { testid: `weight-${node.id}` });
   Object.assign(weight, { type: "number", min: "0", max: "10000", required: true });
   weight.setAttribute("aria-label", `Weight of ${node.id}`);
-  const form = element("form", { class: "weight" }, weight, element("button", { text: "Set", testid: `weight-set-${node.id}` }));
-  const drain = element("button", { testid: `drain-${node.id}` });
+  const form = element("form", { class: "weight" }, weight, element("button", { class: "for-operator", text: "Set", testid: `weight-set-${node.id}` }));
+  const drain = element("button", { class: "for-operator", testid: `drain-${node.id}` });
   drain.type = "button";
   const name = element("th", { class: "mono" }, element("span", { text: node.id }), element("span", { class: "badge", testid: `leader-${node.id}` }), element("small"));
   name.scope = "row";

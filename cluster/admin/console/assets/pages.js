@@ -54,6 +54,7 @@ const blank = [...document.querySelectorAll(":is(.brand, #verdict, main, dialog)
 export function startSignIn() {
   scopes.signIn.end();
   scopes.signIn = new Scope();
+  delete document.documentElement.dataset.role;
   for (const { target, hidden, text } of blank) {
     target.hidden = hidden;
     if (text !== null) target.textContent = text;

@@ -134,6 +134,8 @@ export class Scope {
     const response = await fetch(path, { ...options, cache: "no-store", headers: headers(options.headers), signal });
     const time = Number(response.headers.get("Hawser-Time"));
     if (time && (clockOffset === undefined || Date.now() - sent < PROMPT_MS)) clockOffset = time - Date.now();
+    const role = response.headers.get("Hawser-Caller-Role");
+    if (role) document.documentElement.dataset.role = role; // see .for-operator in console.css
     if (!response.ok) throw await failure(response);
     return response;
   }
