@@ -26,7 +26,7 @@ var assets embed.FS
 // /subjects, it serves the addresses that the page shows for publishing messages. Other
 // paths return 404, and methods other than GET and HEAD return 405. The subjects function
 // must be safe for concurrent use.
-func Handler(subjects func(tenant, channel string) Subjects) http.Handler {
+func Handler(subjects func(tenant string) Subjects) http.Handler {
 	files := loadFiles()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f, ok := files[r.URL.Path]
@@ -89,8 +89,8 @@ func loadSDK() map[string]page.File {
 
 // Subjects holds the addresses that a backend uses to send messages to the demo page.
 type Subjects struct {
-	// Channel is the NATS subject for publishing to the page's chat channel.
-	Channel string `json:"channel"`
+	// Publish is the NATS subject of the API's publish method.
+	Publish string `json:"publish"`
 	// Session is the NATS subject prefix for direct messages. The page appends the session
 	// ID.
 	Session string `json:"session"`
@@ -107,13 +107,12 @@ type Subjects struct {
 	Console string `json:"console,omitempty"`
 }
 
-// subjectsFile builds the response to a /subjects request. An invalid tenant or channel
-// name results in empty subjects.
-func subjectsFile(query url.Values, subjects func(tenant, channel string) Subjects) page.File {
-	tenant, channel := query.Get("tenant"), query.Get("channel")
+// subjectsFile builds the response to a /subjects request. An invalid tenant name results
+// in empty subjects.
+func subjectsFile(query url.Values, subjects func(tenant string) Subjects) page.File {
 	var s Subjects
-	if names.CheckTenant(tenant) == nil && names.CheckChannel(channel) == nil {
-		s = subjects(tenant, channel)
+	if tenant := query.Get("tenant"); names.CheckTenant(tenant) == nil {
+		s = subjects(tenant)
 	}
 	body, err := json.Marshal(s)
 	if err != nil {

@@ -24,19 +24,19 @@ func get(t *testing.T, method, target string, header http.Header) *http.Response
 	return w.Result()
 }
 
-func subjects(tenant, channel string) Subjects {
-	return Subjects{Channel: "hw.pub." + tenant + "." + channel, Session: "hw.session." + tenant}
+func subjects(tenant string) Subjects {
+	return Subjects{Publish: "hw.app." + tenant + ".publish", Session: "hw.session." + tenant}
 }
 
 // TestSubjects verifies that /subjects returns the node's subjects. Invalid names must
 // produce empty subjects. The page quotes valid names in its example commands.
 func TestSubjects(t *testing.T) {
 	for query, want := range map[string]string{
-		"?tenant=demo&channel=chat":  `{"channel":"hw.pub.demo.chat","session":"hw.session.demo"}`,
-		"?tenant=demo&channel=a*b":   `{"channel":"","session":""}`,
-		"?tenant=de.mo&channel=chat": `{"channel":"","session":""}`,
-		"?tenant=demo&channel=a%0Ab": `{"channel":"","session":""}`,
-		"":                           `{"channel":"","session":""}`,
+		"?tenant=demo":  `{"publish":"hw.app.demo.publish","session":"hw.session.demo"}`,
+		"?tenant=a*b":   `{"publish":"","session":""}`,
+		"?tenant=de.mo": `{"publish":"","session":""}`,
+		"?tenant=a%0Ab": `{"publish":"","session":""}`,
+		"":              `{"publish":"","session":""}`,
 	} {
 		answer := get(t, "GET", "/subjects"+query, nil)
 		body, err := io.ReadAll(answer.Body)

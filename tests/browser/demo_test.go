@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"hawser/edge/node/config"
 )
 
@@ -160,7 +158,7 @@ func TestCommands(t *testing.T) {
 	b, n := newBrowser(t), startNode(t, serveAPI)
 	tab := openDemo(b, n, "one")
 	app := n.NATS()
-	shell := regexp.MustCompile(`^nats -s ` + regexp.QuoteMeta(n.addrs.NATS) + ` (pub|request) (\S+) '(.*)'$`)
+	shell := regexp.MustCompile(`^nats -s ` + regexp.QuoteMeta(n.addrs.NATS) + ` request (\S+) '(.*)'$`)
 	tab.Wait("#command-session", tab.Text("#session"))
 	for id, want := range map[string]string{
 		"chat":    `"text":"hello"`,
@@ -170,15 +168,10 @@ func TestCommands(t *testing.T) {
 		text := tab.Text("#command-" + id)
 		m := shell.FindStringSubmatch(text)
 		if m == nil {
-			t.Errorf("command %q: not of the form nats -s %s pub|request subject 'data'", text, n.addrs.NATS)
+			t.Errorf("command %q: not of the form nats -s %s request subject 'data'", text, n.addrs.NATS)
 			continue
 		}
-		msg := &nats.Msg{Subject: m[2], Data: []byte(m[3])}
-		if m[1] == "pub" {
-			if err := app.PublishMsg(msg); err != nil {
-				t.Fatal(err)
-			}
-		} else if _, err := app.RequestMsg(msg, 10*time.Second); err != nil {
+		if _, err := app.Request(m[1], []byte(m[2]), 10*time.Second); err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
 		tab.Wait("#events", want)
@@ -245,7 +238,7 @@ func TestOtherTenant(t *testing.T) {
 	tab.Fill("#tenant", "other")
 	tab.Click("#settings-form button")
 	tab.Wait("#status-text", "Connected")
-	tab.Wait("#command-text", "hw.pub.other.chat")
+	tab.Wait("#command-text", "hw.app.other.publish")
 	if err := n.NATS().Publish("hw.pub.other.chat", []byte("to the other tenant")); err != nil {
 		t.Fatal(err)
 	}

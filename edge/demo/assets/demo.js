@@ -137,7 +137,7 @@ function chip(channel) {
 async function commands() {
   const room = $("room").value;
   const of = tenant;
-  const answer = await fetch(`subjects?${new URLSearchParams({ tenant: of, channel: room })}`).catch(() => undefined);
+  const answer = await fetch(`subjects?${new URLSearchParams({ tenant: of })}`).catch(() => undefined);
   if (!answer?.ok || room !== $("room").value || of !== tenant) return; // gone, or asked again since
   const subjects = await answer.json();
   $("console").hidden = !subjects.console;
@@ -151,8 +151,9 @@ async function commands() {
     const append = `${subjects.api}/v1/append?${new URLSearchParams({ tenant: of, channel: ANSWER_CHANNEL, ttl_ms: ANSWER_TTL_MS, cancellable: true })}&key=`;
     putCommand("command-answer", `curl -T . -X POST -H "Authorization: Bearer ${subjects.key ?? "$(cat api-key)"}" ${word(append)}$(date +%s)`);
   }
-  putCommand("command-chat", `${nats} pub ${word(subjects.channel)} '${JSON.stringify(message)}'`);
-  putCommand("command-text", `${nats} pub ${word(subjects.channel)} 'plain text works too'`);
+  const request = (data) => `${nats} request ${word(subjects.publish)} ${word(JSON.stringify({ channel: room, data }))}`;
+  putCommand("command-chat", request(message));
+  putCommand("command-text", request("plain text works too"));
   const session = client?.session?.id;
   putCommand("command-session", `${nats} request ${subjects.session}.${session ?? "<session>"} '"only for this page"'`);
 }

@@ -172,9 +172,13 @@ func (p *Port) DescribeLinks(a *clusterv1.LinksAnswer) {
 
 // demoSubjects returns the subjects and addresses for the example commands on the demo
 // page.
-func (p *Port) demoSubjects(tenant, channel string) demo.Subjects {
+func (p *Port) demoSubjects(tenant string) demo.Subjects {
 	cfg := p.env.Config()
-	s := demo.Subjects{Channel: cfg.Subject(tenant, channel), Session: cfg.NATS.Prefix + ".session." + tenant, Server: cfg.NATSServer(p.deps.Addrs.NATS)}
+	s := demo.Subjects{
+		Publish: cfg.PublishSubject(tenant),
+		Session: cfg.NATS.Prefix + ".session." + tenant,
+		Server:  cfg.NATSServer(p.deps.Addrs.NATS),
+	}
 	s.API, s.Key = cfg.APIAccess(p.deps.Addrs.App)
 	s.Console = consoleURL(cfg, p.deps.Addrs.Admin)
 	return s

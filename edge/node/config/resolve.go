@@ -32,14 +32,13 @@ func (c Config) Resolve() Config {
 	return c
 }
 
-// Subject returns the NATS subject that backends use to publish to a channel. The subject
-// depends on the class of the channel's rule.
-func (c Config) Subject(tenant, channel string) string {
-	rule, _ := c.EffectiveRuleOf(tenant, channel)
-	return c.SubjectFor(rule, tenant, channel)
+// PublishSubject returns the NATS subject on which a tenant's backend calls the API's publish method.
+func (c Config) PublishSubject(tenant string) string {
+	return c.NATS.Prefix + ".app." + tenant + ".publish"
 }
 
-// SubjectFor is like Subject for a channel that has the given rule.
+// SubjectFor returns the NATS subject on which backends can publish directly to a channel. The
+// subject depends on the class of the channel's rule.
 func (c Config) SubjectFor(rule ChannelRule, tenant, channel string) string {
 	kind := "fire"
 	if rule.Class == History {

@@ -41,7 +41,9 @@ func TestSharedHistory(t *testing.T) {
 				}
 			}
 			rule, _ := c.RuleOf("private.x")
-			if streams != test.streams || rule.HistoryAge != test.age || rule.Subscribe != ByToken || c.Subject("demo", "private.x") != "hw.pub.demo.private.x" {
+			effective, _ := c.EffectiveRuleOf("demo", "private.x")
+			if streams != test.streams || rule.HistoryAge != test.age || rule.Subscribe != ByToken ||
+				c.SubjectFor(effective, "demo", "private.x") != "hw.pub.demo.private.x" {
 				t.Errorf("%s: got %d streams and %+v", name, streams, rule)
 			}
 		}

@@ -127,7 +127,7 @@ func writePublish(w io.Writer, cfg config.Config, at node.Addrs) {
 	if rule, number := cfg.RuleOf(devChannel); number == 0 || rule.Class == config.State {
 		return
 	}
-	subject := cfg.NATS.Prefix + ".app." + devTenant + ".publish"
+	subject := cfg.PublishSubject(devTenant)
 	request := fmt.Sprintf(`{"channel":%q,"data":%s}`, devChannel, devMessage)
 	fmt.Fprintf(w, "\nPublish a message to the demo page's chat channel:\n\n")
 	if at.App != "" {
