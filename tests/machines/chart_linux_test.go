@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"hawser/tests/harness"
 )
 
 // chart is the release "demo" of the Helm chart.
@@ -254,17 +256,12 @@ func (c chart) scale(t *testing.T) {
 	}
 }
 
-// releasedChart upgrades a second release, whose pods do not run, from the chart of release 0.3.0.
+// releasedChart upgrades a second release, whose pods do not run, from the chart of the previous release.
 func (c chart) releasedChart(t *testing.T) {
-	old := t.TempDir()
-	out, err := exec.Command("sh",
-		"-c", `git -C ../.. archive 7398eeef deploy/helm | tar -x -C "$0"`, old).CombinedOutput()
-	if err != nil {
-		t.Skipf("the checkout lacks the release: %v: %s", err, out)
-	}
+	old := harness.Previous.Tree(t)
 	finish(t, c.helm("install", "old", old+"/deploy/helm/hawser", "--set=image.repository=example,storage.size=1.5Gi"))
 	c.await(t, "the pods exist", func() bool { return len(c.pods(t, "old")) == 3 })
-	before := c.data(t, "old-hawser")
+	before := c.data(t, c.pods(t, "old")[0].configMap())
 	finish(t, c.helm("upgrade", "old", c.dir, "--reuse-values", "--set=config.nats.max_store=1GiB"))
 	c.await(t, "the first pod has the new configuration", func() bool {
 		pods := c.pods(t, "old")
@@ -273,5 +270,5 @@ func (c chart) releasedChart(t *testing.T) {
 	if after := c.data(t, c.pods(t, "old")[0].configMap()); fmt.Sprint(after) != fmt.Sprint(before) {
 		t.Errorf("the configuration of the old pods has changed to %v", after)
 	}
-	finish(t, c.helm("rollback", "old"))
+	finish(t, c.helm("rollback", "old", "--no-hooks")) // the check Job of this release does not run either
 }
