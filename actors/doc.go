@@ -11,7 +11,7 @@
 //   - ports: the interfaces that this package depends on
 //   - internal/recent: the in-memory cache of recent publications
 //
-// DESIGN.md explains the design decisions and lists the limit of every queue.
+// DESIGN.md explains the design decisions and lists the main limits.
 //
 // # Files
 //

@@ -10,6 +10,7 @@ import (
 
 // withdrawalDoubt is how long after a withdrawal even a new token can look older, because iat counts whole seconds and
 // the issuer's clock may be behind. The refusal is temporary during that time.
+// The backend's call does not wait for the next second instead, because backends make it in loops.
 const withdrawalDoubt = 5 * time.Second
 
 // withdrawals implements session.Withdrawals for a connection. Only its actor calls it.

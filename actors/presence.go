@@ -293,6 +293,7 @@ func isFinalCause(code cause.Code) bool {
 
 // Evict closes the given session's connection with cause.SessionLimit. It is called when
 // newer sessions put the user over the session limit. It may be called from any goroutine.
+// The cause is not "replaced", after which a client might reconnect and end the next oldest session.
 func (s *System) Evict(tenant, session string) {
 	if c := s.directory.session(tenant, session); c != nil {
 		c.Kick(cause.SessionLimit, 0)

@@ -85,6 +85,7 @@ func (s *System) connectHookOf(tenant, rawPath string) ports.ConnectHook {
 // The rest of this file applies ports.Limiter. A connection counts toward its tenant's limit from the
 // moment that it is admitted until it no longer owns its session. A client that is not authenticated
 // does not count, and neither does the old connection of a client that has moved.
+// Unregistered tenants are counted too, because a tenant can be registered while its clients are connected.
 
 // admitConnection counts c toward its tenant's limit, or returns the error for the client.
 func (c *Conn) admitConnection(resumed bool) error {

@@ -19,6 +19,8 @@ import (
 type channelKey struct{ tenant, channel string }
 
 // topic is this node's entry for one channel. It lists the local subscribers by shard.
+// Connections hold topics by pointer. If topics were released by name, a connection that leaves a failed topic
+// could release its successor.
 type topic struct {
 	key    channelKey
 	shards perShard[subscriberList] // each shard owns its own conns list

@@ -49,6 +49,7 @@ func (f *Fabric) purge(ctx context.Context, tenant, channel string, copiesOnly b
 		f.disks.ReclaimForPurge()
 	}
 	current := f.findAnyStream(tenant, channel)
+	// The copies come first. Otherwise, each retry during their outage would delete the latest writes.
 	found, err := f.history.PurgeCopies(ctx, tenant, channel, current)
 	if err := f.finishCopies(ctx, subject, found, err); err != nil {
 		return err

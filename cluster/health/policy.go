@@ -28,7 +28,7 @@ type Policy struct {
 	Jitter bool
 }
 
-// Default values of Policy. cluster/DESIGN.md explains how they were chosen.
+// Default values of Policy. cluster/DESIGN.md shows their effects.
 const (
 	DefaultSuspectAfter = 3
 	DefaultHeartbeat    = time.Second

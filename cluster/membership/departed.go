@@ -20,6 +20,7 @@ const (
 )
 
 // nextToForget returns the client node that the leader should remove because it has been shut down for long, or nil.
+// A node that is down is never forgotten, because nobody has decided that it should go.
 func nextToForget(s *clusterv1.State, now time.Time, uptime time.Duration) *clusterv1.Node {
 	departed := slices.DeleteFunc(slices.Clone(s.GetNodes()), func(n *clusterv1.Node) bool {
 		isAwaited := slices.Contains(s.GetCore().GetPreferred(), n.GetId())

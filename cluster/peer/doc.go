@@ -24,6 +24,8 @@
 // After the welcome, both sides use the connection for the requested protocol.
 // Each handshake message is a two-byte big-endian length followed by a protobuf message of
 // at most 1 KiB.
+// The welcome is needed with TLS too, because in TLS 1.3 a dial succeeds before the server has verified the
+// certificate.
 //
 // # Security
 //

@@ -119,6 +119,8 @@ func voterListDigest(voters []Voter) uint64 {
 
 // awaitAgreement polls the other voters until they all report the same list of voters. It
 // returns early if one of them reports that the cluster already exists.
+// Voters with different lists would write different entries at index 1 of term 1, which Raft would treat as
+// identical.
 func (g *Group) awaitAgreement(ctx context.Context, voters []Voter) (exists bool, err error) {
 	var others []string
 	for _, v := range voters {

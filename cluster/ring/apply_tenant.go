@@ -65,6 +65,7 @@ func (ch *change) revoke(fingerprints []string) outcome {
 }
 
 // removeTenant replaces a tenant with a tombstone, or deletes a tombstone.
+// Without a tombstone, the name would fall back to the node-wide keys.
 func (ch *change) removeTenant(p *clusterv1.RemoveTenant) outcome {
 	i, found := findTenant(ch.state.GetTenants(), p.GetName())
 	if !found {

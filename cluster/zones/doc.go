@@ -10,4 +10,5 @@
 // The package never changes the number of replicas, and it does not move streams that
 // belong to applications. It cannot move replicas in an external NATS cluster, because the
 // zones of those servers are unknown.
+// A move adds a replica before it removes one, so that the stream keeps a spare replica during the copy.
 package zones

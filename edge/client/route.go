@@ -20,6 +20,7 @@ const (
 	answerTimeout = 3 * time.Second
 	// maxDoublings limits how many times the client doubles the stagger delay and
 	// answerTimeout.
+	// Without the doubling, a slow node would always lose to a fast node that rejects the client.
 	maxDoublings = 2
 	// spareHandshakes is the number of extra handshakes to try after a timeout if only one
 	// URL is configured. A load balancer may still be sending connections to the

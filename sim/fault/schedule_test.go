@@ -81,7 +81,7 @@ func TestScheduleChance(t *testing.T) {
 	}
 }
 
-// TestSwarm uses 800 seeds to verify the rules in DESIGN.md for combining random faults.
+// TestSwarm uses 800 seeds to verify the rules for combining random faults.
 func TestSwarm(t *testing.T) {
 	s := parse(t, "random faults=crash,pause,cut,drop-clients,restart rate=2/m", "length 10m")
 	calm, crowded, faults := 0, 0, 0

@@ -31,4 +31,6 @@
 //     is behind must not begin such a pause.
 //
 // The package starts no goroutine. Package directory fetches the removals.
+// The node also fetches the tenants and the stored settings, because Raft and the ring may bring the
+// revocation of a key seconds later.
 package absence

@@ -26,6 +26,7 @@ const (
 var overdueBackoff = backoff.Policy{First: 6 * time.Second, Max: 30 * time.Second}
 
 // A pace decides when this node reads the stored messages of one stream. It is owned by readLoop.
+// Silence does not shrink its window, because a frozen replica would then throttle the others.
 type pace struct {
 	reader *Reader
 	stream *Stream

@@ -10,6 +10,7 @@ import (
 // A node that lacks the recipient of a numbered request declines it, by telling the request's origin. A node declines
 // only after it has tried to deliver the message, so the result is right even while a session moves. If a node is
 // silent, or is of release 0.7.0, the origin waits for GoneDelay.
+// Asking the nodes for the user's sessions instead would take a second round.
 
 // subscribeDeclines subscribes to the declines for this origin. They do not share a queue with responses, because each
 // request causes one from nearly every node.

@@ -14,6 +14,8 @@ const filterSID = "filter"
 // server, which would otherwise send each to the other servers, and stop all routing while it removes them. Instead, the
 // filter subscribes to the whole prefix, and drops the messages that the node has not asked for. It does so on the
 // node's own connection, so that the order of all messages stays the same. It supports one reader and one writer.
+// Channels without history are not filtered, because each of their messages would then reach every core node
+// and tunnel. BenchmarkFilter measures the cost.
 type filter struct {
 	net.Conn
 	prefix []byte // immutable

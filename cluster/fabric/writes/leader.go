@@ -24,6 +24,7 @@ const (
 // A leaderWatch tells a slow stream from one that has lost writes, by asking the stream for its leader. JetStream
 // also announces elections, but an announcement can be lost, and the permissions for external NATS exclude them.
 // It is guarded by repeater.mu.
+// A test message on the stream's subject cannot replace the query, because backends would receive it.
 type leaderWatch struct {
 	leader   string    // the last known leader; empty before the first query
 	queries  uint64    // the number of the latest query

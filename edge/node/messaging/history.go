@@ -13,6 +13,7 @@ import (
 
 // PathHistoryReady is the admin path that nodes use to check whether history works on
 // another node.
+// They do not ask through NATS, because NATS itself may be partitioned.
 const PathHistoryReady = "/readyz/history"
 
 func (br *Broker) newHistoryMonitor() *host.History {

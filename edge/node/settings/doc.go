@@ -13,6 +13,7 @@
 // until it has seen a ring that contains its own registration, and has applied that ring's version.
 // Without a quorum, it can instead take the version of a node that is serving. This does not apply to
 // clusters that have never stored settings.
+// A node refuses a version with a key that it does not know, because the key could be a restriction.
 //
 // # Goroutines
 //

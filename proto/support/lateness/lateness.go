@@ -6,6 +6,7 @@
 //
 // A Meter receives delays that only the node itself can have caused, such as those of its timers and of its own
 // queues. It must not receive a delay that includes a network or another process.
+// A timer alone would miss a queue that grows while the scheduler is fair.
 package lateness
 
 import (

@@ -41,6 +41,7 @@ func (s *streak) add(now int) {
 // displaceOthers forgets the other instances of a node when r becomes reachable. Usually the node
 // has restarted. If r itself was displaced earlier, two processes are using the node's ID, because
 // only a running instance can become reachable again. The caller holds the link's mutex.
+// Such a conflict is only reported, because a node cannot tell which process is the original.
 func (r *remote) displaceOthers() {
 	l := r.link
 	if i := slices.Index(l.displaced, r.instance); i >= 0 {
