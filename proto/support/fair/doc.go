@@ -9,5 +9,5 @@
 // The zero values are ready to use. The package has no goroutines and no locks, so the caller
 // must serialize access. Retries, timeouts and circuit breakers belong to the caller as well.
 //
-// deploy/manual/reference/shares.md lists the share of each resource.
+// deploy/manual/reference/shares.md lists the shares of the main resources.
 package fair
