@@ -43,6 +43,7 @@ func replaceTable(t *testing.T, page, name, table string) string {
 
 func routeTable() string {
 	var b strings.Builder
+	b.WriteString("`/v1/openapi.json` describes each route in full.\n\n")
 	b.WriteString("| Route | Role | Kind | Description |\n|---|---|---|---|\n")
 	for _, o := range operationTable() {
 		kind := map[place]string{here: "local", reading: "read", onLeader: "leader"}[o.place]
@@ -52,7 +53,12 @@ func routeTable() string {
 		if o.dry {
 			kind += ", dry run"
 		}
-		fmt.Fprintf(&b, "| `%s %s` | %s | %s | %s |\n", o.method, o.path, o.role, kind, o.summary)
+		// The OpenAPI document has the whole summary. A route without a role states its own credentials.
+		summary := o.summary
+		if first, _, ok := strings.Cut(summary, ". "); ok && o.role.String() != "none" {
+			summary = first + "."
+		}
+		fmt.Fprintf(&b, "| `%s %s` | %s | %s | %s |\n", o.method, o.path, o.role, kind, summary)
 	}
 	return b.String()
 }

@@ -264,12 +264,19 @@ func compareMetricTable(t *testing.T, file string, all described) {
 	}
 }
 
+// implied matches the phrases of a help text that the table's introduction and the metric's name make
+// unnecessary. The help needs them, because Prometheus shows each text alone.
+var implied = regexp.MustCompile(`^Number of |, in (bytes|seconds)\b|, otherwise 0\b|, and 0 otherwise\b`)
+
 func metricTable(all described) string {
 	var b strings.Builder
+	b.WriteString("A metric that is 1 under a condition is 0 otherwise.\n\n")
 	b.WriteString("| Metric | Type | Labels | Description |\n|---|---|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m := all[name]
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", m.name, m.kind, strings.ReplaceAll(m.labels, ",", ", "), m.help)
+		help := implied.ReplaceAllString(m.help, "")
+		help = strings.ToUpper(help[:1]) + help[1:]
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", m.name, m.kind, strings.ReplaceAll(m.labels, ",", ", "), help)
 	}
 	return b.String()
 }

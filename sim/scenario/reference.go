@@ -33,13 +33,13 @@ func appendArgDocs(doc string, args []Arg) string {
 		case a.Kind == Flag:
 			doc += fmt.Sprintf(" The `%s` flag %s.", a.Name, a.Doc)
 		case a.Default == "":
-			doc += fmt.Sprintf(" The `%s` argument %s.", a.Name, a.Doc)
+			doc += fmt.Sprintf(" `%s` %s.", a.Name, a.Doc)
 		default:
-			doc += fmt.Sprintf(" The `%s` argument (`%s` by default) %s.", a.Name, a.Default, a.Doc)
+			doc += fmt.Sprintf(" `%s` (default `%s`) %s.", a.Name, a.Default, a.Doc)
 		}
 		if a.Kind == Word && len(a.Words) <= maxListedWords {
 			last := len(a.Words) - 1
-			doc += fmt.Sprintf(" The value of `%s` must be `%s` or `%s`.", a.Name, strings.Join(a.Words[:last], "`, `"), a.Words[last])
+			doc += fmt.Sprintf(" It must be `%s` or `%s`.", strings.Join(a.Words[:last], "`, `"), a.Words[last])
 		}
 	}
 	return doc

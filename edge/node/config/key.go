@@ -130,8 +130,7 @@ func fileKey(secret Key) Key {
 	k.Path += fileSuffix
 	k.Env = envName(k.Path)
 	k.Type = typePath
-	k.Doc = "The path of a file that contains the value of " + secret.name() +
-		". Leading and trailing white space is ignored."
+	k.Doc = "A file that contains " + secret.name() + "."
 	k.file = true
 	return k
 }

@@ -169,7 +169,7 @@ func WriteMarkdown(w io.Writer) error {
 			section = k.Section()
 			fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", section, escapeTableCell(sectionDoc(section)))
 			if k.Type == typeRules {
-				fmt.Fprintf(&b, "The default list is `%s`. Each item has the following keys.\n\n", k.Default)
+				fmt.Fprintf(&b, "The default list is `%s`.\n\n", k.Default)
 			}
 			b.WriteString("| key | default | accepts | description |\n|---|---|---|---|\n")
 		}

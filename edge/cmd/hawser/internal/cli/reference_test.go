@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -45,8 +46,8 @@ The simulator also exits with 2 if a run is inconclusive; see [hawser sim run](.
 
 ## Admin API flags
 
-All commands that contact a cluster accept these flags. You can use the admin URL of any node. If you
-list several URLs, the command uses one that responds.
+The commands marked "admin API" contact a cluster and accept these flags. You can use the admin URL of
+any node. If you list several URLs, the command uses one that responds.
 
 `
 
@@ -179,17 +180,16 @@ func (p referencePage) writeCommand(b *strings.Builder, cmd *cobra.Command, admi
 	if cmd == group {
 		heading = "##"
 	}
-	fmt.Fprintf(b, "\n%s %s\n\n%s.\n", heading, cmd.CommandPath(), escapeText(cmd.Short))
-	if !cmd.HasSubCommands() {
-		fmt.Fprintf(b, "\n```text\n%s\n```\n", cmd.UseLine())
+	fmt.Fprintf(b, "\n%s %s\n", heading, cmd.CommandPath())
+	if !cmd.HasSubCommands() && cmd.Use != cmd.Name() { // without arguments, the heading is the synopsis
+		fmt.Fprintf(b, "\n```text\n%s\n```\n", strings.TrimSuffix(cmd.UseLine(), " [flags]"))
 	}
-	p.writeDescription(b, strings.TrimPrefix(cmd.Long, cmd.Short+".\n\n"))
+	p.writeDescription(b, cmp.Or(cmd.Long, cmd.Short+"."))
 	if cmd.HasSubCommands() {
-		b.WriteString("\n")
-		p.writeContents(b, cmd.Commands())
+		writeSubcommands(b, cmd)
 	}
 
-	flags, note := p.ownFlags(cmd, admin)
+	flags, links := p.ownFlags(cmd, admin)
 	shared := p.sharedFlags(group, admin)
 	var names []string
 	flags = slices.DeleteFunc(flags, func(f *pflag.Flag) bool {
@@ -204,10 +204,10 @@ func (p referencePage) writeCommand(b *strings.Builder, cmd *cobra.Command, admi
 		writeFlags(b, flags)
 	}
 	if len(names) > 0 {
-		fmt.Fprintf(b, "\n[Shared flags](#%s): %s.\n", anchorOf(group), strings.Join(names, ", "))
+		links = append(links, fmt.Sprintf("[%s](#%s)", strings.Join(names, ", "), anchorOf(group)))
 	}
-	if note != "" {
-		fmt.Fprintf(b, "\n%s\n", note)
+	if len(links) > 0 {
+		fmt.Fprintf(b, "\nShared flags: %s.\n", strings.Join(links, ", "))
 	}
 
 	if cmd.Example != "" {
@@ -223,9 +223,20 @@ func (p referencePage) writeCommand(b *strings.Builder, cmd *cobra.Command, admi
 	}
 }
 
+// writeSubcommands writes a line with a link to each subcommand.
+func writeSubcommands(b *strings.Builder, parent *cobra.Command) {
+	var links []string
+	for _, cmd := range parent.Commands() {
+		if !cmd.Hidden {
+			links = append(links, fmt.Sprintf("[%s](#%s)", cmd.Name(), anchorOf(cmd)))
+		}
+	}
+	fmt.Fprintf(b, "\nSubcommands: %s.\n", strings.Join(links, ", "))
+}
+
 // ownFlags returns the flags of a command, except for the admin API flags and the flags for configuration
-// keys. The note links to those.
-func (p referencePage) ownFlags(cmd *cobra.Command, admin *pflag.FlagSet) (flags []*pflag.Flag, note string) {
+// keys. The links lead to those.
+func (p referencePage) ownFlags(cmd *cobra.Command, admin *pflag.FlagSet) (flags []*pflag.Flag, links []string) {
 	isAdminFlag := func(f *pflag.Flag) bool {
 		shared := admin.Lookup(f.Name)
 		return shared != nil && shared.Usage == f.Usage
@@ -237,14 +248,13 @@ func (p referencePage) ownFlags(cmd *cobra.Command, admin *pflag.FlagSet) (flags
 	flags = visibleFlags(cmd)
 	if f := cmd.Flags().Lookup("admin"); f != nil && isAdminFlag(f) {
 		flags = slices.DeleteFunc(flags, isAdminFlag)
-		note = "This command accepts the [admin API flags](" + p.link(commandsPage) + "#admin-api-flags)."
+		links = append(links, "[admin API]("+p.link(commandsPage)+"#admin-api-flags)")
 	}
 	if cmd.Flags().Lookup(keys[0].Path) != nil {
 		flags = slices.DeleteFunc(flags, isKeyFlag)
-		note = "The [configuration reference](" + p.link("deploy/manual/reference/configuration.md") +
-			") describes the flags for all configuration keys."
+		links = append(links, "[all configuration keys]("+p.link("deploy/manual/reference/configuration.md")+")")
 	}
-	return flags, note
+	return flags, links
 }
 
 // sharedFlags returns the flags that several subcommands of a group describe in the same way. If a name
@@ -299,7 +309,6 @@ func visibleFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
 }
 
 func writeFlags(b *strings.Builder, flags []*pflag.Flag) {
-	b.WriteString("| flag | default | description |\n|---|---|---|\n")
 	for _, f := range flags {
 		b.WriteString(flagRow(f))
 	}
@@ -313,9 +322,9 @@ func flagRow(f *pflag.Flag) string {
 	}
 	value := ""
 	if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
-		value = "`" + strings.Trim(f.DefValue, "[]") + "`"
+		value = " (default: `" + strings.Trim(f.DefValue, "[]") + "`)"
 	}
-	return fmt.Sprintf("| `%s` | %s | %s |\n", strings.ReplaceAll(name, "|", `\|`), value, escapeCell(usage))
+	return fmt.Sprintf("- `%s`: %s%s\n", name, escapeCell(usage), value)
 }
 
 var escapeText = strings.NewReplacer("*", `\*`, "<", "&lt;", "[", `\[`).Replace
