@@ -56,9 +56,8 @@ func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
 			"--sweep and --saturate add higher loads before the crash. The last table has the lost and repeated\n" +
 			"publications and the longest delay of the whole run, except for the saturation and for a rate that\n" +
 			"overloads the servers.\n\n" +
-			"With --centrifugo and --redis, repeat the benchmark on three Centrifugo nodes that share one Redis server, whose CPU\n" +
-			"and memory are included. The command requires Linux, uses only loopback addresses, " +
-			"and stops every process that it starts.",
+			"With --centrifugo and --redis, repeat the benchmark on three Centrifugo nodes that share one\n" +
+			"Redis server, whose CPU and memory are included. The command requires Linux.",
 		Example: "  hawser bench app\n" +
 			"  hawser bench app --centrifugo $HOME/bin/centrifugo --redis redis-server\n" +
 			"  hawser bench app --duration 2m --sweep 500,1000,2000,4000 --saturate",

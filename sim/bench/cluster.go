@@ -41,8 +41,7 @@ func newClusterCommand(shared *options, launch server.Launcher) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Args: cobra.NoArgs,
 		Short: "Measure a three-node cluster behind a round-robin load balancer",
 		Long: "Start three nodes with embedded NATS and distribute --conns clients among them round-robin.\n" +
-			"Clients keep their resume tokens, reconnect after a disconnect, and follow move requests.\n" +
-			"The command uses only loopback addresses and stops every process that it starts.\n\n" +
+			"Clients keep their resume tokens, reconnect after a disconnect, and follow move requests.\n\n" +
 			"  hawser bench cluster --conns 12000 --compare accept\n\n" +
 			"Results are reported separately for each phase:\n\n" + clusterHelp() + "\n\n" +
 			"--compare centrifugo also runs the phases " + strings.Join(centrifugoPhases, ", ") + " on three Centrifugo servers\n" +

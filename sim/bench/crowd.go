@@ -32,9 +32,9 @@ const (
 func newCrowdCommand(o *options, launch server.Launcher) *cobra.Command {
 	cmd := &cobra.Command{Use: "crowd", Args: cobra.NoArgs,
 		Short: "Measure very large connection counts using multiple processes",
-		Long: "Start several servers and one client process for each, so that no process exceeds its open file limit.\n" +
-			"Open --conns connections to each server, hold them for --duration, then ping every connection.\n" +
-			"The command uses only loopback addresses and stops every process that it starts.\n\n" +
+		Long: "Start several servers and one client process for each, so that no process exceeds its open file\n" +
+			"limit. Open --conns connections to each server, hold them for --duration, then ping every\n" +
+			"connection.\n\n" +
 			"  hawser bench crowd --servers 12 --conns 17000",
 		PreRunE: func(*cobra.Command, []string) error { return o.validateCrowd() },
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -42,8 +42,8 @@ func newMethodsCommand(shared *options, launch server.Launcher) *cobra.Command {
 		Long: "Start three nodes, open 1,101 event streams, and call each method with a small and a large input,\n" +
 			"one call at a time. Report the median elapsed time of a call beside its mean CPU time.\n\n" +
 			"With --centrifugo, also call the equivalent methods of three Centrifugo nodes that share Redis.\n" +
-			"The JavaScript SDK is built in, and --python must be able to import the package hawser.\n" +
-			"The command requires Linux, uses only loopback addresses, and stops every process that it starts.",
+			"The JavaScript SDK is built in, and --python must be able to import the package hawser. The\n" +
+			"command requires Linux.",
 		Example: "  hawser bench methods --via http,nats,go --only send,presence\n" +
 			"  hawser bench methods --centrifugo $HOME/bin/centrifugo",
 		Args: cobra.NoArgs,

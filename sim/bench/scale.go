@@ -58,9 +58,9 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 			"Under steady traffic, kill and restart a client node and a core node, and then upgrade all nodes in place.\n" +
 			"After each step, check that every confirmed publication has arrived or that its subscriber was notified.\n" +
 			"Also report the disconnected clients of surviving nodes, evacuations, weight changes and the CPU use.\n\n" +
-			"--window and --rate pace the connection attempts. The command requires Linux, and stops every process that\n" +
-			"it starts. The exit code is 1 if a step fails, a delivery guarantee is violated, the epoch of the history\n" +
-			"ends, or a client of a surviving node is disconnected.",
+			"--window and --rate pace the connection attempts. The command requires Linux. The exit code is 1\n" +
+			"if a step fails, a delivery guarantee is violated, the epoch of the history ends, or a client of\n" +
+			"a surviving node is disconnected.",
 		Example: "  hawser bench scale\n" +
 			"  hawser bench scale --nodes 32 --conns 320000\n" +
 			"  hawser bench scale --nodes 32 --conns 320000 --centrifugo-share 0.3334\n" +

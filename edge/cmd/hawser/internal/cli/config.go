@@ -25,13 +25,12 @@ func newConfigCheck(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check [file]",
 		Short: "Validate a configuration file",
-		Long: "Load the configuration in the same way as \"hawser serve\". Every error is reported with its\n" +
-			"location. The check also covers environment variables that start with HAWSER_ and all files that\n" +
-			"the configuration refers to. If there is a node.env file next to the configuration file, it is\n" +
-			"checked too. If the node has stored settings, they replace the shared keys of the file; to validate\n" +
-			"new shared settings, use \"hawser config apply --dry-run\".\n\n" +
+		Long: "Load the configuration in the same way as \"hawser serve\". The check includes HAWSER_ environment\n" +
+			"variables, node.env and all files that the configuration refers to. If the node has stored\n" +
+			"settings, they replace the shared keys of the file; to validate new shared settings, use \"hawser\n" +
+			"config apply --dry-run\".\n\n" +
 			"A note names a change in behavior that can affect programs that were written for the previous\n" +
-			"release and this configuration. Only this command prints these notes.\n\n" +
+			"release and this configuration.\n\n" +
 			"The exit code is 0 if the configuration is valid, and 2 otherwise.",
 		Example: "  hawser config check /etc/hawser/hawser.yml",
 		Args:    cobra.MaximumNArgs(1),

@@ -31,13 +31,12 @@ func newConfigStarter(p command.Process) *cobra.Command {
 			"client's token must grant access. The command also generates an API key and prints the key once\n" +
 			"to standard error. The configuration contains only the key's hash.\n\n" +
 			"With --out FILE, the configuration is written to FILE. Two more files are created in the same\n" +
-			"directory: \"secret\" holds the secret for signing tokens, and \"api-key\" holds the API key. Only\n" +
-			"you can read these two files. Existing files are never overwritten.\n\n" +
-			"With --from-centrifugo FILE, the command instead translates the configuration of Centrifugo 5 or 6,\n" +
-			"including the CENTRIFUGO_* variables in the environment or in the file of --centrifugo-env. The\n" +
-			"result contains the secrets, and allows clients no more than the original. Settings that cannot be\n" +
-			"translated are listed on standard error and at the top of the result. The command fails if a node\n" +
-			"would refuse the result.",
+			"directory: \"secret\" holds the secret for signing tokens, and \"api-key\" holds the API key.\n" +
+			"Existing files are never overwritten.\n\n" +
+			"With --from-centrifugo FILE, the command instead translates the configuration of Centrifugo 5 or\n" +
+			"6, including the CENTRIFUGO_* variables in the environment or in the file of --centrifugo-env.\n" +
+			"The result contains the secrets, and allows clients no more than the original. The command lists\n" +
+			"the settings that it cannot translate.",
 		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml\n" +
 			"  hawser config starter --from-centrifugo config.json --out hawser.yml\n" +
 			"  hawser config starter --from-centrifugo config.yaml --centrifugo-env compose.yml --out hawser.yml",

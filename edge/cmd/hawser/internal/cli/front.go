@@ -71,13 +71,11 @@ func newFront(p command.Process) *cobra.Command {
 		Use:   "front " + strings.Join(front.Kinds, "|"),
 		Short: "Generate or check a load balancer configuration",
 		Long: "Print a complete configuration for HAProxy, nginx or Envoy. The nodes and their weights come\n" +
-			"from the running cluster. Ports and timeouts come from the nodes' configuration file. With\n" +
-			"--check FILE, the command reports problems in an existing load balancer configuration instead.\n\n" +
+			"from the running cluster. Ports and timeouts come from the nodes' configuration file.\n\n" +
 			"The \"haproxy\" and \"envoy-xds\" configurations adapt automatically when a node's weight changes or\n" +
-			"a node is drained. For \"nginx\" and \"envoy\", use --follow to rewrite the file whenever the cluster\n" +
-			"changes. Add --run with a command that reloads the load balancer. For nginx, --follow also checks\n" +
-			"each node's client port and marks full or unreachable nodes as backup servers.\n\n" +
-			"Regenerating a file with --out discards any manual edits. See deploy/manual/operate/balancers.md.",
+			"a node is drained. For \"nginx\" and \"envoy\", use --follow to rewrite the file whenever the\n" +
+			"cluster changes. Add --run with a command that reloads the load balancer.\n\n" +
+			"See deploy/manual/operate/balancers.md.",
 		Example: "  hawser front haproxy --config hawser.yml\n" +
 			"  hawser front nginx --config hawser.yml --node node-1=10.0.0.1 --node node-2=10.0.0.2\n" +
 			"  hawser front nginx --config hawser.yml --check /etc/nginx/conf.d/hawser.conf",

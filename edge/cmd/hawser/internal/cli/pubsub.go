@@ -132,9 +132,8 @@ func newPub(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pub TENANT CHANNEL DATA",
 		Short: "Publish a message to a channel as a client",
-		Long: "Publish DATA over a WebSocket connection. The channel rule and the token must allow the client to\n" +
-			"publish. The defaults of \"hawser dev\" always allow it. Backends normally publish through NATS or\n" +
-			"the HTTP API instead. To find a channel's NATS subject, run \"hawser explain channel\".",
+		Long: "Publish DATA over a WebSocket connection. The channel rule and the token must allow the client\n" +
+			"to publish.",
 		Example: `  hawser pub demo chat '{"text":"hello"}'`,
 		Args:    cobra.ExactArgs(3),
 	}
@@ -160,9 +159,8 @@ func newSub(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sub TENANT CHANNEL",
 		Short: "Subscribe to a channel as a client and print its publications or state",
-		Long: "Print the publications of a channel, one per line, until you press Ctrl-C. The command receives\n" +
-			"the same publications and errors as any other client with the same token. It reconnects\n" +
-			"automatically. Control characters are printed as JSON escapes such as \\u001b.\n\n" +
+		Long: "Print the publications of a channel, one per line, until you press Ctrl-C. Control characters\n" +
+			"are printed as JSON escapes such as \\u001b.\n\n" +
 			"For a state channel, print a \"set\" line for each key, and then a \"set\", \"append\", \"end\" or\n" +
 			"\"delete\" line for each key that changes. The columns are separated by tabs. With --count 1,\n" +
 			"print the current keys and exit.",

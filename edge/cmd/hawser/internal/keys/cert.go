@@ -31,10 +31,9 @@ func newCertCA() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ca DIR",
 		Short: "Create a certificate authority (CA)",
-		Long: "Create the CA of a cluster as DIR/ca.crt and DIR/ca.key. Use this command if you do not already\n" +
-			"have a PKI. Set cluster.tls_ca_file to ca.crt on every node. Do not copy ca.key to the nodes,\n" +
-			"because anyone who has that file can sign new certificates. Existing files are never\n" +
-			"overwritten.",
+		Long: "Create the CA of a cluster as DIR/ca.crt and DIR/ca.key. Set cluster.tls_ca_file to ca.crt on\n" +
+			"every node. Do not copy ca.key to the nodes, because anyone who has that file can sign new\n" +
+			"certificates. Existing files are never overwritten.",
 		Example: "  hawser cert ca ./pki",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -55,9 +54,8 @@ func newCertNode() *cobra.Command {
 		Use:   "node DIR ID",
 		Short: "Create a node certificate",
 		Long: "Create DIR/ID.crt and DIR/ID.key, signed by the CA in DIR. Set cluster.tls_cert_file and\n" +
-			"cluster.tls_key_file to these files. Nodes verify each other by node ID rather than by host name.\n" +
-			"You need --host only if other programs also verify the certificate, for example a browser that\n" +
-			"connects to the admin endpoint. Existing files are never overwritten.",
+			"cluster.tls_key_file to these files. You need --host only for other programs that verify the\n" +
+			"certificate, such as a browser. Existing files are never overwritten.",
 		Example: "  hawser cert ca ./pki\n  hawser cert node ./pki node-1 --host 10.0.0.1 --host node-1.example.org",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

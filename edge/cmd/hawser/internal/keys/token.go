@@ -46,8 +46,8 @@ func newTokenGen(p command.Process) *cobra.Command {
 		Short: "Sign a client token for development",
 		Long: "Sign a client token (JWT) and print it. The signing key comes from --key, --secret-file or\n" +
 			"auth.hmac_secret. You can set auth.hmac_secret in the --config file or in\n" +
-			"HAWSER_AUTH_HMAC_SECRET. There is no flag for the secret itself, because all users of a machine\n" +
-			"can see command-line arguments.",
+			"HAWSER_AUTH_HMAC_SECRET. The secret has no flag, because other users can see command-line\n" +
+			"arguments.",
 		Example: "  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 1h --sub 'room:*' --pub 'room:*'\n" +
 			"  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 5m --channel doc:42",
 		Args: cobra.NoArgs,
@@ -127,8 +127,7 @@ func newTokenKeygen() *cobra.Command {
 			"as the file name unchanged. Other algorithms produce three files. NAME.key.pem is the private\n" +
 			"key. NAME.pub.pem is the public key for auth.public_keys. NAME.jwks.json is a key set that you\n" +
 			"can serve at auth.jwks_url.\n\n" +
-			"Use --out rather than shell redirection, because --out makes the secret files readable only by\n" +
-			"you. Existing files are never overwritten.",
+			"With --out, only you can read the secret files. Existing files are never overwritten.",
 		Example: "  hawser token keygen --out secret",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -28,8 +28,8 @@ func newTokenApp() *cobra.Command {
 		Use:   "app NAME",
 		Short: "Generate an API key for a backend",
 		Long: "Print a new key for HTTP, gRPC and NATS, along with a configuration entry that contains the\n" +
-			"key's SHA-256 hash. The key is shown only once. The command does not contact the cluster. The\n" +
-			"key becomes valid when you add the entry to applications.keys and run \"hawser config apply\".",
+			"key's SHA-256 hash. The key is shown only once. The key becomes valid when you add the entry to\n" +
+			"applications.keys and run \"hawser config apply\".",
 		Example: "  hawser token app shop --tenant demo --scope publish,read",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -27,8 +27,7 @@ func newTokenJoin(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join",
 		Short: "Create a token that lets new nodes join the cluster",
-		Long: "Create a join token and print it. The token is shown only once, because the cluster stores only\n" +
-			"its SHA-256 hash.\n\n" +
+		Long: "Create a join token and print it. The token is shown only once.\n\n" +
 			"If the cluster was created with \"hawser cluster init\", the output includes the command to run on\n" +
 			"the new machine. Otherwise, set HAWSER_CLUSTER_JOIN_TOKEN to the token on the new node, or save the\n" +
 			"token in the file named by cluster.join_token_file.",
@@ -65,9 +64,8 @@ func newTokenList(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List the valid join tokens",
-		Long: "List the valid tokens created by \"hawser token join\". Their secrets are not shown. Admin tokens\n" +
-			"are not listed, because they are configured in admin.tokens.",
-		Args: cobra.NoArgs,
+		Long:  "List the valid tokens created by \"hawser token join\".",
+		Args:  cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Tokens, error) {
 		return c.Tokens(ctx)
@@ -110,8 +108,8 @@ func newTokenAdmin() *cobra.Command {
 		Use:   "admin NAME",
 		Short: "Generate a token for the admin API",
 		Long: "Print a new admin token, along with a configuration entry that contains the token's SHA-256\n" +
-			"hash. The token is shown only once. The command does not contact the cluster. The token becomes\n" +
-			"valid when you add the entry to admin.tokens on every node.",
+			"hash. The token is shown only once. The token becomes valid when you add the entry to\n" +
+			"admin.tokens on every node.",
 		Example: "  hawser token admin ann --role operator",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -18,8 +18,8 @@ func newTokenKeys(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
 		Short: "List the API keys, and when each was last used",
-		Long: "List the API keys in the configuration and those of registered tenants, with their last use on any\n" +
-			"node. A key with an open NATS connection is in use. The keys themselves are not shown.",
+		Long: "List the API keys in the configuration and those of registered tenants, with their last use on\n" +
+			"any node. A key with an open NATS connection is in use.",
 		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.APIKeys, error) {

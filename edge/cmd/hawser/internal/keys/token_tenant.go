@@ -26,9 +26,8 @@ func newTokenTenant(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tenant NAME",
 		Short: "Sign a client token for testing with a registered tenant's secret",
-		Long: "Read a registered tenant's signing secret from the cluster, sign a client token with it, and print\n" +
-			"the token. The command requires the admin role. If you have the secret in a file, you can use\n" +
-			"\"hawser token gen --secret-file\" instead.",
+		Long: "Read a registered tenant's signing secret from the cluster, sign a client token with it, and\n" +
+			"print the token. The command requires the admin role.",
 		Example: "  hawser token tenant acme --user ann --sub 'room:*' --pub 'room:*'",
 		Args:    cobra.ExactArgs(1),
 	}

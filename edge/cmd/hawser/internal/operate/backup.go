@@ -39,9 +39,9 @@ func newBackup(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up history, state channels, the journal, blocks, tenants and settings",
-		Long: "Write a backup of the running cluster to FILE, or to the standard output if FILE is -. The backup is\n" +
-			"verified while it is written. It contains messages and the secrets of tenants, so keep it\n" +
-			"confidential. An existing file is never overwritten. --timeout does not limit the transfer.\n\n" +
+		Long: "Write a backup of the running cluster to FILE, or to the standard output if FILE is -. It\n" +
+			"contains messages and the secrets of tenants, so keep it confidential. An existing file is never\n" +
+			"overwritten. --timeout does not limit the transfer.\n\n" +
 			"With --passphrase-file or --recipients-file, the backup is encrypted in the age format. Only such a\n" +
 			"backup contains the node-wide secrets, such as the key that signs client tokens.",
 		Example: "  hawser backup monday.backup\n  hawser backup monday.backup.age --passphrase-file backup.secret",

@@ -26,8 +26,8 @@ func newChannelPurge(p command.Process) *cobra.Command {
 		Use:   "purge TENANT CHANNEL",
 		Short: "Delete the history or the state of a channel",
 		Long: "Delete all publications in a channel's history, or all keys of a state channel. This cannot be\n" +
-			"undone. Subscribers stay subscribed, and clients that resume from an earlier position are notified\n" +
-			"of a gap. To see what a channel contains, run \"hawser explain channel\".",
+			"undone. Subscribers stay subscribed, and clients that resume from an earlier position are\n" +
+			"notified of a gap.",
 		Example: "  hawser channel purge demo chat --yes",
 		Args: cobra.MatchAll(cobra.ExactArgs(2), func(*cobra.Command, []string) error {
 			if !yes {

@@ -149,7 +149,7 @@ func newClusterFreeze(p command.Process) *cobra.Command {
 		Use:   "freeze",
 		Short: "Suspend automatic evictions and health-based weight changes",
 		Long: "Stop the cluster from changing the placement ring automatically, for example during network\n" +
-			"maintenance. Operators can still make changes manually. Use \"hawser cluster unfreeze\" to resume.",
+			"maintenance. Operators can still make changes.",
 		Example: "  hawser cluster freeze --reason \"switch maintenance\"",
 		Args:    cobra.NoArgs,
 	}
@@ -171,10 +171,8 @@ func newClusterEvents(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "Stream cluster events",
-		Long: "Print one line for each cluster event until interrupted. Events cover nodes, the placement ring,\n" +
-			"leader changes, drains, rebalances and suspected failures. With --recent, the output starts with\n" +
-			"past events, provided that the node you are connected to still has them. With -o json, each line\n" +
-			"is a JSON object.",
+		Long: "Print one line for each cluster event until interrupted. With -o json, each line is a JSON\n" +
+			"object.",
 		Example: "  hawser cluster events --recent 20",
 		Args:    cobra.NoArgs,
 	}

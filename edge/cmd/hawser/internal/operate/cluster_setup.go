@@ -103,11 +103,10 @@ func newClusterInit(p command.Process) *cobra.Command {
 		Long: "Create a certificate authority, the cluster's secrets and a configuration in /etc/hawser. Then\n" +
 			"start hawser.service, wait until the node is ready, and print the command that adds other machines.\n" +
 			"Without systemd, or with --dir, print the command that starts the node instead of starting it.\n\n" +
-			"If hawser.yml already exists, it is kept, and the cluster's settings are added to node.env. Existing\n" +
-			"secrets, a saved certificate authority and the data of a single node are kept too. If the command is\n" +
+			"Any existing configuration, secrets, certificate authority and data are kept. If the command is\n" +
 			"interrupted, run it again.\n\n" +
-			"To use an external NATS cluster, add --set nats.url=URL, and the keys for its credentials and its CA.\n" +
-			"The command copies their files to the secrets, and checks that it can log in.",
+			"To use an external NATS cluster, add --set nats.url=URL, and the keys for its credentials and\n" +
+			"its CA.",
 		Example: "  sudo hawser cluster init\n  hawser cluster init --dir node-1 --name node-1 --address 127.0.0.1",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -186,12 +185,10 @@ func newClusterJoin(p command.Process) *cobra.Command {
 		Long: "Add this machine to a cluster that was created with \"hawser cluster init\". URL is the admin address\n" +
 			"of any node. \"hawser token join\" prints the whole command. If TOKEN is -, the token is read from\n" +
 			"standard input, where other users of this machine cannot see it.\n\n" +
-			"The command verifies the cluster's identity, the clock, the version and the ports in both\n" +
-			"directions. It copies the cluster's configuration and secrets, starts hawser.service, and waits\n" +
-			"until the node is ready. If a step fails, the command undoes its changes, and you can run it again.\n" +
-			"The command also adds a removed node back to its cluster.\n\n" +
-			"Without systemd, or with --dir, the command prints how to start the node. The node then joins when\n" +
-			"it starts, which must happen before the token expires.",
+			"The command copies the cluster's configuration and secrets, starts hawser.service, and waits\n" +
+			"until the node is ready. If it fails, you can run it again. It also adds a removed node back.\n\n" +
+			"Without systemd, or with --dir, it prints how to start the node, which must happen before the\n" +
+			"token expires.",
 		Example: "  sudo hawser cluster join https://10.0.0.1:8090 hwj_...",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

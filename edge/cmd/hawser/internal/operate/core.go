@@ -26,14 +26,11 @@ func newClusterCore(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "core [SIZE] [ID...]",
 		Short: "Show or choose the core nodes, which run NATS and store the streams",
-		Long: "Without arguments, list the core nodes. The other nodes are client nodes, which connect to a core\n" +
-			"node instead of running a NATS server.\n\n" +
-			"With arguments, set the number of core nodes to SIZE, which must be 3 or 5, and give the role to the\n" +
-			"nodes that you name. The names replace any earlier ones. The leader chooses the remaining core\n" +
-			"nodes and spreads them over the zones. Without SIZE, the number stays the same unless you name\n" +
-			"more nodes. The roles change one at a time, and clients stay connected. The Raft voters follow,\n" +
-			"and any choice that you have made with hawser raft promote or demote ends. The command shows the\n" +
-			"progress and waits until the change is complete. Interrupting it does not cancel the change.\n\n" +
+		Long: "Without arguments, list the core nodes.\n\n" +
+			"With arguments, set the number of core nodes to SIZE, which must be 3 or 5, and give the role to\n" +
+			"the nodes that you name. The names replace any earlier ones, and the leader chooses the rest.\n" +
+			"The Raft voters follow, which ends any choice made with hawser raft promote or demote.\n" +
+			"Interrupting the command does not cancel the change.\n\n" +
 			"If every node runs a NATS server, the command converts the cluster. The conversion requires --yes,\n" +
 			"because it cannot be undone.\n\n" +
 			"See deploy/manual/operate/core-nodes.md.",

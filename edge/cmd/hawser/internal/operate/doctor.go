@@ -28,15 +28,13 @@ func newDoctor(p command.Process) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check a cluster for problems",
 		Long: "Have the nodes probe each other, and check the leader, failure tolerance, JetStream streams,\n" +
-			"certificates, clocks, disks, limits, versions and settings. The command also tests the client ports,\n" +
-			"the API ports and each --admin URL, and looks for clients that were rejected or lost their\n" +
-			"connection. It works without a quorum, and does not change anything.\n\n" +
+			"certificates, clocks, disks, limits, versions and settings. The command also tests the ports,\n" +
+			"and looks for rejected and lost clients. It works without a quorum, and does not change\n" +
+			"anything.\n\n" +
 			"The first line names the cause, what to do, and the relevant section of deploy/RUNBOOK.md. The\n" +
 			"indented lines are its consequences, of which -o json lists all.\n\n" +
-			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" report\n" +
-			"inconclusive checks, and lines marked \"advice\" recommend a change. Neither affects the exit code.\n" +
-			"If the cluster is linked to other regions, the command lists them too. A broken link affects the\n" +
-			"exit code, but another region's problems do not.",
+			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" or \"advice\" do\n" +
+			"not affect it. A broken link to another region does, but that region's own problems do not.",
 		Example: "  hawser doctor\n" +
 			"  hawser doctor --admin http://10.0.0.1:8090,http://10.0.0.2:8090 -o json",
 		Args: cobra.NoArgs,

@@ -40,14 +40,11 @@ func newNodeDrain(p command.Process) *cobra.Command {
 		Use:   "drain ID",
 		Short: "Move all sessions off a node",
 		Long: "Take a node out of the placement ring and move its sessions to nodes that have fewer sessions\n" +
-			"than their weight calls for. Clients that use a hawser SDK switch nodes without interruption. The\n" +
-			"node keeps running without sessions until you stop it or run \"hawser node undrain\". If you run\n" +
-			"the command again during a drain, only the options that you specify are changed.\n\n" +
-			"With --wait, the command shows progress and exits when the node is empty. Interrupting the\n" +
-			"command does not cancel the drain. Some clients may be relayed: they are connected to this node,\n" +
-			"but their sessions are on other nodes. Once only relayed clients remain, the command waits for at\n" +
-			"most 30 more seconds. The number of moved sessions includes clients that had to reconnect because\n" +
-			"they cannot move, such as a plain EventSource.",
+			"than their weight calls for. The node keeps running without sessions until you stop it or run\n" +
+			"\"hawser node undrain\". If you run the command again during a drain, only the options that you\n" +
+			"specify are changed.\n\n" +
+			"Interrupting --wait does not cancel the drain. Once only relayed clients remain, whose sessions\n" +
+			"are on other nodes, the command waits for at most 30 more seconds.",
 		Example: "  hawser node drain node-2 --wait",
 		Args:    cobra.ExactArgs(1),
 	}

@@ -21,8 +21,7 @@ func newForecast(p command.Process) *cobra.Command {
 		Short: "Predict the load and when the cluster needs another node",
 		Long: `Show the expected connections and traffic, and the past error of the forecast.
 
-The command also predicts when the cluster needs another node. A cluster needs
-another node once it could no longer hold all connections if the node with the
+A cluster needs another node once it could no longer hold all connections if the node with the
 highest edge.max_connections failed.
 
 Every node must have forecast.enabled set.`,

@@ -33,10 +33,9 @@ func newNodeUpgrade(p command.Process) *cobra.Command {
 		Short: "Replace a node's running binary without closing its connections",
 		Long: "Make a node run the binary that is now at the path from which it was started, and read its\n" +
 			"configuration again. Install the new binary first. The process ID stays the same, and WebSocket\n" +
-			"connections stay open with their sessions and subscriptions. Clients notice only a short pause.\n" +
-			"With an unchanged binary, the command applies settings that otherwise require a restart.\n\n" +
-			"The node first runs the new binary to check it and the configuration. If that fails, nothing\n" +
-			"changes. If the new binary cannot start later, the old binary takes the connections back.\n\n" +
+			"connections stay open. With an unchanged binary, the command applies settings that otherwise\n" +
+			"require a restart.\n\n" +
+			"If the new binary fails its check or cannot start, the old one keeps the connections.\n\n" +
 			"Connections that use HTTP/2, HTTP/3 or a CBC cipher suite cannot stay open. Their clients move to\n" +
 			"another node or reconnect. The ID is optional if the cluster has only one node. The node must run on\n" +
 			"Linux, and the caller needs the admin role.",

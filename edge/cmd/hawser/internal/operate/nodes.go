@@ -266,11 +266,8 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Use:   "remove ID",
 		Short: "Remove a node from the cluster permanently",
 		Long: "Remove a node from the placement ring, and unpin any sessions that were pinned to that node. The\n" +
-			"command also removes the node from the Raft group. If it is a core node, its NATS server leaves the\n" +
-			"JetStream cluster, its stream replicas are rebuilt on other nodes, and a client node takes its role.\n" +
-			"Drain the node before you remove it. A removed node needs a new join token to rejoin.\n\n" +
-			"If the node is the leader, leadership is transferred first. You cannot remove the only node of a\n" +
-			"cluster, or the last core node of a cluster that has client nodes.",
+			"node also leaves the Raft group, and the replicas and the role of a core node move to other\n" +
+			"nodes. Drain the node before you remove it. A removed node needs a new join token to rejoin.",
 		Example: "  hawser node drain node-3 --wait\n" +
 			"  hawser node remove node-3",
 		Args: cobra.ExactArgs(1),

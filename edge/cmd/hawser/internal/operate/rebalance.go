@@ -59,10 +59,9 @@ func newRebalanceApply(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply",
 		Short: "Start a rebalance",
-		Long: "Compute a new plan, just as \"hawser rebalance plan\" does, and start moving sessions. Clients that\n" +
-			"use a hawser SDK switch nodes without interruption. If you have reviewed a plan, pass its\n" +
-			"modify_index to --if-match. The rebalance then starts only if the cluster has not changed in the\n" +
-			"meantime.",
+		Long: "Compute a new plan, just as \"hawser rebalance plan\" does, and start moving sessions. If you have\n" +
+			"reviewed a plan, pass its modify_index to --if-match. The rebalance then starts only if the\n" +
+			"cluster has not changed in the meantime.",
 		Example: "  hawser rebalance plan\n" +
 			"  hawser rebalance apply --rate 500",
 		Args: cobra.NoArgs,

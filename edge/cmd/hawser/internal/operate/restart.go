@@ -43,24 +43,13 @@ func newClusterRestart(p command.Process) *cobra.Command {
 		Use:   "restart [ID...]",
 		Short: "Perform a rolling restart or upgrade",
 		Long: "Restart the nodes in turn, with the leader last. If you specify IDs, only those nodes are\n" +
-			"restarted. The command drains and stops each node, and the node's supervisor starts it again. The\n" +
-			"command moves on to the next node once the restarted node is ready and all JetStream replicas are\n" +
-			"up to date. After the last node has restarted, the command rebalances the sessions. Clients that\n" +
-			"use a hawser SDK switch nodes without interruption. To upgrade, first install the new binary on\n" +
-			"all nodes.\n\n" +
-			"Client nodes that are not Raft voters restart in batches. A batch has at most a fifth of the total\n" +
-			"weight, so that the other nodes can take its sessions. --batch sets the number of nodes instead,\n" +
-			"up to a third of the cluster.\n\n" +
-			"The nodes must run under systemd or have node.supervised enabled. The restart begins only if the\n" +
-			"cluster can survive the loss of any one node. The restart stops at the first problem, for example\n" +
-			"if the new release makes client round-trip times erratic. You can also stop the restart with\n" +
-			"Ctrl-C. If the restart stops early, the command prints instructions for resuming it.\n" +
-			"Nodes with different settings do not stop the restart, but any remaining differences are listed at\n" +
-			"the end.\n\n" +
-			"With --upgrade, each node replaces its binary in place instead, so that its WebSocket connections\n" +
-			"stay open. \"hawser node upgrade --help\" lists the exceptions. A node that cannot be upgraded in\n" +
-			"place is drained and restarted, and the command says why.\n\n" +
-			"The command refuses to restart the node in whose container it runs, because it would be killed.\n\n" +
+			"restarted. The nodes must run under systemd or have node.supervised enabled. To upgrade, first\n" +
+			"install the new binary on all nodes.\n\n" +
+			"Client nodes that are not Raft voters restart in batches. --batch sets their size, up to a third\n" +
+			"of the cluster.\n\n" +
+			"The restart begins only if the cluster can survive the loss of any one node. It stops at the\n" +
+			"first problem or on Ctrl-C, and prints how to resume.\n\n" +
+			"With --upgrade, a node that cannot be upgraded in place is drained and restarted.\n\n" +
 			"See deploy/manual/operate/upgrade.md.",
 		Example: "  hawser cluster restart --dry-run\n  hawser cluster restart --upgrade\n" +
 			"  hawser cluster restart node-2 node-3",

@@ -21,11 +21,10 @@ func newRestore(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore a backup into the running cluster",
-		Long: "Restore a file that was written by \"hawser backup\", or the standard input if FILE is -. The cluster\n" +
-			"may have other nodes than the one that was backed up, but needs the same cluster.name and\n" +
-			"nats.prefix. A damaged or foreign backup is rejected before anything changes. Clients stay connected\n" +
-			"and are told of a gap. The command succeeds once the data is on all replicas of every restored stream.\n" +
-			"An interrupted restore can be repeated. --timeout limits only the wait for a leader.\n\n" +
+		Long: "Restore a file that was written by \"hawser backup\", or the standard input if FILE is -. The\n" +
+			"cluster may have other nodes than the one that was backed up, but needs the same cluster.name\n" +
+			"and nats.prefix. Clients stay connected and are told of a gap. An interrupted restore can be\n" +
+			"repeated. --timeout limits only the wait for a leader.\n\n" +
 			"The command shows how the shared settings in the backup differ, but changes them only with\n" +
 			"--settings restore. The cluster then stores them, as with \"hawser config apply\". An encrypted backup\n" +
 			"also brings back its secrets and API keys, unless this cluster has revoked one of them.",

@@ -26,8 +26,7 @@ func newRingShow(p command.Process) *cobra.Command {
 		Use:   "show",
 		Short: "Show the placement ring",
 		Long: "Show the placement ring with each node's state, weight and share of the ring. The output also\n" +
-			"lists the sessions that are pinned to a specific node. Save the output of -o json if you want to\n" +
-			"compare rings later with \"hawser ring diff\".",
+			"lists the pinned sessions.",
 		Args: cobra.NoArgs,
 	}
 	return remote.View(p, cmd, func(ctx context.Context, c *adminclient.Client, _ []string) (*api.Ring, error) {
@@ -82,10 +81,9 @@ func newRingPin(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pin TENANT SESSION NODE",
 		Short: "Pin a session to a node, overriding the placement ring",
-		Long: "Assign a session to a specific node, regardless of the placement ring. This assignment is called\n" +
-			"a pin, and it applies as long as the node is active. If the session is currently on another node,\n" +
-			"the next rebalance moves the session. Pin sessions only in exceptional cases. To distribute the\n" +
-			"overall load, use node weights. To list the pinned sessions, run \"hawser ring show\".",
+		Long: "Assign a session to a specific node, regardless of the placement ring. The pin applies while the\n" +
+			"node is active, and the next rebalance moves the session there. \"hawser ring show\" lists the\n" +
+			"pins.",
 		Args: cobra.ExactArgs(3),
 	}
 	return remote.Change(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string, opts []adminclient.Option) (*api.Outcome, error) {

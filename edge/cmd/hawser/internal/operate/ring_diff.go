@@ -34,10 +34,9 @@ func newRingDiff(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff BEFORE [AFTER]",
 		Short: "Compare two versions of the placement ring",
-		Long: "Compare two files written by \"hawser ring show -o json\". The output shows the fraction of session\n" +
-			"keys that are now assigned to a different node. If you omit AFTER, the command compares BEFORE\n" +
-			"with the cluster's current ring. A change in assignment does not move any sessions by itself.\n" +
-			"Existing sessions stay on their nodes until a drain or rebalance moves them.",
+		Long: "Compare two files written by \"hawser ring show -o json\". The output shows the fraction of\n" +
+			"session keys that are now assigned to a different node. If you omit AFTER, the command compares\n" +
+			"BEFORE with the cluster's current ring.",
 		Example: "  hawser ring show -o json > before.json\n  hawser ring diff before.json",
 		Args:    cobra.RangeArgs(1, 2),
 	}

@@ -40,13 +40,12 @@ func newSettingsApply(p command.Process) *cobra.Command {
 		Use:   "apply FILE",
 		Short: "Change the shared settings of all nodes",
 		Long: "Store the shared settings of a configuration file in the cluster, with the secrets and filter\n" +
-			"modules that it refers to. Every running node validates them first. The command prints the\n" +
-			"differences, and returns when all running nodes use the new version.\n\n" +
+			"modules that it refers to. The command prints the differences, and returns when all running\n" +
+			"nodes use the new version.\n\n" +
 			"The file replaces all shared settings, so a key that it omits returns to its default. Only\n" +
 			"auth.resume_secret keeps its value. Keys that describe one node are skipped. As with \"hawser serve\",\n" +
 			"a node.env file next to FILE and HAWSER_ environment variables override the file. Relative paths\n" +
 			"start from the directory of FILE. If FILE is -, the settings are read from standard input.\n\n" +
-			"On a terminal, the command asks before it revokes a key, brings back a removed key or discards data.\n\n" +
 			"From then on, the nodes ignore the shared settings in their own files. See\n" +
 			"deploy/manual/operate/settings.md.",
 		Example: "  hawser config apply /etc/hawser/hawser.yml\n" +

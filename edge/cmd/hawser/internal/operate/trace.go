@@ -99,9 +99,9 @@ func newTraceChannel(p command.Process) *cobra.Command {
 // followLive configures cmd to print trace events until it is interrupted.
 func followLive(p command.Process, cmd *cobra.Command, query func(context.Context, *adminclient.Client, []string) (api.TraceQuery, error)) *cobra.Command {
 	var most int
-	cmd.Long = cmd.Short + ".\n\nThe command prints one line for each event until it is interrupted. Payloads are never shown.\n" +
-		"Tracing has no overhead while no trace is running. Each node buffers up to 500 events. If its buffer\n" +
-		"is full, the node drops events and reports how many it dropped. With -o json, each line is a JSON\nobject."
+	cmd.Long = cmd.Short + ".\n\n" +
+		"The command prints one line for each event until it is interrupted. Payloads are never shown.\n" +
+		"Each node buffers up to 500 events, and reports any that it drops."
 	cmd.Flags().IntVar(&most, "count", 0, "exit after this many events (0 means no limit)")
 	r := remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -189,9 +189,7 @@ func newTraceMessage(p command.Process) *cobra.Command {
 			"connections that filtered the publication out, and those that missed it because they were too\n" +
 			"slow or were closing. SEQ is the publication's sequence number in the channel. With --id, SEQ is\n" +
 			"instead the publication's Nats-Msg-Id or idempotency key.\n\n" +
-			"A node keeps these counts only while the publication is in its cache of recent publications. The\n" +
-			"size of that cache is set by edge.hot_bytes. To see deliveries as they happen, use \"hawser trace\n" +
-			"channel\".",
+			"A node keeps these counts only while the publication is in its cache of recent publications.",
 		Example: "  hawser trace message demo chat 42",
 		Args:    cobra.ExactArgs(3),
 	}

@@ -35,21 +35,15 @@ func newDev(p command.Process, open opener) *cobra.Command {
 			"are plain text. Clients do not need a token and may publish to any channel in any tenant. Because\n" +
 			"access is unrestricted, all listeners must use loopback addresses.\n\n" +
 			"Web pages served from this machine may connect. Pages opened directly from a file are rejected,\n" +
-			"because their origin is \"null\". Adding file:// to --edge.origins does not help, because that\n" +
-			"entry matches only Electron and Cordova apps.\n\n" +
+			"because their origin is \"null\".\n\n" +
 			"When you save the configuration file or a file that it refers to, the nodes apply the change and\n" +
-			"keep their clients. The log names the keys that need a restart. An invalid file changes nothing.\n" +
-			"Settings from \"hawser config apply\" last until the next save.\n\n" +
-			"All nodes run in this process. They are named node-1, node-2 and so on, and each has its own\n" +
-			"subdirectory in node.data_dir. The first node uses the configured ports, and each further node\n" +
-			"adds one to every port number. By default, the client ports start at 8080, the admin API ports at\n" +
-			"8090, the application API ports at 8060, and the NATS ports at 4222. If an application API port is\n" +
-			"in use, the node takes a free one, which the startup message shows. Press Ctrl-C once to drain and\n" +
-			"stop all nodes, or twice to stop immediately.\n\n" +
+			"keep their clients. Settings from \"hawser config apply\" last until the next save.\n\n" +
+			"All nodes run in this process, and are named node-1, node-2 and so on. The first node uses the\n" +
+			"configured ports, and each further node adds one to every port number. By default, the client\n" +
+			"ports start at 8080, the admin API ports at 8090, the application API ports at 8060, and the\n" +
+			"NATS ports at 4222.\n\n" +
 			"To run a second cluster on the same machine, give it different values for --node.data_dir,\n" +
-			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen. To choose its application API\n" +
-			"ports, also set --applications.listen. The NATS servers connect to each other on ports that start\n" +
-			"at 6222, or on free ports if those are in use.",
+			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen.",
 		Example: "  hawser dev\n" +
 			"  hawser dev --nodes 1 --config hawser.yml\n" +
 			"  hawser dev --nodes 1 --temporary",

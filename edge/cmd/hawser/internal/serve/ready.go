@@ -34,15 +34,12 @@ func newReady(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ready",
 		Short: "Check whether the local node is ready",
-		Long: "Request /readyz from the node on this machine, using the address in the node's configuration. The\n" +
-			"exit code is 0 if the node is ready. Otherwise, the command prints the reason and exits with 1.\n" +
-			"Use this command as the health check for the container image, which does not include a shell or\n" +
-			"curl.\n\n" +
-			"While NATS is unavailable, a node reports that it is not ready, although its clients stay\n" +
-			"connected. Some orchestrators, such as Docker Swarm, replace a container that fails its health\n" +
-			"check. Use --live with those orchestrators.\n\n" +
-			"With --rollout, the command instead checks whether a Kubernetes rollout may stop its first pod.\n" +
-			"The Helm chart runs this check before a rollback.",
+		Long: "Request /readyz from the node on this machine, using the address in the node's configuration.\n" +
+			"The exit code is 0 if the node is ready. Otherwise, the command prints the reason and exits with\n" +
+			"1. Use this command as the container image's health check.\n\n" +
+			"A node is not ready while NATS is unavailable, although its clients stay connected. Use --live\n" +
+			"if your orchestrator replaces unhealthy containers, as Docker Swarm does.\n\n" +
+			"With --rollout, the command instead checks whether a Kubernetes rollout may stop its first pod.",
 		Example: "  hawser ready --config /etc/hawser/hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -62,15 +62,14 @@ func newServe(p command.Process, open opener) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   command.ServeName,
 		Short: "Run a node",
-		Long: "Run a node until it receives SIGTERM or SIGINT. The node then drains: it asks its clients to\n" +
-			"reconnect to other nodes and closes their connections within node.drain_timeout. A second signal\n" +
-			"stops the node immediately. On SIGHUP, the node reloads its configuration and logs any changed\n" +
-			"keys that require a restart. On SIGUSR2, it upgrades in place, as with \"hawser node upgrade\".\n\n" +
+		Long: "Run a node until it receives SIGTERM or SIGINT. The node then drains within node.drain_timeout.\n" +
+			"A second signal stops the node immediately. On SIGHUP, the node reloads its configuration and\n" +
+			"logs any changed keys that require a restart. On SIGUSR2, it upgrades in place, as with \"hawser\n" +
+			"node upgrade\".\n\n" +
 			"Every configuration key is also a flag. Flags override environment variables, which override the\n" +
 			"configuration file. See deploy/manual/reference/configuration.md.\n\n" +
-			"The exit code is 78 if the configuration or a flag is invalid. A restart will not fix such an\n" +
-			"error. The exit code is 1 if the node failed, 2 after a crash, and 75 if \"hawser cluster restart\"\n" +
-			"stopped the node.",
+			"The exit code is 78 if the configuration or a flag is invalid, 1 if the node failed, 2 after a\n" +
+			"crash, and 75 if \"hawser cluster restart\" stopped the node.",
 		Example: "  hawser serve --config /etc/hawser/hawser.yml\n" +
 			"  hawser serve --config hawser.yml --edge.listen :8080 --node.log_level debug",
 		Args: cobra.NoArgs,

@@ -34,8 +34,7 @@ func newCombinations(p command.Process) *cobra.Command {
 		Long: "Start a cluster on this machine with the features that a seed selects, and connect clients of several\n" +
 			"protocols. Perform the operations and faults that the seed selects, and check what each client receives.\n" +
 			"With --for, continue with the following seeds. A seed fixes the features and the steps, but not the timing.\n\n" +
-			"The exit code is 1 if a seed has failed, and otherwise 2 if the run was interrupted.\n" +
-			"The report names the nodes' log and the command that repeats the seed.",
+			"The exit code is 1 if a seed has failed, and otherwise 2 if the run was interrupted.",
 		Example: "  hawser sim combinations --seed 7\n  hawser sim combinations --for 2h",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },

@@ -51,10 +51,7 @@ func newFleet(p command.Process) *cobra.Command {
 		Use:   "fleet",
 		Short: "Model a large cluster with millions of connections over several days",
 		Long: "Estimate the load, the reconnect storms and the causes of disconnects in a large cluster. The\n" +
-			"model uses the production code for session placement, node health, admission control and drains.\n" +
-			"It only counts connections and does not simulate each one. The results follow from assumptions,\n" +
-			"which every report lists. By default, the command runs 20 seeds and reports the mean with a\n" +
-			"confidence interval. With --seed, it reports the details of a single run.\n\n" +
+			"model only counts connections, so its results follow from assumptions, which every report lists.\n\n" +
 			"Pass your hawser.yml with --config and change one parameter at a time. The default run takes\n" +
 			"about a minute.",
 		Example: "  hawser sim fleet --conns 1.27M --nodes 32 --days 7\n" +

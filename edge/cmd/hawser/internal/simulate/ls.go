@@ -25,8 +25,7 @@ func newList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls [NAME]",
 		Short: "List the built-in scenarios, or print one",
-		Long: "List the built-in scenarios. The list shows which guarantee each scenario tests and which\n" +
-			"simulation tiers it supports. If you specify NAME, the command prints the source of that scenario\n" +
+		Long: "List the built-in scenarios. If you specify NAME, the command prints the source of that scenario\n" +
 			"instead. The guarantee IDs are defined in deploy/manual/reference/guarantees.md.",
 		Example: "  hawser sim ls\n" +
 			"  hawser sim ls rolling-deploy > my.sim",

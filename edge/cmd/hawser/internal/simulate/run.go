@@ -137,9 +137,9 @@ func newRun(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run SCENARIO…",
 		Short: "Run scenarios and check that the guarantees hold",
-		Long: "Run each scenario once for every seed. SCENARIO is a file or the name of a built-in scenario from\n" +
-			"\"hawser sim ls\". The seed determines all random choices. For each failure, the output includes a\n" +
-			"command that reproduces the failure. See deploy/manual/optional/simulator/README.md.\n\n" +
+		Long: "Run each scenario once for every seed. SCENARIO is a file or the name of a built-in scenario\n" +
+			"from \"hawser sim ls\". For each failure, the output includes a command that reproduces it. See\n" +
+			"deploy/manual/optional/simulator/README.md.\n\n" +
 			"Exit codes:\n\n" +
 			"  0  all checks passed\n" +
 			"  1  an invariant was broken\n" +

@@ -24,9 +24,8 @@ func newShrink(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "shrink SCENARIO",
 		Short: "Reduce a failing run to a minimal scenario",
-		Long: "Repeat a failing run with progressively fewer faults, fewer clients and a shorter duration. Each\n" +
-			"simplification is kept if the run still violates the same invariant. The result is a scenario in\n" +
-			"which every random choice is replaced by a fixed value. Run that scenario with the same seed.",
+		Long: "Repeat a failing run with progressively fewer faults, fewer clients and a shorter duration. The\n" +
+			"result violates the same invariant if you run it with the same seed.",
 		Example: "  hawser sim shrink my.sim --seed 7 -o small.sim",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args[0]) },

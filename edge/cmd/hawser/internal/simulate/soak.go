@@ -28,10 +28,9 @@ func newSoak(e engine) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "soak [DIR]",
 		Short: "Run many scenarios with many seeds for a long time",
-		Long: "Run all scenarios in DIR, or all built-in scenarios if you omit DIR. The command cycles through\n" +
-			"the scenarios and runs each one with a few seeds at a time. If a scenario breaks an invariant,\n" +
-			"the command prints how to reproduce the failure and continues with the other scenarios. The exit\n" +
-			"codes are the same as for \"hawser sim run\".",
+		Long: "Run all scenarios in DIR, or all built-in scenarios if you omit DIR. If a scenario breaks an\n" +
+			"invariant, the command prints how to reproduce the failure and continues. The exit codes are the\n" +
+			"same as for \"hawser sim run\".",
 		Example: "  hawser sim soak --for 8h\n  hawser sim soak scenarios --seeds 10000 -o json > results.json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(_ *cobra.Command, args []string) error { return f.run(args) },
