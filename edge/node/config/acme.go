@@ -21,14 +21,13 @@ type ACME struct {
 	// The host of cluster.public_url is added to the list. Port 443 of each name must lead to
 	// edge.listen, unless http_listen is set. Enabling or disabling ACME requires a restart.
 	Domains []string `yaml:"domains" reload:"live"`
-	// Email is the address that the CA may use to contact you. It is optional for Let's
-	// Encrypt.
+	// Email is the address that the CA may use to contact you.
 	Email string `yaml:"email" reload:"live"`
 	// Directory is the URL of the CA's ACME directory. Default
-	// https://acme-v02.api.letsencrypt.org/directory. It must be the same on every node.
+	// https://acme-v02.api.letsencrypt.org/directory.
 	Directory string `yaml:"directory" reload:"live"`
 	// CAFile is a PEM file with the root certificate that signed the directory's HTTPS
-	// certificate. Set it for a private CA. If it is empty, the system's roots are used.
+	// certificate. By default, the system's roots are used.
 	CAFile string `yaml:"ca_file" reload:"live"`
 	// EABKeyID is the key ID for external account binding (EAB), which some CAs require.
 	EABKeyID string `yaml:"eab_key_id" reload:"live"`

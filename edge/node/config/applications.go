@@ -9,25 +9,22 @@ import (
 
 // Applications holds the keys of the applications section.
 type Applications struct {
-	// Listen is the address of the backend API, such as 127.0.0.1:8060. The API supports
-	// both HTTP and gRPC. An empty address disables the API. The "hawser dev" command
-	// enables the API by default.
+	// Listen is the address of the backend API, such as 127.0.0.1:8060. An empty address disables
+	// the API.
 	Listen string `yaml:"listen"`
 	// Keys are the API keys that backends may use. Each entry has the form
-	// NAME:TENANT:SCOPES:HASH. TENANT may be * for all tenants. SCOPES is one or more of
-	// "publish", "read", "users" and "purge", separated by plus signs. HASH is the hex-encoded
-	// SHA-256 hash of the key. Generate a key with "hawser token app".
+	// NAME:TENANT:SCOPES:HASH, as printed by "hawser token app". TENANT may be * for all tenants.
+	// SCOPES is one or more of "publish", "read", "users" and "purge", separated by plus signs.
+	// HASH is the hex-encoded SHA-256 hash of the key.
 	Keys []string `yaml:"keys" reload:"live"`
-	// KeysFile is a file that contains additional API keys, one per line. The node rereads
-	// the file on SIGHUP.
+	// KeysFile is a file that contains additional API keys, one per line.
 	KeysFile string `yaml:"keys_file" reload:"live"`
 	// MaxCalls is the maximum number of concurrent API calls on this node. Default 512.
 	// Additional calls are rejected with status 503. Each combination of API key and tenant can
 	// use up to three quarters of this limit. Authenticated and unauthenticated connections are
 	// each limited to four times this value. Each request can use up to 2MiB of memory.
 	MaxCalls int `yaml:"max_calls" range:"1..65536"`
-	// TLSCertFile is the PEM certificate chain for the API. If this setting is empty, the
-	// API accepts HTTP and gRPC requests without TLS.
+	// TLSCertFile is the PEM certificate chain for the API. Without it, the API does not use TLS.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`

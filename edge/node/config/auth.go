@@ -12,105 +12,79 @@ import (
 
 // Auth holds the keys of the auth section.
 type Auth struct {
-	// HMACSecret is the shared secret for verifying HS256 tokens. It must be at least 32
-	// bytes long (RFC 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and
-	// HS512 tokens require at least 64 bytes. Generate a secret with "hawser token keygen".
+	// HMACSecret is the shared secret for verifying HS256 tokens. It must be at least 32 bytes
+	// long, 48 for HS384 and 64 for HS512. Generate a secret with "hawser token keygen".
 	HMACSecret Secret `yaml:"hmac_secret" reload:"live"`
-	// HMACPrevious is the previous value of hmac_secret during a rotation. Tokens signed
-	// with the previous secret remain valid until you remove this setting.
+	// HMACPrevious is the previous value of hmac_secret during a rotation. Its tokens remain valid
+	// until you remove this setting.
 	HMACPrevious Secret `yaml:"hmac_previous" reload:"live"`
-	// PublicKeys are PEM files that contain the public keys for verifying tokens. Use RSA
-	// keys for the RS and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and
-	// Ed25519 keys for EdDSA. Each entry is a file path, or the PEM text itself. If the tokens include a
-	// key ID, write the entry as KID=FILE, where KID is the key ID. If jwks_url is also set, every entry
-	// must specify a key ID.
+	// PublicKeys are PEM files that contain the public keys for verifying tokens. RSA, EC and
+	// Ed25519 keys are supported. If the tokens include a key ID, or if jwks_url is set, write
+	// each entry as KID=FILE.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
-	// JWKSURL is the URL of an identity provider's signing keys (RFC 7517). The URL must
-	// use HTTPS unless its host is internal: a private IP address, or a name outside the public DNS,
-	// such as keycloak or keycloak.auth.svc. You can find the URL in the jwks_uri
-	// field of the provider's /.well-known/openid-configuration document.
+	// JWKSURL is the URL of an identity provider's signing keys (RFC 7517). The URL must use HTTPS
+	// unless its host is internal: a private IP address, or a name outside the public DNS, such as
+	// keycloak or keycloak.auth.svc.
 	JWKSURL string `yaml:"jwks_url" reload:"live"`
-	// JWKSRefresh is how often the node fetches the signing keys from jwks_url. Default
-	// 15m. A token with an unknown key ID causes the node to fetch the keys early, but not
-	// more than once every 30s.
+	// JWKSRefresh is how often the node fetches the signing keys from jwks_url. Default 15m. An
+	// unknown key ID causes an early fetch, at most every 30s.
 	JWKSRefresh time.Duration `yaml:"jwks_refresh" range:"30s..24h" reload:"live"`
-	// JWKSTimeout is the timeout for each request to jwks_url. Default 5s. If a client's
-	// token has an unknown key ID, the client waits while the node fetches the keys. The
-	// wait never exceeds edge.connect_timeout.
+	// JWKSTimeout is the timeout for each request to jwks_url. Default 5s.
 	JWKSTimeout time.Duration `yaml:"jwks_timeout" range:"100ms..1m" reload:"live"`
-	// Audience is the list of accepted values for a token's "aud" claim. Use the name of
-	// your API, or the ID that the identity provider assigned to your application. If a
-	// token has no "aud" claim, its "client_id" or "azp" claim is checked instead. Amazon
-	// Cognito access tokens rely on this fallback. If the list is empty, the "aud" claim
-	// must specify the tenant, in the form NAME or hawser:NAME. If the list is not empty,
-	// the token may specify its tenant in the "tenant" claim instead.
+	// Audience is the list of accepted values for a token's "aud" claim. If a token has no "aud"
+	// claim, its "client_id" or "azp" claim is checked instead. Without this list, "aud" must name
+	// the tenant as NAME or hawser:NAME. With it, the "tenant" claim may do so.
 	Audience []string `yaml:"audience" reload:"live"`
 	// Issuer is the list of accepted values for a token's "iss" claim. If the list is
 	// empty, any issuer is accepted.
 	Issuer []string `yaml:"issuer" reload:"live"`
-	// Tenant is a fixed tenant for all tokens. Use it if the identity provider has no
-	// concept of tenants. If this setting is empty, each token must specify its tenant.
+	// Tenant is a fixed tenant for all tokens. If this setting is empty, each token must specify
+	// its tenant.
 	Tenant string `yaml:"tenant" reload:"live"`
-	// TenantClaim is the claim that contains the token's tenant or list of tenants.
-	// Examples are "tid" for Microsoft Entra, "https://example.org/tenant" for Auth0, and
-	// "app_metadata.tenant" for a nested claim. Choose a claim that users cannot set
-	// themselves. If this setting is empty, the node uses the "tenant" claim or the "aud"
-	// claim.
+	// TenantClaim is the claim that contains the token's tenant or list of tenants. A name such as
+	// "app_metadata.tenant" selects a nested claim. Choose a claim that users cannot set
+	// themselves. By default, the "tenant" or "aud" claim is used.
 	TenantClaim string `yaml:"tenant_claim" reload:"live"`
-	// PermissionsClaim is the claim that grants access to channels. Default hw. Write the claim's
-	// name in the same way as for tenant_claim. The claim's value looks like {"sub": ["room:*"],
-	// "pub": ["room:*"]}.
+	// PermissionsClaim is the claim that grants access to channels. Default hw. Its name may be
+	// nested, and its value looks like {"sub": ["room:*"], "pub": ["room:*"]}.
 	PermissionsClaim string `yaml:"permissions_claim" reload:"live"`
-	// UserClaim is the claim that contains the user ID, as a string or an integer. Default sub. Write
-	// the claim's name in the same way as for tenant_claim, and choose a claim that users cannot set
-	// themselves. The setting applies to all connection and subscription tokens, including those of
-	// tenants and in Centrifugo's format. If it is not "sub", a token without the claim is rejected.
+	// UserClaim is the claim that contains the user ID, as a string or an integer. Default sub. It
+	// may be nested, and applies to all tokens, including those of tenants and in Centrifugo's
+	// format. Choose a claim that users cannot set themselves. If it is not "sub", a token without
+	// the claim is rejected.
 	UserClaim string `yaml:"user_claim" reload:"live"`
-	// Algorithms are the accepted signature algorithms, such as ES256. If the list is
-	// empty, the node accepts every algorithm that the configured keys support. Unsigned
-	// tokens are always rejected.
+	// Algorithms are the accepted signature algorithms, such as ES256. By default, every algorithm
+	// of the configured keys is accepted.
 	Algorithms []string `yaml:"algorithms" reload:"live"`
-	// MaxTokenBytes is the maximum size of a token. Default 16KiB. If a user belongs to
-	// many groups, the token can be as large as 11KiB. Clients send the token in their
-	// first message or in a header, so edge.max_message_bytes and edge.max_header_bytes
-	// also limit its size.
+	// MaxTokenBytes is the maximum size of a token. Default 16KiB. The limits
+	// edge.max_message_bytes and edge.max_header_bytes also apply.
 	MaxTokenBytes Size `yaml:"max_token_bytes" range:"256B..1MiB" reload:"live"`
 	// Leeway is the clock skew that is tolerated when checking the "exp", "nbf" and "iat"
 	// claims. Default 30s.
 	Leeway time.Duration `yaml:"leeway" range:"0s..5m" reload:"live"`
-	// PublicClaims are the claims that other clients may see, such as "name" and
-	// "picture". They can come from a token, a hook or the API. Claim names use the same
-	// syntax as tenant_claim. A nested claim such as
-	// "profile.name" is passed on under that whole name, without the rest of "profile".
-	// These claims appear in presence lists. If the channel rule sets "sender:
-	// true", they are also attached to the user's publications. Their total size is limited
-	// to 1KiB per token. Claims that do not fit are omitted, and a metric records the
-	// omission.
+	// PublicClaims are the claims that other clients may see, such as "name" and "picture". They
+	// appear in presence lists, and in publications if the rule sets "sender: true". A nested
+	// claim such as "profile.name" keeps that whole name. Claims beyond a total of 1KiB per token
+	// are omitted.
 	PublicClaims []string `yaml:"public_claims" reload:"live"`
-	// AppClaims are the token claims that are passed to the backend but never to other
-	// clients. Hooks, webhooks and events carry these claims in the app_claims field, and gRPC
-	// calls carry them in metadata. NATS messages carry each claim in a header, such as
-	// Hw-Claim-role for the "role" claim. As with public_claims, a claim may be nested, such as
-	// "realm_access.roles", and the total size of these claims is limited to 1KiB per token.
+	// AppClaims are the token claims that are passed to the backend but never to other clients.
+	// They arrive in the app_claims field, in gRPC metadata, or in NATS headers such as
+	// Hw-Claim-role. They may be nested, and are limited to 1KiB per token in total.
 	AppClaims []string `yaml:"app_claims" reload:"live"`
-	// AllowAnonymous allows clients to connect without a token. Default false. The "hawser
-	// dev" command enables this setting. If a client does send a token, the token must be
-	// valid.
+	// AllowAnonymous allows clients to connect without a token. Default false. If a client does
+	// send a token, the token must be valid.
 	AllowAnonymous bool `yaml:"allow_anonymous" reload:"live"`
-	// ResumeSecret is the secret for signing resume tokens. It must be at least 32 bytes
-	// long and identical on all nodes. If this setting is empty, the node generates a
-	// random secret and keeps it in node.data_dir. Sessions can then be resumed only on the
-	// same node. After a change, each node accepts the tokens of the old secret until
-	// it is restarted or upgraded, so that connected clients keep their sessions.
+	// ResumeSecret is the secret for signing resume tokens. It must be at least 32 bytes long.
+	// Without it, sessions can be resumed only on the same node. After a change, each node accepts
+	// the old secret until it is restarted or upgraded.
 	ResumeSecret Secret `yaml:"resume_secret" reload:"live"`
 	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m. A
 	// value of 0s disables session resumption.
 	ResumeWindow time.Duration `yaml:"resume_window" range:"0s..24h" reload:"live"`
-	// MaxSessionsPerUser is the maximum number of concurrent sessions per user across the
-	// cluster. Default 0. A value of 0 means no limit. When a user exceeds the limit, the
-	// user's oldest session is closed with code 4430. Use the same value on all nodes.
-	// A lower limit is enforced when the user next connects or disconnects. Connections that were
-	// opened while there was no limit are not counted.
+	// MaxSessionsPerUser is the maximum number of concurrent sessions per user across the cluster.
+	// Default 0. A value of 0 means no limit. When a user exceeds the limit, the user's oldest
+	// session is closed with code 4430. A lower limit applies when the user next connects or
+	// disconnects, and ignores connections that were opened without a limit.
 	MaxSessionsPerUser int `yaml:"max_sessions_per_user" range:"0..1000000" reload:"live"`
 }
 

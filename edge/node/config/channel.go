@@ -21,16 +21,15 @@ const (
 // PathRule allows clients to connect to URL paths below /ws/TENANT/. It applies to the
 // paths that match its pattern.
 type PathRule struct {
-	// Path is a pattern for the part of the URL after the tenant, such as kiosk/*. The
-	// pattern consists of slash-separated segments. The wildcard "*" matches exactly one
-	// segment, and a final ">" matches one or more segments. Required.
+	// Path is a pattern for the part of the URL after the tenant, such as kiosk/*. The wildcard
+	// "*" matches one segment, and a final ">" matches one or more. Required.
 	Path string `yaml:"path" accepts:"pattern"`
 	// Raw makes this a path for the application's own protocol. The connect hook decides before the
 	// handshake completes, and each message goes to the message hook. The value is the frame type in
 	// which publications and direct messages arrive. By default, clients speak hawser's protocol.
 	Raw string `yaml:"raw,omitempty" accepts:"text or binary"`
-	// Subprotocols lists the WebSocket subprotocols of a raw path. A client must offer one of them.
-	// If the list is empty, no subprotocol is negotiated.
+	// Subprotocols lists the WebSocket subprotocols of a raw path. A client must offer one of
+	// them.
 	Subprotocols []string `yaml:"subprotocols,omitempty"`
 	// Hooks is the URL of a raw path's own connect and message hooks, in the format of hooks.url. This
 	// connect hook is called regardless of hooks.connect, and also receives the Authorization header. If

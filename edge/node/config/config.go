@@ -43,14 +43,10 @@ type Config struct {
 	// Channels defines the channel rules, which control where clients may subscribe and publish.
 	// The first rule with a matching pattern applies. If no rule matches, the channel does not
 	// exist (error 404). Without this section, subscribing needs a grant, unless the node has no
-	// way to authenticate any client. In HAWSER_CHANNELS or
-	// --channels, write the list on one line: [{pattern: "chat:*", subscribe: allow,
-	// publish: allow, publish_to: channel}].
+	// way to authenticate any client.
 	Channels []ChannelRule `yaml:"channels" reload:"live"`
-	// Paths defines additional URL paths below /ws/TENANT, each with its own restrictions
-	// for clients. The first matching entry applies. If a path does not match any entry,
-	// the request is rejected with status 404. The node passes each client's URL path to the
-	// backend. In HAWSER_PATHS or --paths, write the list on one line.
+	// Paths defines additional URL paths below /ws/TENANT, each with its own restrictions for
+	// clients. The first matching entry applies, and other paths are rejected with status 404.
 	// After a reload, open connections keep their subscriptions and their values of max_channels,
 	// rate_messages and rate_burst. A client whose path was removed can use no further channels.
 	Paths []PathRule `yaml:"paths" reload:"live"`
@@ -63,8 +59,8 @@ type Config struct {
 	// Region configures the links between this cluster and clusters in other locations. See
 	// deploy/manual/optional/regions/README.md.
 	Region Region `yaml:"region"`
-	// Journal configures the session journal, which records when each connection opened and
-	// how it ended. The journal records how a connection ended even if its node crashes.
+	// Journal configures the session journal, which records when each connection opened and how it
+	// ended.
 	Journal Journal `yaml:"journal"`
 	// Anomaly configures the detection of sudden changes in the cluster's traffic. See
 	// deploy/manual/optional/anomalies/README.md.
@@ -81,23 +77,17 @@ type Config struct {
 	// Outbox configures a PostgreSQL table of API commands, which an application fills in its own
 	// transactions. See deploy/manual/optional/outbox/README.md.
 	Outbox Outbox `yaml:"outbox"`
-	// Webhooks lists the HTTP endpoints that receive session and channel events. Webhooks
-	// require the session journal. In HAWSER_WEBHOOKS or --webhooks, write the list on one
-	// line. See deploy/manual/apps/webhooks.md.
+	// Webhooks lists the HTTP endpoints that receive session and channel events. Webhooks require
+	// the session journal. See deploy/manual/apps/webhooks.md.
 	Webhooks []Webhook `yaml:"webhooks" reload:"live"`
-	// Hooks configures synchronous requests to the backend. With hooks, the backend can
-	// approve connections. It can also approve subscriptions and publications if the
-	// channel rule sets "subscribe: app" or "publish: app". See
-	// deploy/manual/apps/hooks.md.
+	// Hooks configures synchronous requests to the backend. See deploy/manual/apps/hooks.md.
 	Hooks Hooks `yaml:"hooks"`
-	// Routes forwards client RPCs to gRPC services. The first matching route applies. If a
-	// method does not match any route, the call is sent to the NATS subject
-	// hw.rpc.TENANT.METHOD. In HAWSER_ROUTES or --routes, write the list on one line. See
+	// Routes forwards client RPCs to gRPC services. The first matching route applies. If a method
+	// does not match any route, the call is sent to the NATS subject hw.rpc.TENANT.METHOD. See
 	// deploy/manual/optional/grpc-services/README.md.
 	Routes []Route `yaml:"routes" reload:"live"`
 	// Filters lists WebAssembly modules that allow, refuse or rewrite the requests of clients.
-	// They run in the order of the list. In HAWSER_FILTERS or --filters, write the list on one
-	// line. See deploy/manual/optional/filters/README.md.
+	// They run in the order of the list. See deploy/manual/optional/filters/README.md.
 	Filters []Filter `yaml:"filters" reload:"live"`
 	// Pusher configures the Pusher Channels protocol and HTTP API on the client port. See
 	// deploy/manual/optional/pusher/README.md.
@@ -127,129 +117,100 @@ type Config struct {
 
 // Node holds the keys of the node section.
 type Node struct {
-	// ID is the node's name in NATS subjects, logs and metrics. It must be unique in the
-	// cluster and may contain letters, digits, underscores and hyphens. If this setting is empty,
-	// the node reuses the name stored in data_dir. Do not copy that directory to another machine,
-	// because both nodes would then have the same name. If no name is stored yet, the node uses
-	// the host name and replaces unsupported characters with hyphens.
+	// ID is the node's name in NATS subjects, logs and metrics. It must be unique in the cluster
+	// and may contain letters, digits, underscores and hyphens. By default, the node uses the name
+	// stored in data_dir, or else the host name. Do not copy that directory to another machine.
 	ID string `yaml:"id"`
 	// DataDir is the directory for the node's cluster state and the embedded NATS server's
-	// streams. Default ./hawser-data. A relative path is resolved from the working
-	// directory. Only one node can use a directory at a time.
+	// streams. Default ./hawser-data. Only one node can use a directory at a time.
 	DataDir string `yaml:"data_dir"`
-	// Release is a label for the software release that this node runs. If this setting is
-	// empty, the hawser version is used. The cluster compares client response times across
-	// releases. If one release is slower than the others, the cluster reports the problem
-	// and sends fewer clients to the nodes that run that release. To compare versions of other
-	// software too, such as the kernel, use a label like v0.2.0-kernel-6.18.
+	// Release is a label for the software release that this node runs. By default, it is the
+	// hawser version. The cluster reports a release with slower client response times than the
+	// others, and sends fewer clients to its nodes.
 	Release string `yaml:"release"`
-	// LogLevel is the minimum level of log messages. Default info. At the info level, the
-	// node logs only events that require action or help to reconstruct an incident. At the
-	// debug level, it also logs every connection and every rejected handshake or command.
+	// LogLevel is the minimum level of log messages. Default info. The debug level logs every
+	// connection and every rejected handshake or command.
 	LogLevel string `yaml:"log_level" enum:"debug,info,warn,error" reload:"live"`
-	// LogFormat is the format of log messages. Default json. The text format is easier to
-	// read in a terminal.
+	// LogFormat is the format of log messages. Default json.
 	LogFormat string `yaml:"log_format" enum:"json,text"`
-	// DrainTimeout is the time limit for a graceful shutdown. Default 30s. During the
-	// shutdown, the node asks its clients to reconnect to other nodes and then closes their
-	// connections. A longer timeout spreads the reconnections over a longer period. Keep
-	// the value shorter than the time that your process supervisor waits before it kills
-	// the process.
+	// DrainTimeout is the time limit for a graceful shutdown. Default 30s. Keep it shorter than
+	// the time that your process supervisor waits before it kills the process.
 	DrainTimeout time.Duration `yaml:"drain_timeout" range:"0s..1h" reload:"live"`
 	// DrainRate is the number of connections per second that a node moves or closes during
-	// shutdown. A value of 0 selects the rate automatically. The automatic rate is 2% of the
-	// node's sessions per second, with a minimum of 50. If the sessions cannot move to another
-	// node, the node closes 200 connections per second instead. The node raises the rate if
-	// necessary to finish within drain_timeout.
+	// shutdown. A value of 0 selects 2% of the sessions, with a minimum of 50, or 200 if they
+	// cannot move. The node raises the rate if necessary to finish within drain_timeout.
 	DrainRate int `yaml:"drain_rate" range:"0..1000000" reload:"live"`
-	// Supervised declares that a supervisor restarts the process whenever it exits. Default
-	// false. The "hawser cluster restart" command works only on supervised nodes. Enable
-	// this setting if you use a container restart policy. The setting is unnecessary under
-	// systemd, which the node detects automatically.
+	// Supervised declares that a supervisor restarts the process whenever it exits. Default false.
+	// The "hawser cluster restart" command requires this setting, except under systemd.
 	Supervised bool `yaml:"supervised"`
 }
 
 // Cluster holds the keys of the cluster section.
 type Cluster struct {
 	// Name is the name of the cluster, which must appear in every node certificate. Default
-	// hawser. Nodes with a different cluster name are rejected.
+	// hawser.
 	Name string `yaml:"name"`
 	// Listen is the address for traffic from other nodes: consensus, health probes and
 	// relayed clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback
 	// address requires tls_cert_file.
 	Listen string `yaml:"listen"`
-	// Advertise is the host:port that other nodes use to reach cluster.listen. If this
-	// setting is empty, cluster.listen is used and must include a host.
+	// Advertise is the host:port that other nodes use to reach cluster.listen. By default, it is
+	// cluster.listen, which must then include a host.
 	Advertise string `yaml:"advertise"`
 	// PublicURL is the URL that clients use to reach this node directly, such as
-	// wss://node-1.example.org. If this setting is empty, the URL is derived from
-	// edge.listen, which must then specify a host. With ACME, no URL is derived. The node
-	// does not give the derived URL to
-	// clients that connected through a proxy. If the node has no usable URL, clients that are
-	// asked to move to it reconnect to their original URL instead.
+	// wss://node-1.example.org. By default, it is derived from the host in edge.listen, except
+	// with ACME and for clients behind a proxy. Without a URL, moving clients reconnect to their
+	// original URL.
 	PublicURL string `yaml:"public_url"`
-	// AdminURL is the URL that other nodes and the "hawser" command use to reach
-	// admin.listen, such as https://10.0.0.1:8090. If this setting is empty, the URL is
-	// derived from admin.listen.
+	// AdminURL is the URL that other nodes and the "hawser" command use to reach admin.listen,
+	// such as https://10.0.0.1:8090. By default, it is derived from admin.listen.
 	AdminURL string `yaml:"admin_url"`
-	// BootstrapExpect is the number of new nodes that bootstrap the cluster together.
-	// Default 1. Set the same number on each of these nodes, and list all of them in
-	// cluster.join. If the value is 0, the node never creates a cluster and can only join
-	// an existing one. A value of 1 is treated as 0 if cluster.join is set. This key is
-	// ignored once the node belongs to a cluster.
+	// BootstrapExpect is the number of new nodes that bootstrap the cluster together. Default 1.
+	// Set the same number on each of these nodes, and list all of them in cluster.join. With 0, or
+	// with 1 and cluster.join, the node can only join. A member of a cluster ignores this key.
 	BootstrapExpect int `yaml:"bootstrap_expect" range:"0..5"`
-	// Voters is the number of voting nodes in the Raft group. The group replicates the placement
-	// ring, which assigns sessions to nodes. Default 3. A cluster with three voters tolerates one
-	// failure. A cluster with five voters tolerates two failures but commits changes more slowly.
-	// If the cluster has fewer nodes than this value, it uses the largest possible odd number of
-	// voters. With the default value, a cluster with five core nodes has five voters. Use the same
-	// value on all nodes.
+	// Voters is the number of voting nodes in the Raft group. Three voters tolerate one failure,
+	// and five tolerate two. A smaller cluster uses the largest possible odd number. Default 3.
+	// With the default value, a cluster with five core nodes has five voters.
 	Voters int `yaml:"voters" range:"1..5"`
-	// LeaderTimeout is how long voters wait without contact from the leader before they
-	// start an election. Default 500ms. The default is suitable for nodes in a single region. With
-	// the default, the cluster replaces a failed leader within 1.8s. Use 1s or more if the cluster
-	// spans regions. Use the same value on all nodes.
+	// LeaderTimeout is how long voters wait without contact from the leader before they start an
+	// election. Default 500ms. With the default, the cluster replaces a failed leader within 1.8s.
+	// Use 1s or more if the cluster spans regions.
 	LeaderTimeout time.Duration `yaml:"leader_timeout" range:"100ms..10s"`
 	// Join is a list of admin URLs of cluster members, such as http://10.0.0.1:8090. If the
 	// list is empty, the node bootstraps a single-node cluster.
 	Join []string `yaml:"join"`
-	// JoinToken is the token that authorizes this node to join the cluster. Generate it
-	// with "hawser token join". The initial nodes of a new cluster (see bootstrap_expect) do not
-	// need a token.
+	// JoinToken is the token that authorizes this node to join the cluster. Generate it with
+	// "hawser token join". The initial nodes of a new cluster need none.
 	JoinToken Secret `yaml:"join_token"`
 	// Voter allows this node to become a voter. Default true. Disable it on short-lived
 	// machines.
 	Voter bool `yaml:"voter"`
-	// Zone is the node's failure domain, such as its availability zone. Any text is
-	// accepted. Voters are spread across zones. If NATS is embedded, stream replicas are
-	// also spread across zones.
+	// Zone is the node's failure domain, such as its availability zone. Voters and the stream
+	// replicas of embedded NATS are spread across zones.
 	Zone string `yaml:"zone"`
 	// Pool is the pool of nodes that this node belongs to. The node serves the tenants that
 	// are assigned to that pool. By default, it serves the tenants that have no pool.
 	Pool string `yaml:"pool"`
 	// Weight is the node's initial weight, which determines its share of the cluster's sessions.
-	// Default 100. A weight of 100 represents a normal share. The value applies only when the node
-	// first joins the cluster. To change the weight later, use "hawser node weight".
+	// Default 100. It applies only when the node first joins. Change it later with "hawser node
+	// weight".
 	Weight int `yaml:"weight" range:"0..10000"`
-	// Placement selects how the node handles new clients while it is draining, has weight
-	// 0, or has more than its share of sessions. Default relay. With "relay", the node
-	// forwards the client's traffic to a node with spare capacity. With "redirect", it
-	// redirects the client to a node with spare capacity, using status 307 or close code
-	// 4307. Redirects work only if clients can reach every node. With "accept", the node
-	// accepts the client anyway.
+	// Placement selects how the node handles new clients while it is draining, has weight 0, or
+	// has more than its share of sessions. Default relay. The value "relay" forwards the client's
+	// traffic to another node, and "accept" keeps the client anyway. The value "redirect" uses
+	// status 307 or close code 4307, so clients must be able to reach every node.
 	Placement string `yaml:"placement" enum:"relay,redirect,accept"`
 	// MoveWithin is the time limit for a client to move to another node during a drain or
-	// rebalance. Default 10s. If the client has not moved by then, a drain closes its connection
-	// with code 4307. A rebalance leaves the client connected.
+	// rebalance. Default 10s. After this time, a drain closes the connection with code 4307, but a
+	// rebalance leaves it open.
 	MoveWithin time.Duration `yaml:"move_within" range:"1s..5m" reload:"live"`
 	// TLSDir is the directory with the cluster's CA (ca.crt and ca.key), which "hawser cluster
-	// init" and "hawser cluster join" create. The node keeps its own certificate in this directory
-	// and renews it automatically. It also serves that certificate on admin.listen, and gives the CA
-	// and its configuration to any machine that has a join token. To use your own PKI instead, set
-	// the next three keys.
+	// init" and "hawser cluster join" create. The node renews its own certificate there, and
+	// serves it on admin.listen too. It gives the CA and its configuration to any machine that has
+	// a join token. To use your own PKI instead, set the next three keys.
 	TLSDir string `yaml:"tls_dir"`
-	// TLSCAFile is the PEM certificate of the CA that signs all node certificates. Create
-	// it with "hawser cert ca".
+	// TLSCAFile is the PEM certificate of the CA that signs all node certificates.
 	TLSCAFile string `yaml:"tls_ca_file"`
 	// TLSCertFile is this node's PEM certificate. Its subject alternative names must
 	// include the URI hawser://NAME/NODE.
@@ -260,41 +221,34 @@ type Cluster struct {
 
 // Anomaly holds the keys of the anomaly section.
 type Anomaly struct {
-	// Enabled turns on anomaly detection while this node is the leader. Default false. Use
-	// the same value on every node. Anomalies are only reported, and never affect placement.
+	// Enabled turns on anomaly detection while this node is the leader. Default false. Anomalies
+	// never affect placement.
 	Enabled bool `yaml:"enabled"`
 }
 
 // Forecast holds the keys of the forecast section.
 type Forecast struct {
-	// Enabled records the cluster's load for the "hawser forecast" command. Default false.
-	// Use the same value on every node. Each node stores about 200 KB in its data directory.
+	// Enabled records the cluster's load for the "hawser forecast" command. Default false. Each
+	// node stores about 200 KB in its data directory.
 	Enabled bool `yaml:"enabled"`
 }
 
 // Journal holds the keys of the journal section.
 type Journal struct {
-	// Mode selects how the node handles a new connection that cannot be recorded in the
-	// journal. Default prefer. With "require", the connection is rejected with status 503.
-	// With "prefer", the connection is accepted after journal.wait and its record is
-	// written later. While NATS is unavailable, "prefer" accepts connections without
-	// waiting. The value "off" disables the journal. The journal is also disabled if
-	// nats.jetstream is false.
+	// Mode selects how the node handles a new connection that cannot be recorded in the journal.
+	// Default prefer. With "require", it is rejected with status 503. With "prefer", it is
+	// accepted after at most journal.wait and recorded later. The value "off" disables the
+	// journal, and so does "nats.jetstream: false".
 	Mode string `yaml:"mode" enum:"require,prefer,off"`
-	// Wait is the maximum time that a new connection waits for its journal record to be
-	// written. Default 1s. A write normally takes a few milliseconds. A longer wait reduces
-	// the number of records that are lost if the node crashes while NATS is slow.
+	// Wait is the maximum time that a new connection waits for its journal record to be written.
+	// Default 1s.
 	Wait time.Duration `yaml:"wait" range:"10ms..30s"`
 	// Age is the retention period of journal records. Default 168h. Set it to at least the
-	// lifetime of your longest connections. Otherwise, a connection's opening record may expire
-	// while the connection is open. If its node then crashes, the cluster cannot record that the
-	// connection ended.
+	// lifetime of your longest connections, or their end cannot be recorded after a crash.
 	Age time.Duration `yaml:"age" range:"2m..8760h"`
-	// Bytes is the maximum size of the journal. Default 256MiB. The default size is enough
-	// for the records of about 400,000 connections, or more at high connection rates. When
-	// the journal is full, the oldest records are removed. After a node crashes, the cluster
-	// reads all of that node's records. Reading them can take more than 10s if the journal is
-	// larger than the default.
+	// Bytes is the maximum size of the journal. Default 256MiB. The default holds about 400,000
+	// connections, and the oldest records are removed first. With a larger journal, reading a
+	// crashed node's records can take more than 10s.
 	Bytes Size `yaml:"bytes" range:"1MiB..1TiB"`
 	// Replicas is the number of NATS servers that store the journal. A value of 0 selects 3
 	// replicas, or fewer until the NATS cluster has three servers.
@@ -303,13 +257,11 @@ type Journal struct {
 	// Default 65536. If journal.mode is "prefer", additional connections are accepted
 	// without being recorded. Otherwise, they are rejected with status 503.
 	Queue int `yaml:"queue" range:"1..16777216"`
-	// Events enables session events for backends. Default true. The node publishes the events on
-	// the NATS subject hw.event.TENANT.session.EVENT, where EVENT is "opened", "moved" or
-	// "closed".
+	// Events enables session events for backends. Default true. Their NATS subject is
+	// hw.event.TENANT.session.EVENT, where EVENT is "opened", "moved" or "closed".
 	Events bool `yaml:"events"`
-	// EventRate is the maximum number of session events that this node publishes per
-	// second. Default 5000. Excess events are dropped and counted in a metric, but are
-	// still recorded in the journal.
+	// EventRate is the maximum number of session events that this node publishes per second.
+	// Default 5000. Excess events are dropped, but remain in the journal.
 	EventRate int `yaml:"event_rate" range:"1..1000000"`
 }
 
@@ -326,35 +278,28 @@ type Admin struct {
 	// Default 127.0.0.1:8090. On a non-loopback address, the console and the admin API are
 	// available only if admin.tokens or admin.certificates is set.
 	Listen string `yaml:"listen"`
-	// Tokens are the bearer tokens that operators use for the admin API. Each entry has the
-	// form NAME:ROLE:HASH. ROLE is "viewer", "operator" or "admin". HASH is the hex-encoded
-	// SHA-256 hash of the token. Generate a token with "hawser token admin". If
-	// admin.listen is a loopback address and no tokens or certificates are configured,
-	// every local program has the admin role. If admin.listen is not a loopback address, adding
-	// the first token requires a restart.
+	// Tokens are the bearer tokens that operators use for the admin API. Each entry has the form
+	// NAME:ROLE:HASH, as printed by "hawser token admin". HASH is the token's SHA-256 hash in hex.
+	// Without tokens or certificates, every local program has the admin role on a loopback
+	// address. On another address, adding the first token requires a restart.
 	Tokens []string `yaml:"tokens" reload:"live"`
-	// Certificates maps client certificates to roles, so that operators do not need a
-	// token. Each entry has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN,
-	// OU, DNS, EMAIL or URI. The first entry that matches the certificate applies. Create a
-	// certificate with "hawser cert client".
+	// Certificates maps client certificates to roles, so that operators do not need a token. Each
+	// entry has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN, OU, DNS, EMAIL or
+	// URI. The first entry that matches the certificate applies.
 	Certificates []string `yaml:"certificates" reload:"live"`
-	// AuditFile is the path of the audit log, which records every change made through the
-	// admin API. Each record is one line of JSON. If this setting is empty, the node uses
-	// audit.jsonl in node.data_dir.
+	// AuditFile is the path of the audit log, which records every change made through the admin
+	// API. By default, it is audit.jsonl in node.data_dir.
 	AuditFile string `yaml:"audit_file"`
-	// AuditBytes is the file size that triggers a rotation of the audit log. Default 64MiB.
-	// The default size is enough for about 100,000 changes. The node retains four rotated
-	// files.
+	// AuditBytes is the file size that triggers a rotation of the audit log. Default 64MiB. The
+	// node retains four rotated files.
 	AuditBytes Size `yaml:"audit_bytes" range:"64KiB..1TiB"`
-	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. If this
-	// setting is empty, the node serves plain HTTP.
+	// TLSCertFile is the PEM certificate chain for serving HTTPS on admin.listen. Without it, the
+	// node serves plain HTTP.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
 	// TLSClientCAFile is a PEM file that contains the CAs that sign operators' client
-	// certificates. The node reloads the file whenever it is replaced. If this setting is
-	// empty, clients are not asked for a certificate. The certificates of other nodes are
-	// verified with cluster.tls_ca_file instead.
+	// certificates. Without it, operators are not asked for a certificate.
 	TLSClientCAFile string `yaml:"tls_client_ca_file"`
 	// Pprof enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
 	// contents to any program that can reach admin.listen.

@@ -20,8 +20,7 @@ import (
 type Filter struct {
 	// Name identifies the filter in logs and metrics. Required.
 	Name string `yaml:"name"`
-	// File is the module's .wasm file. Required. A relative path may start in the directory of the
-	// configuration file. The node rereads the file on SIGHUP.
+	// File is the module's .wasm file. Required.
 	File string `yaml:"file"`
 	// Connect applies the filter to each connection and each refreshed token. Default false.
 	Connect bool `yaml:"connect,omitempty"`
@@ -34,7 +33,7 @@ type Filter struct {
 	RPC []string `yaml:"rpc,omitempty"`
 	// Settings is a text that the module receives in the environment variable FILTER_SETTINGS.
 	Settings string `yaml:"settings,omitempty"`
-	// SettingsFile is a file that contains the settings. The node rereads the file on SIGHUP.
+	// SettingsFile is a file that contains the settings.
 	SettingsFile string `yaml:"settings_file,omitempty"`
 	// Timeout is the CPU time that the filter may use for one request. Default 50ms.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"1ms..1s"`

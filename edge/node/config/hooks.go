@@ -14,41 +14,36 @@ import (
 
 // Hooks holds the keys of the hooks section.
 type Hooks struct {
-	// URL is the backend's hook endpoint, such as https://app.example.org/hawser. An empty
-	// URL disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. To put the
-	// hook's name somewhere other than the end of the path, use the placeholder {hook}. Use
-	// grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks, the node sends NATS
-	// requests to shop.hooks.connect and so on.
+	// URL is the backend's hook endpoint, such as https://app.example.org/hawser. An empty URL
+	// disables hooks. The hook's name is appended to the path, or replaces the placeholder {hook}.
+	// Use grpc:// or grpcs:// for gRPC, and a URL such as nats://shop.hooks for NATS.
 	URL string `yaml:"url" reload:"live"`
 	// Token is a bearer token that the node sends in the Authorization header, so that the
 	// backend can authenticate the node.
 	Token Secret `yaml:"token" reload:"live"`
-	// Connect enables the connect hook, which approves each connection and each refreshed
-	// token. Default false. The backend can use a cookie to identify a client that has no
-	// token; see hooks.headers. A raw path with its own hooks does not need this setting.
+	// Connect enables the connect hook, which approves each connection and each refreshed token.
+	// Default false.
 	Connect bool `yaml:"connect" reload:"live"`
 	// Headers are the names of the handshake headers, such as Cookie, that are forwarded to
 	// the connect hook. If the list includes Authorization, the hook also receives each token
 	// that is not a JWT in that header, and must identify the client.
 	Headers []string `yaml:"headers" reload:"live"`
 	// RPC is a list of the RPC methods that the "rpc" hook handles, given as patterns such as
-	// shop.*. Calls to all other methods are sent to services on NATS.
+	// shop.*.
 	RPC []string `yaml:"rpc" reload:"live"`
 	// Timeout is the time limit for the backend's response. Default 3s. It must be less
 	// than edge.connect_timeout.
 	Timeout time.Duration `yaml:"timeout" range:"10ms..1m" reload:"live"`
-	// MaxInFlight is the maximum number of concurrent hook requests from this node. Default
-	// 1000. Additional requests wait in a queue. Each session, user and tenant is limited
-	// to a share of this capacity.
+	// MaxInFlight is the maximum number of concurrent hook requests from this node. Default 1000.
+	// Additional requests wait in a queue. Each session, user and tenant gets a share.
 	MaxInFlight int `yaml:"max_in_flight" range:"1..100000" reload:"live"`
-	// Outage is the policy that applies while the hook endpoint is unavailable. Default
-	// refuse. With "refuse", clients receive an error and should retry. With "allow",
-	// clients with a valid token can connect, and connected clients can subscribe and
-	// publish. An invalid response from the endpoint is not treated as an outage.
+	// Outage is the policy that applies while the hook endpoint is unavailable. Default refuse.
+	// With "allow", clients with a valid token can connect, and connected clients can subscribe
+	// and publish. An invalid response from the endpoint is not treated as an outage.
 	Outage string `yaml:"outage" enum:"refuse,allow" reload:"live"`
 	// PerTenant allows channel rules with "subscribe: app" or "publish: app" although hooks.url is
-	// empty. Default false. Enable it if registered tenants have their own hooks. For a tenant
-	// without hooks, these rules then reject every request.
+	// empty. Default false. For a tenant without its own hooks, these rules then reject every
+	// request.
 	PerTenant bool `yaml:"per_tenant" reload:"live"`
 }
 

@@ -4,16 +4,15 @@ import "time"
 
 // NATS holds the keys of the nats section.
 type NATS struct {
-	// URL is the address of an external NATS cluster, such as nats://a:4222,nats://b:4222.
-	// All nodes must use the same NATS cluster. If this setting is empty, the node runs an
-	// embedded NATS server. To connect the embedded servers of several nodes, also set
-	// nats.cluster_listen.
+	// URL is the address of an external NATS cluster, such as nats://a:4222,nats://b:4222. All
+	// nodes must use the same NATS cluster. Without this setting, the node runs an embedded
+	// server.
 	URL string `yaml:"url"`
 	// Listen is the embedded server's address for NATS connections from backends. Default
 	// 127.0.0.1:4222. Any program that connects to this address can publish to every tenant. A
-	// non-loopback address therefore requires credentials: either nats.user and nats.password, or
-	// nats.token. If they are missing and the YAML file gives only a port, such as :4222, the server
-	// listens on loopback. Without nats.tls, the credentials are sent unencrypted.
+	// non-loopback address therefore requires nats.password or nats.token. If they are missing and
+	// the YAML file gives only a port, such as :4222, the server listens on loopback. Without
+	// nats.tls, the credentials are sent unencrypted.
 	Listen string `yaml:"listen"`
 	// TLS selects how the embedded server uses TLS. Default off. With "required", the servers
 	// encrypt their routes and authenticate each other with their node certificates. Backends
@@ -22,46 +21,41 @@ type NATS struct {
 	// cluster, set "accept" on every node, and then "required".
 	TLS string `yaml:"tls" enum:"off,accept,required"`
 	// PlaintextClients lets backends connect without TLS although nats.tls is "required". Default
-	// false. Use it to encrypt the routes before all backends have been changed.
+	// false.
 	PlaintextClients bool `yaml:"plaintext_clients"`
 	// CredentialsFile is the .creds file (JWT and seed) for the external NATS cluster.
 	CredentialsFile string `yaml:"credentials_file"`
-	// User is the user name for NATS authentication. With an external cluster, the node
-	// logs in under this name. With the embedded server, NATS clients must log in under
-	// this name.
+	// User is the user name for NATS authentication. The node logs in to an external cluster with
+	// it, and backends to the embedded server.
 	User string `yaml:"user"`
 	// Password is the password for nats.user.
 	Password Secret `yaml:"password"`
-	// Token is an authentication token for the external cluster or the embedded server. Use
-	// it instead of a user name and password.
+	// Token is an authentication token for the external cluster or the embedded server.
 	Token Secret `yaml:"token"`
-	// TLSCAFile is a PEM file that contains the CAs that sign the external cluster's
-	// certificates. If this setting is empty, the system's CAs are used.
+	// TLSCAFile is a PEM file that contains the CAs that sign the external cluster's certificates.
+	// By default, the system's CAs are used.
 	TLSCAFile string `yaml:"tls_ca_file"`
-	// TLSCertFile is the PEM certificate that the embedded server presents to backends. If this
-	// setting is empty, the server presents the node certificate. With nats.url, it is this node's
-	// client certificate, if the external cluster requires one.
+	// TLSCertFile is the PEM certificate that the embedded server presents to backends. By
+	// default, it is the node certificate. With nats.url, it is this node's client certificate, if
+	// the external cluster requires one.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	// TLSKeyFile is the PEM private key for tls_cert_file.
 	TLSKeyFile string `yaml:"tls_key_file"`
-	// JetStreamDomain is the JetStream domain to use on the external cluster. Set it if
-	// JetStream runs in a different domain from the servers in nats.url, which is common
-	// with leaf nodes. The NATS user then needs permission for $JS.DOMAIN.API.>.
+	// JetStreamDomain is the JetStream domain to use on the external cluster. The NATS user needs
+	// permission for $JS.DOMAIN.API.>.
 	JetStreamDomain string `yaml:"jetstream_domain"`
 	// Prefix is the prefix of every NATS subject that hawser uses (the part before the first dot).
-	// Default hw. If two hawser clusters share a NATS cluster, they must use different prefixes.
+	// Default hw. Clusters that share NATS need different prefixes.
 	Prefix string `yaml:"prefix"`
-	// RPCTimeout is how long a client's RPC waits for a response from a NATS service.
-	// Default 5s. If no response arrives in time, the call fails with error 504.
+	// RPCTimeout is how long a client's RPC waits for a response from a NATS service. Default 5s.
+	// A call without a response fails with error 504.
 	RPCTimeout time.Duration `yaml:"rpc_timeout" range:"100ms..5m"`
 	// InterestLinger is how long a node keeps its NATS subscription to a channel after the
-	// channel's last subscriber leaves. Default 10s. The delay avoids resubscribing on
-	// every page reload and keeps recent history cached for reconnecting clients. If the
-	// value is 0s, the node unsubscribes immediately.
+	// channel's last subscriber leaves. Default 10s. The delay keeps recent history cached for
+	// reconnecting clients.
 	InterestLinger time.Duration `yaml:"interest_linger" range:"0s..10m"`
-	// DataConnections is the number of NATS connections that receive publications. Default
-	// 2. Each channel always uses the same connection. Additional connections allow the
-	// node to use more CPU cores.
+	// DataConnections is the number of NATS connections that receive publications. Default 2. More
+	// connections can use more CPU cores.
 	DataConnections int `yaml:"data_connections" range:"1..64"`
 	// MaxRequests is the maximum number of pending RPCs from all clients of this node.
 	// Default 4096. Additional RPCs fail with error 503.
@@ -76,9 +70,8 @@ type NATS struct {
 	// node can subscribe to. Default 1048576. Each channel uses about 1KiB of memory.
 	// Subscriptions to additional channels fail with error 503.
 	MaxSubscriptions int `yaml:"max_subscriptions" range:"1..268435456"`
-	// HistoryRate is the maximum number of history reads that this node starts per second.
-	// Default 2000. The limit protects NATS when many clients reconnect at the same time.
-	// Excess reads are queued in order.
+	// HistoryRate is the maximum number of history reads that this node starts per second. Default
+	// 2000. Excess reads are queued.
 	HistoryRate int `yaml:"history_rate" range:"1..1048576"`
 	// HistoryQueue is the maximum number of queued history reads. Default 16384. When the
 	// queue is full, history reads fail with error 503.
@@ -86,33 +79,32 @@ type NATS struct {
 	// JetStream enables JetStream in the embedded server. Default true. History and the
 	// session journal require it.
 	JetStream bool `yaml:"jetstream"`
-	// MaxMemory is the memory limit for the embedded server's streams. Default 256MiB. A
-	// value of 0 selects the NATS default, which is three quarters of the machine's memory.
+	// MaxMemory is the memory limit for the embedded server's streams. Default 256MiB. A value of
+	// 0 selects three quarters of the machine's memory.
 	MaxMemory Size `yaml:"max_memory" range:"0B..1TiB"`
-	// MaxStore is the disk limit for the embedded server's streams. Default 10GiB. A value
-	// of 0 selects the NATS default, which is three quarters of the free disk space.
+	// MaxStore is the disk limit for the embedded server's streams. Default 10GiB. A value of 0
+	// selects three quarters of the free disk space.
 	MaxStore Size `yaml:"max_store" range:"0B..1PiB"`
 	// SyncInterval is how often the embedded server flushes streams to disk. Default 1s. An
 	// acknowledged publication can be lost if all of its replicas lose power before the
 	// next flush. If the value is 0s, each publication is flushed before it is
 	// acknowledged, which reduces throughput.
 	SyncInterval time.Duration `yaml:"sync_interval" range:"0s..10m"`
-	// ClusterName is the name of the NATS cluster that the embedded server joins. Use the
-	// same name on all nodes. If this setting is empty and nats.cluster_listen is set, the name
-	// is "hawser".
+	// ClusterName is the name of the NATS cluster that the embedded server joins. Use the same
+	// name on all nodes. By default, it is "hawser".
 	ClusterName string `yaml:"cluster_name"`
-	// ClusterListen is the embedded server's address for connections from other NATS
-	// servers, such as 10.0.0.1:6222. Set it on a single node too, so that other nodes can
-	// join without a restart. If this setting is empty, the server runs standalone.
+	// ClusterListen is the embedded server's address for connections from other NATS servers, such
+	// as 10.0.0.1:6222. Set it on a single node too, so that other nodes can join without a
+	// restart.
 	ClusterListen string `yaml:"cluster_listen"`
-	// Routes are the cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222.
-	// The list is optional, because a node also connects to all members of its cluster. A
-	// new node that has routes waits for the listed servers before it serves history.
+	// Routes are the cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222. The
+	// list is optional. A new node that has routes waits for the listed servers before it serves
+	// history.
 	Routes []string `yaml:"routes"`
-	// AcceptFreshStore allows a node to start with an empty JetStream store after you
-	// switch between standalone and clustered NATS. Default false. The old store is kept on
-	// disk. Without this setting, a single node converts its standalone store. After any
-	// other switch, the node refuses to start, because its streams would appear to be lost.
+	// AcceptFreshStore allows a node to start with an empty JetStream store after you switch
+	// between standalone and clustered NATS. Default false. The old store is kept on disk. Without
+	// this setting, a single node converts its standalone store, and any other switch prevents the
+	// start.
 	AcceptFreshStore bool `yaml:"accept_fresh_store"`
 }
 

@@ -11,8 +11,7 @@ import (
 // Outbox holds the keys of the outbox section.
 type Outbox struct {
 	// URL is the address of the database, such as postgres://hawser:PASSWORD@db:5432/shop. If it
-	// lists several hosts, the node uses the primary. An empty URL disables the outbox. Create the
-	// tables with "hawser outbox schema".
+	// lists several hosts, the node uses the primary. An empty URL disables the outbox.
 	URL Secret `yaml:"url" reload:"live"`
 	// Tenants lists the tenants for which the database may run commands, or "*" for all tenants.
 	// Required if url is set. A row for any other tenant is set aside.

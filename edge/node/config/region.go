@@ -10,21 +10,19 @@ import (
 
 // Region holds the keys of the region section.
 type Region struct {
-	// Name is the name of this cluster among linked regions. It must be the same on all nodes of
-	// the cluster, and may contain up to 32 lowercase letters, digits and hyphens. If this setting
-	// is empty, the cluster cannot be linked.
+	// Name is the name of this cluster among linked regions. It may contain up to 32 lowercase
+	// letters, digits and hyphens. Only a cluster with a name can be linked.
 	Name string `yaml:"name"`
 	// Secret is the secret from which the nodes derive the keys of the region's links. It is
-	// required if name is set. It must be at least 32 bytes long, the same on all nodes of this
-	// region, and different in each region. If you change it, you must create the links again.
+	// required with name, must be at least 32 bytes long, and must differ between regions. If you
+	// change it, you must create the links again.
 	Secret Secret `yaml:"secret"`
-	// Listen is the address on which the node accepts links from other regions, such as :7422. The
-	// port uses TLS and admits only linked regions. A region that only runs "hawser region link",
-	// such as an edge site, does not need this setting.
+	// Listen is the address on which the node accepts links from other regions, such as :7422. A
+	// region that only runs "hawser region link" does not need it.
 	Listen string `yaml:"listen"`
 	// Advertise is the address at which other regions reach this node's listen port, as host:port.
-	// Each node needs its own address. The default is the value of listen. If listen binds to all
-	// interfaces, the host is taken from cluster.advertise.
+	// Each node needs its own address. The default is listen, with the host of cluster.advertise
+	// if listen has none.
 	Advertise string `yaml:"advertise"`
 }
 

@@ -20,33 +20,28 @@ type Route struct {
 	// RPC is the method that clients call, such as shop.order, or a pattern such as shop.*.
 	// Required.
 	RPC string `yaml:"rpc"`
-	// GRPC is the URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
-	// grpcs:// for TLS. The last segment of the client's method name selects the gRPC
-	// method. For example, GetOrder, getOrder and get_order all select the same gRPC method. If
-	// the URL ends in a method name such as /GetOrder, all calls are sent to that method. The host
-	// name may resolve to several addresses.
+	// GRPC is the URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use grpcs:// for
+	// TLS. The last segment of the client's method name, such as getOrder or get_order, selects
+	// the gRPC method, unless the URL ends in one.
 	GRPC string `yaml:"grpc,omitempty"`
-	// NATS is a NATS subject, such as billing.quote. If this key is set, the route sends calls to
-	// that subject rather than to a gRPC service. A final "*" is replaced by the last segment of
-	// the client's method name. The node needs permission to publish to the subject. The
-	// "descriptor_file", "token" and "timeout" keys do not apply to a route to NATS.
+	// NATS is a NATS subject, such as billing.quote. It replaces the gRPC service. A final "*" is
+	// replaced by the last segment of the client's method name. The "descriptor_file", "token" and
+	// "timeout" keys do not apply to a route to NATS.
 	NATS string `yaml:"nats,omitempty"`
 	// DescriptorFile is a file that contains the service's schema. Generate it with "protoc
-	// --include_imports --descriptor_set_out". The node rereads the file on SIGHUP. If this
-	// key is empty, the node loads the schema through gRPC reflection.
+	// --include_imports --descriptor_set_out". Without this file, the node uses gRPC reflection.
 	DescriptorFile string `yaml:"descriptor_file,omitempty"`
 	// Token is a bearer token that the node sends in the authorization metadata, so that
 	// the service can authenticate the node.
 	Token Secret `yaml:"token,omitempty"`
-	// TokenFile is a file that contains the token. The node rereads the file on SIGHUP.
+	// TokenFile is a file that contains the token.
 	TokenFile string `yaml:"token_file,omitempty"`
 	// Timeout is the time limit for a unary call. Default 5s. Streaming RPCs have no
 	// timeout.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"10ms..5m"`
-	// MaxInFlight is the maximum number of concurrent calls from this node, including
-	// streaming RPCs. Default 1000. Additional calls fail with error 503. Each user and each
-	// tenant is limited to a share of this capacity. For a route to NATS, this key has no
-	// default; if you do not set it, only nats.max_requests applies.
+	// MaxInFlight is the maximum number of concurrent calls from this node, including streaming
+	// RPCs. Default 1000. Additional calls fail with error 503. Each user and tenant gets a share.
+	// A route to NATS has no default, so only nats.max_requests applies.
 	MaxInFlight int `yaml:"max_in_flight,omitempty" range:"1..1000000"`
 	// Authenticates requires clients that do not have a user ID to log in by calling this route.
 	// Default false. These clients must call the route within edge.connect_timeout and before any

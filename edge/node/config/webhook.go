@@ -20,20 +20,18 @@ import (
 
 // Webhook configures an HTTP endpoint that receives events.
 type Webhook struct {
-	// Name identifies the webhook in logs and in the "hawser webhook" command. It may
-	// contain letters, digits, underscores and hyphens. Delivery progress is stored under
-	// this name, so renaming the webhook resets its progress. Required.
+	// Name identifies the webhook in logs and in the "hawser webhook" command. It may contain
+	// letters, digits, underscores and hyphens. Renaming the webhook resets its delivery progress.
+	// Required.
 	Name string `yaml:"name"`
 	// URL is the address that events are posted to. Use https unless the network is
 	// private. Redirects are not followed. Required.
 	URL string `yaml:"url"`
-	// Secrets are the secrets that the node uses to sign requests. Signatures follow the Standard
-	// Webhooks specification. Each secret consists of the prefix whsec_ and the base64 encoding of
-	// 24 to 64 bytes. Generate a secret with "hawser token webhook". A request includes one
-	// signature per secret, so you can rotate secrets without downtime.
+	// Secrets are the secrets that the node uses to sign requests. Generate one with "hawser token
+	// webhook". It consists of whsec_ and 24 to 64 bytes in base64. A request includes one
+	// signature per secret.
 	Secrets []Secret `yaml:"secrets,omitempty"`
-	// SecretsFile is a file that contains additional secrets, one per line. The node
-	// rereads the file on SIGHUP.
+	// SecretsFile is a file that contains additional secrets, one per line.
 	SecretsFile string `yaml:"secrets_file,omitempty"`
 	// Events are the event types to send, such as session.closed. An empty list selects all
 	// types except member.joined, member.left and state.changed, which are sent only if they are listed.
@@ -45,20 +43,17 @@ type Webhook struct {
 	// events are not sent. A new pattern applies only to subscriptions that start after you add
 	// it.
 	Channels []string `yaml:"channels,omitempty"`
-	// Batch is the maximum number of events in one request. Default 1. If the value is 1,
-	// the request body is the event itself. If the value is higher, the body is always a
-	// JSON array.
+	// Batch is the maximum number of events in one request. Default 1. With more than 1, the body
+	// is always a JSON array.
 	Batch int `yaml:"batch,omitempty" range:"1..100"`
-	// Concurrency is the maximum number of concurrent requests. Default 8. Each user and
-	// each tenant is limited to a share of this capacity. The events of one session are
-	// always sent in order.
+	// Concurrency is the maximum number of concurrent requests. Default 8. Each user and tenant
+	// gets a share. The events of one session are always sent in order.
 	Concurrency int `yaml:"concurrency,omitempty" range:"1..64"`
 	// Timeout is the time limit for one request. Default 15s.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"1s..1m"`
 	// GiveUp is how long the node keeps retrying an event, measured from the time of the event.
-	// Default 72h. If the event is still undelivered after this time, the node stops retrying and
-	// saves the event as a dead letter. You can resend dead letters with "hawser webhook replay"
-	// for as long as they remain in the journal (see journal.age).
+	// Default 72h. An undelivered event then becomes a dead letter, which "hawser webhook replay"
+	// can resend while it is in the journal.
 	GiveUp time.Duration `yaml:"give_up,omitempty" range:"1m..8760h"`
 }
 

@@ -12,111 +12,81 @@ import (
 // Rule defines the permissions and features of the channels that match a pattern. The first matching
 // rule applies. Commands for a channel that matches no rule fail with error 404.
 type Rule struct {
-	// Pattern selects the channels that the rule applies to. Like a NATS subject, a pattern
-	// consists of dot-separated segments. The wildcard "*" matches exactly one segment, and
-	// a final ">" matches one or more segments. A pattern such as "chat:*" matches every
-	// name that starts with "chat:". The placeholder "{user}" matches a user ID. Required.
+	// Pattern selects the channels that the rule applies to. The wildcard "*" matches one
+	// dot-separated segment, and a final ">" matches one or more. A pattern such as "chat:*"
+	// matches every name that starts with "chat:". The placeholder "{user}" matches a user ID.
+	// Required.
 	Pattern string `yaml:"pattern" accepts:"pattern"`
-	// Subscribe controls which clients may subscribe. With "allow", every connected client
-	// may subscribe. With "token", the client's token must grant access to the channel.
-	// With "user", only the user whose ID takes the place of "{user}" in the pattern may
-	// subscribe. With "app", the subscribe hook must approve the request. With "refuse", no
-	// client may subscribe. Required.
+	// Subscribe controls which clients may subscribe. The value "token" requires a grant in the
+	// client's token, "user" admits only the user named by "{user}" in the pattern, and "app" asks
+	// the subscribe hook. Required.
 	Subscribe Access `yaml:"subscribe" enum:"allow,token,user,app,refuse"`
-	// Publish controls which clients may publish. Default refuse. It accepts the values of
-	// the "subscribe" key. With "subscriber", a client may publish while it is subscribed to the
-	// channel. With "app", the publish hook must approve each publication. An
-	// approved publication goes to the destination set by publish_to. Backends can always publish.
+	// Publish controls which clients may publish. Default refuse. With "subscriber", a client may
+	// publish while it is subscribed, and "app" asks the publish hook. The other values work as
+	// for "subscribe". Backends can always publish.
 	Publish Access `yaml:"publish,omitempty" enum:"allow,token,user,subscriber,app,refuse" default:"refuse"`
-	// PublishTo is the destination of client publications. Default app. With "channel", a
-	// publication is delivered to all subscribers, as in a chat room. With "app", it is
-	// sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
-	// has no subscriber. With "hook", only the publish hook receives the publication. The
-	// value "hook" requires "publish: app".
-	// State rules always use "channel".
+	// PublishTo is the destination of client publications. Default app. The value "channel"
+	// delivers them to all subscribers, and "app" sends them to the NATS subject
+	// hw.in.TENANT.CHANNEL, which must have a subscriber. With "hook", which requires "publish:
+	// app", only the publish hook receives them. State rules always use "channel".
 	PublishTo Target `yaml:"publish_to,omitempty" enum:"app,channel,hook" default:"app"`
-	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
-	// Default disconnect. With "disconnect", the connection is closed with code 4413. With
-	// "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
-	// newest publication of each channel is kept. Both "drop_oldest" and "conflate" discard
-	// publications, so use them only for data that quickly becomes outdated.
+	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes. Default
+	// disconnect. The value "disconnect" closes the connection with code 4413, "drop_oldest" drops
+	// the oldest queued publications, and "conflate" keeps only the newest of each channel.
 	Slow SlowPolicy `yaml:"slow,omitempty" enum:"disconnect,drop_oldest,conflate" default:"disconnect"`
-	// WhenDegraded selects how the node handles commands while it cannot deliver
-	// publications, for example because NATS is unavailable. Default serve. With "serve", the node
-	// still tries to run each command, using data in memory where possible. With "refuse", it
-	// immediately rejects subscribe, publish and history commands with error 503. Existing
-	// subscriptions are kept in both cases.
+	// WhenDegraded selects how the node handles commands while it cannot deliver publications, for
+	// example because NATS is unavailable. Default serve. With "serve", it still tries to run
+	// them. With "refuse", subscribe, publish and history commands fail immediately with error
+	// 503.
 	WhenDegraded WhenDegraded `yaml:"when_degraded,omitempty" enum:"serve,refuse" default:"serve"`
-	// Class selects whether publications are retained. Default fire. With "fire",
-	// publications are delivered at most once and are not retained. With "history", publications
-	// are stored in a JetStream stream. A reconnecting client then receives the publications that
-	// it missed, or is notified that they are no longer available. For a "fire" channel, backends
-	// publish to the NATS subject hw.fire.TENANT.CHANNEL. For a "history" channel, they publish to
-	// hw.pub.TENANT.CHANNEL. If the pattern of a history rule changes, its history starts empty.
-	// With "state", each channel is a map of keys that is stored in a JetStream stream, and
-	// every subscriber receives the whole map and then its changes. If the pattern of a
-	// state rule changes, its channels start empty too. "hawser config apply" changes the class,
-	// the retention and the sharing at run time. In a node's own file, they require a restart.
+	// Class selects whether publications are retained. Default fire. With "fire", they are
+	// delivered at most once. With "history", they are stored, and reconnecting clients recover
+	// them. With "state", each channel is a stored map of keys. If the pattern of a history or
+	// state rule changes, its channels start empty.
 	Class Class `yaml:"class,omitempty" enum:"fire,history,state" default:"fire" reload:"restart"`
-	// Shared makes each channel the same channel in all linked regions. Default false. A
-	// publication in any region then reaches the subscribers in all of them. A shared rule with
-	// history or state must also set home.
+	// Shared makes each channel the same channel in all linked regions. Default false. A shared
+	// rule with history or state must also set home.
 	Shared bool `yaml:"shared,omitempty" reload:"restart"`
-	// Home is the region that stores the history or the state of the channels. It implies
-	// "shared: true". Other regions use the channels through their link to the home, so
-	// publications have the same order and the same positions in every region.
+	// Home is the region that stores the history or the state of the channels. It implies "shared:
+	// true".
 	Home string `yaml:"home,omitempty" reload:"restart"`
 	// HomeGeneration must be increased whenever home is changed. Default 0. The channels start
-	// empty in each generation, and their subscribers are notified of a gap. If two regions
-	// claim to be the home, the region with the lower generation stops serving the channels.
+	// empty in each generation, and their subscribers are notified of a gap. If two regions claim
+	// to be the home, the higher generation wins.
 	HomeGeneration int `yaml:"home_generation,omitempty" range:"0..1000000" reload:"restart"`
-	// Presence enables tracking of each channel's members. Default false. Clients that are
-	// allowed to subscribe can list the members and receive join and leave events. Backends
-	// can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
+	// Presence enables tracking of each channel's members. Default false. Clients that may
+	// subscribe can list them and receive join and leave events.
 	Presence bool `yaml:"presence,omitempty"`
-	// Sender adds the publisher's verified user ID and the claims in auth.public_claims to
-	// each client publication. Default false. This setting applies only to rules with
-	// "publish_to: channel". A backend that publishes on behalf of a client can specify the
-	// sender in the Hw-User and Hw-Claims headers.
+	// Sender adds the publisher's verified user ID and the claims in auth.public_claims to each
+	// client publication. Default false. This setting applies only to rules with "publish_to:
+	// channel".
 	Sender bool `yaml:"sender,omitempty"`
-	// Tags allows clients to attach tags to their publications. Default false. Subscribers
-	// can filter publications by tag. Backends can always set tags, either in the Hw-Tags
-	// header or in an API request.
+	// Tags allows clients to attach tags to their publications. Default false. Backends can always
+	// set tags.
 	Tags bool `yaml:"tags,omitempty"`
-	// Data selects how payloads are encoded for clients that use the JSON protocol, such as
-	// the JavaScript SDK. Default auto. With "auto", the node detects whether each payload is
-	// JSON, text or binary data and encodes it accordingly. Choose "bytes" for binary payloads
-	// that could be mistaken for text or a number. Choose "text" for plain text, such as the
-	// tokens of a language model. Clients of every protocol then receive each payload as a
-	// JSON string.
+	// Data selects how payloads are encoded for clients that use the JSON protocol, such as the
+	// JavaScript SDK. Default auto. With "auto", the node detects JSON, text and binary data.
+	// Choose "bytes" for binary payloads that could be mistaken for text or a number. With "text",
+	// clients of every protocol receive each payload as a JSON string.
 	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes,text" default:"auto"`
-	// HistoryMessages is the number of publications retained for each channel. Default 256.
-	// All keys that start with "history_" apply only to rules with "class: history". A history rule
-	// that sets none of the retention keys shares the stream and the retention of a later
-	// history rule with a broader pattern, such as ">". A rule with different retention has
-	// its own stream.
+	// HistoryMessages is the number of publications retained for each channel. Default 256. All
+	// keys that start with "history_" apply only to rules with "class: history". A rule without
+	// retention keys shares the stream and the retention of a later, broader history rule.
 	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" default:"256" class:"history" reload:"restart"`
 	// HistoryAge is the retention period of a publication. Default 24h. Set it to at least
-	// auth.resume_window. Otherwise, missed publications may expire before a client
-	// reconnects.
+	// auth.resume_window.
 	HistoryAge time.Duration `yaml:"history_age,omitempty" range:"2m..720h" default:"24h" class:"history" reload:"restart"`
-	// HistoryBytes is the maximum total size of the history of all channels that match this
-	// rule. Default 256MiB. When the history reaches this size, the oldest publications are
-	// removed.
+	// HistoryBytes is the maximum total size of the history of all channels that match this rule.
+	// Default 256MiB. Beyond it, the oldest publications are removed.
 	HistoryBytes bytesize.Size `yaml:"history_bytes,omitempty" range:"64KiB..1PiB" default:"256MiB" class:"history" reload:"restart"`
-	// HistoryChannels is the maximum number of channels that can have history under this
-	// rule. Default 1000000. When the limit is reached, clients can publish only to
-	// channels that already have history, but backends can still publish to any channel.
-	// The limit is enforced with a delay of about 100 ms, so a burst of new channels can
-	// exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
-	// the stream.
+	// HistoryChannels is the maximum number of channels that can have history under this rule.
+	// Default 1000000. Only backends can exceed it, except in a burst of about 100 ms. Each
+	// channel uses about 0.7 KB of memory on every replica.
 	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" default:"1000000" class:"history" reload:"restart"`
 	// StateAge is how long a state channel is retained without updates. Default forever, which
-	// retains a channel until it is purged. Set an age for channels that are used only briefly,
-	// such as streamed answers. After that time, all keys of the channel are deleted. Channels
-	// with subscribers are not deleted, and a channel is retained for at least half of this time
-	// after its last subscriber has left.
-	// All keys that start with "state_" apply only to rules with "class: state".
+	// retains a channel until it is purged. A channel is kept while it has subscribers, and for at
+	// least half of this time afterward. All keys that start with "state_" apply only to rules
+	// with "class: state".
 	StateAge time.Duration `yaml:"state_age,omitempty" range:"2m..87600h" accepts:"2m to 87600h, or forever" default:"forever" class:"state" reload:"restart"`
 	// StateBytes is the storage for all state channels that match this rule. Default 256MiB.
 	// A channel takes up to twice the size of its keys plus 16 KiB, and the number of channels
@@ -130,9 +100,8 @@ type Rule struct {
 	// Replicas is the number of NATS servers that store the rule's stream. A value of 0 selects 3
 	// replicas, or fewer until the NATS cluster has three servers.
 	Replicas int `yaml:"replicas,omitempty" range:"0..5" class:"history,state" reload:"restart"`
-	// Storage selects where the rule's stream is stored. Default file. File storage
-	// survives a NATS restart. Memory storage is faster, but its contents are lost on
-	// restart.
+	// Storage selects where the rule's stream is stored. Default file. Memory storage is faster,
+	// but is lost when NATS restarts.
 	Storage Storage `yaml:"storage,omitempty" enum:"file,memory" default:"file" class:"history,state" reload:"restart"`
 
 	// Scope restricts a rule that a protocol implies to some tenants and channels. It is nil for a

@@ -22,22 +22,21 @@ type Section struct {
 	// "demo". A change closes the Centrifugo connections of the previous tenant.
 	Tenant string `yaml:"tenant" reload:"live" scope:"cluster"`
 	// TokenSecret is the HMAC secret for connection and subscription tokens in Centrifugo's
-	// format. In these tokens, the "exp" and "aud" claims are optional. Tokens that are not
-	// signed with this secret or with token_public_key_file are verified according to the auth
-	// section. Use a secret of at least 32 bytes that differs from auth.hmac_secret.
+	// format. In these tokens, the "exp" and "aud" claims are optional. Other tokens are verified
+	// according to the auth section. Use a secret of at least 32 bytes that differs from
+	// auth.hmac_secret.
 	TokenSecret secret.Text `yaml:"token_secret" reload:"live" scope:"confidential"`
-	// TokenPreviousSecret is the previous value of token_secret during a rotation. Tokens
-	// signed with the previous secret remain valid until you remove this setting.
+	// TokenPreviousSecret is the previous value of token_secret during a rotation. Its tokens
+	// remain valid until you remove this setting.
 	TokenPreviousSecret secret.Text `yaml:"token_previous_secret" reload:"live" scope:"confidential"`
 	// TokenPublicKeyFile is a PEM file with an RSA, EC or Ed25519 public key for tokens in
-	// Centrifugo's format. Unless token_audience is set, use a key that signs
-	// tokens for no other service. For an identity provider's keys, use the auth section.
+	// Centrifugo's format. Unless token_audience is set, use a key that signs tokens for no other
+	// service.
 	TokenPublicKeyFile string `yaml:"token_public_key_file" reload:"live" scope:"cluster"`
-	// TokenAudience is the value that the "aud" claim of tokens in Centrifugo's format must contain.
-	// If this setting is empty, the claim is optional.
+	// TokenAudience is the value that the "aud" claim of tokens in Centrifugo's format must
+	// contain.
 	TokenAudience string `yaml:"token_audience" reload:"live" scope:"cluster"`
 	// TokenIssuer is the value that the "iss" claim of tokens in Centrifugo's format must have.
-	// If this setting is empty, the claim is ignored.
 	TokenIssuer string `yaml:"token_issuer" reload:"live" scope:"cluster"`
 	// APIKey is a key that backends can send in the X-API-Key header to use all methods of
 	// Centrifugo's HTTP API. The keys in applications.keys are accepted as well.

@@ -20,12 +20,10 @@ import (
 // Section holds the keys of the pusher section.
 type Section struct {
 	// CacheAge is how long a cache channel retains its last event. Default 30m. A value of 0s
-	// disables caching, which saves up to four JetStream streams and some NATS traffic. If the
-	// channel's rule has "class: history", the retention of that rule applies instead. The streams exist only
-	// if pusher.apps is not empty.
+	// disables caching, which saves up to four JetStream streams. A rule with "class: history"
+	// uses its own retention.
 	CacheAge time.Duration `yaml:"cache_age" range:"0s..720h" reload:"live" scope:"cluster"`
-	// Apps lists the applications, in addition to those of registered tenants. In
-	// HAWSER_PUSHER_APPS or --pusher.apps, write the list on one line.
+	// Apps lists the applications, in addition to those of registered tenants.
 	Apps []App `yaml:"apps" reload:"live" scope:"confidential"`
 }
 
@@ -38,13 +36,13 @@ type App struct {
 	// digits, underscores and hyphens. The key is public: anyone who has it can connect and
 	// subscribe to the tenant's public channels. Required.
 	Key string `yaml:"key"`
-	// Secret is the app secret, with which backends sign API requests and subscriptions.
-	// Generate a secret with "hawser token keygen". Required unless secret_file is set.
+	// Secret is the app secret, with which backends sign API requests and subscriptions. Required
+	// unless secret_file is set.
 	Secret secret.Text `yaml:"secret,omitempty"`
-	// SecretFile is a file that contains the app secret. The node rereads the file on SIGHUP.
+	// SecretFile is a file that contains the app secret.
 	SecretFile string `yaml:"secret_file,omitempty"`
-	// Tenant is the tenant of the app's clients and channels. Each app needs its own tenant.
-	// If this setting is empty, the app ID is used.
+	// Tenant is the tenant of the app's clients and channels. Each app needs its own tenant. By
+	// default, it is the app ID.
 	Tenant string `yaml:"tenant,omitempty"`
 	// ClientEvents allows clients to send events to the private and presence channels to which
 	// they are subscribed. Default false.
@@ -60,7 +58,7 @@ type App struct {
 	// when their number changes. It does not apply to presence channels. Default false.
 	SubscriptionCount bool `yaml:"subscription_count,omitempty"`
 	// WebhookURL is the address to which the app's webhooks are posted, in Pusher's format and
-	// signed with the app secret. If this setting is empty, no webhooks are sent.
+	// signed with the app secret.
 	WebhookURL string `yaml:"webhook_url,omitempty"`
 	// WebhookEvents are the webhook events to send: channel_occupied, channel_vacated,
 	// member_added, member_removed, client_event or cache_miss. An empty list selects all events.
