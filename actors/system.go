@@ -705,8 +705,7 @@ type Stats struct {
 	ReplyBytes int `metric:"hawser_actors_reply_bytes"`
 	// Size of the clients' commands that are waiting because the node may have missed the removal of a user, in bytes.
 	HeldBytes int `metric:"hawser_actors_held_bytes"`
-	// Size of the in-memory cache of recent publications (hot buffers), in bytes. Reconnecting clients recover missed
-	// publications from this cache.
+	// Size of the in-memory cache of recent publications (hot buffers), in bytes.
 	HotBytes int `metric:"hawser_actors_hot_bytes"`
 	// Number of open connections whose clients have been asked to move to another node.
 	Moving    int            `metric:"hawser_actors_moving_connections"`

@@ -26,8 +26,8 @@ type Stats struct {
 	BytesIn uint64 `metric:"hawser_fabric_bytes_in_total"`
 	// Number of messages from NATS that were lost because this node's receive queue was full.
 	Dropped uint64 `metric:"hawser_fabric_dropped_total"`
-	// Number of messages that this node forwarded to the correct NATS subject after they were published to the wrong
-	// one. Channels with history use hw.pub subjects, and other channels use hw.fire subjects.
+	// Number of messages that this node forwarded to the correct NATS subject after they were
+	// published to the wrong one.
 	StrayMessages uint64 `metric:"hawser_fabric_stray_total"`
 	// Number of messages that this node received on behalf of the whole cluster, to check whether they need
 	// forwarding. With embedded NATS, only a backend's republishing stream causes such messages.
@@ -65,8 +65,8 @@ type Stats struct {
 	// response).
 	GoneAnswers  uint64 `metric:"hawser_fabric_gone_answers_total"`
 	VerdictsOpen int    // messages to users or sessions for which Config.GoneDelay has not elapsed yet
-	// Number of "gone" responses that this node could not send because its table of pending direct messages was full.
-	// A "gone" response indicates that the recipient is not connected.
+	// Number of "gone" responses that this node could not send because its table of pending direct
+	// messages was full.
 	VerdictsDropped uint64 `metric:"hawser_fabric_verdicts_dropped_total"`
 
 	// Number of connections that this node maintains to NATS, including connections that are down.
@@ -138,8 +138,8 @@ type Stats struct {
 	LostChannels uint64 `metric:"hawser_fabric_history_lost_total"`
 	// Number of live publications discarded as duplicates because they had already been delivered.
 	KnownPublications uint64 `metric:"hawser_fabric_history_known_total"`
-	// Number of publications that arrived out of order and were dropped because the reordering buffer was full. The
-	// dropped publications are later read from the history stream.
+	// Number of publications that arrived out of order and were dropped because the reordering
+	// buffer was full. They are read from the stream later.
 	HeldDropped uint64 `metric:"hawser_fabric_history_held_dropped_total"`
 	// Number of times that this node checked a channel's history stream for publications that the node had missed.
 	HistoryChecks uint64 `metric:"hawser_fabric_history_checks_total"`
@@ -147,11 +147,9 @@ type Stats struct {
 	StoredLookups uint64 `metric:"hawser_fabric_history_stored_lookups_total"`
 	// Number of history reads started to recover publications that a client missed.
 	Fetches uint64 `metric:"hawser_fabric_history_fetches_total"`
-	// Number of recovery reads rejected because too many history reads were pending. A recovery read fetches the
-	// publications that a client missed.
+	// Number of recovery reads rejected because too many history reads were pending.
 	FetchesRefused uint64 `metric:"hawser_fabric_history_fetches_refused_total"`
-	// Number of recovery reads that could not recover the missed publications. A recovery read fetches a client's
-	// missed publications from history.
+	// Number of recovery reads that could not recover the missed publications.
 	FetchesUnproven uint64 `metric:"hawser_fabric_history_fetches_unproven_total"`
 	// Number of pending history reads, including both client recovery and requests for history pages.
 	FetchesPending int `metric:"hawser_fabric_history_fetches_pending"`

@@ -11,7 +11,7 @@ import (
 type Counters struct {
 	// 1 if this node is the Raft leader, otherwise 0.
 	Leading bool `metric:"hawser_cluster_leader"`
-	// Current Raft term. The Raft term increases by one with each election.
+	// Current Raft term.
 	Term         uint64 `metric:"hawser_cluster_raft_term"`
 	LastIndex    uint64 // last index in the log
 	CommitIndex  uint64 // highest index known to be committed
@@ -24,8 +24,7 @@ type Counters struct {
 	// Number of Raft commands that this node committed as the leader.
 	Decided uint64 `metric:"hawser_cluster_commands_total"`
 	Refused uint64 // commands that failed without changing anything
-	// Number of Raft commands that this node proposed without learning the outcome. These commands may or may not have
-	// been applied.
+	// Number of Raft commands that this node proposed without learning the outcome.
 	Unknown        uint64 `metric:"hawser_cluster_commands_unknown_total"`
 	StreamsRefused uint64 // connections rejected because their header was invalid or too many others were still sending a header
 }

@@ -319,8 +319,7 @@ type Stats struct {
 	Members int `metric:"hawser_presence_members"`
 	// Number of presence queries waiting for a response.
 	Waiting int `metric:"hawser_presence_waiting_questions"`
-	// Number of presence messages from other nodes dropped because the queue was full. The missing data is sent again
-	// later.
+	// Number of presence messages from other nodes dropped because the queue was full.
 	Dropped uint64 `metric:"hawser_presence_dropped_total"`
 	// Number of times that this node detected missing presence updates and requested the full state.
 	Repairs uint64 `metric:"hawser_presence_repairs_total"`

@@ -35,10 +35,10 @@ var TLSPaths = [...]TLSPath{TLSPoll, TLSOldVersion, TLSMultiplexed, TLSFIPS, TLS
 // TLSStats describes the TLS connections of the poll engine. All values are zero if the server does not
 // terminate TLS. The goroutine engine counts only dropped handshakes.
 type TLSStats struct {
-	// Number of WebSockets opened over TLS in the poll engine. Those labeled kind="poll" need no goroutine. The others
-	// use a goroutine and more memory, because of a CBC cipher suite of TLS 1.2 ("tls12"), HTTP/2 or HTTP/3
-	// ("multiplexed"), FIPS 140 mode ("fips") or a failed handover from Go's TLS library ("failed"), for example
-	// after an early key update. Such a connection still works.
+	// Number of WebSockets opened over TLS in the poll engine. Those labeled kind="poll" need no
+	// goroutine. The others use a goroutine and more memory, because of a CBC cipher suite of TLS
+	// 1.2 ("tls12"), HTTP/2 or HTTP/3 ("multiplexed"), FIPS 140 mode ("fips") or a failed handover
+	// from Go's TLS library ("failed"), for example after an early key update.
 	Paths map[TLSPath]uint64 `metric:"hawser_edge_tls_websockets_total" label:"kind"`
 	// Number of open TLS connections that the poll engine serves without a goroutine.
 	Polled int `metric:"hawser_edge_tls_polled_connections"`

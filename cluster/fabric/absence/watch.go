@@ -95,8 +95,8 @@ type Sources struct {
 
 // Stats holds the counters of a Watch.
 type Stats struct {
-	// Number of times that this node was out of contact for so long that it may have missed the removal of a user.
-	// It then fetches the access lists before it delivers further messages or runs commands.
+	// Number of times that this node was out of contact for so long that it may have missed the
+	// removal of a user.
 	Absences uint64 `metric:"hawser_node_absences_total"`
 	// Number of times that an absence of this node lasted so long that the node began to refuse logins and commands
 	// instead of letting them wait.

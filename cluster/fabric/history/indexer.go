@@ -95,7 +95,7 @@ type IndexStats struct {
 	Bytes uint64 `metric:"hawser_fabric_history_index_bytes"`
 	// Number of times that this node added the latest publications of a stream to the history index.
 	Updates uint64 `metric:"hawser_fabric_history_index_updates_total"`
-	// Number of updates of the history index that failed. A failed update is retried.
+	// Number of updates of the history index that failed.
 	Failures uint64 `metric:"hawser_fabric_history_index_errors_total"`
 	// Number of channels that were evicted from a full history index. Their clients cannot recover.
 	Evicted uint64 `metric:"hawser_fabric_history_index_evicted_total"`

@@ -49,8 +49,8 @@ type Stats struct {
 	// Number of session events dropped because journal.event_rate was exceeded, the publish queue was full, or NATS
 	// was unavailable.
 	EventsDropped uint64 `metric:"hawser_journal_events_dropped_total"`
-	// Number of TCP failures detected by eBPF that the node could not write to the session journal. This happens if
-	// the journal's queue is full or the start of the connection has not been recorded yet.
+	// Number of TCP failures detected by eBPF that the node could not write to the session
+	// journal.
 	Unexplained uint64 `metric:"hawser_journal_unexplained_total"`
 	// Number of connections that the session journal wrongly lists as lost ("node_lost") because this node was evicted
 	// while it was still running. The node could not correct these records because the journal.queue limit was

@@ -73,7 +73,7 @@ type Stats struct {
 	// transmission had been stored, or "unknown" if the channel no longer remembered the writer.
 	Repeated  uint64 `metric:"hawser_fabric_state_repeats_total" label:"outcome=stored"`
 	Forgotten uint64 `metric:"hawser_fabric_state_repeats_total" label:"outcome=unknown"`
-	// Number of messages with changes to state channels that this node stored. One message can contain many updates.
+	// Number of messages with changes to state channels that this node stored.
 	Writes uint64 `metric:"hawser_fabric_state_writes_total"`
 	// Number of writes to state channels that were repeated because another node had written first.
 	Conflicts uint64 `metric:"hawser_fabric_state_conflicts_total"`

@@ -297,7 +297,7 @@ type Stats struct {
 	Sent uint64 `metric:"hawser_webhook_sent_total"`
 	// Number of failed webhook requests.
 	Failed uint64 `metric:"hawser_webhook_failed_total"`
-	// Number of undeliverable webhook events saved as dead letters. Use "hawser webhook replay" to resend them.
+	// Number of undeliverable webhook events saved as dead letters.
 	Dead uint64 `metric:"hawser_webhook_dead_total"`
 	// Number of record batches that the session journal discarded before their webhook events were delivered.
 	Lost uint64 `metric:"hawser_webhook_lost_total"`
@@ -312,8 +312,7 @@ type Stats struct {
 	Down int `metric:"hawser_webhook_receivers_down"`
 	// Number of users for whom a failed webhook delivery is waiting to be retried.
 	Failing int `metric:"hawser_webhook_failing_users"`
-	// Number of sessions, users and tenants whose webhook deliveries are failing. Their later events remain in the
-	// session journal until delivery succeeds.
+	// Number of sessions, users and tenants whose webhook deliveries are failing.
 	Backlogs int `metric:"hawser_webhook_backlogs"`
 }
 

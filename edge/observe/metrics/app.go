@@ -18,8 +18,8 @@ type appMetrics struct {
 func newAppMetrics(f factory) appMetrics {
 	m := appMetrics{
 		appPublications: f.counter("app", "publications_total", "Number of publications accepted through the application API. A broadcast counts once per channel, and a batch counts once per publish command."),
-		appItemErrors:   f.counterVec("app", "item_errors_total", "Number of failed items in application API calls that contain several items (\"broadcast\", \"batch\" and \"count\"), by error code. A call returns status 200 even if some of its items fail.", "code"),
-		appRejected:     f.counterVec("app", "calls_rejected_total", "Number of application API requests rejected because a concurrency limit was reached. The \"reason\" label identifies the limit.", "reason"),
+		appItemErrors:   f.counterVec("app", "item_errors_total", "Number of failed items in application API calls that contain several items (\"broadcast\", \"batch\" and \"count\"), by error code.", "code"),
+		appRejected:     f.counterVec("app", "calls_rejected_total", "Number of application API requests rejected because a concurrency limit was reached.", "reason"),
 		appEvicted:      f.counterVec("app", "connections_evicted_total", "Number of application API connections closed to make room for new connections. The \"reason\" label is the state of the closed connection.", "reason"),
 	}
 	for _, code := range errorCodes {

@@ -28,17 +28,15 @@ type Cluster struct {
 
 // clusterStats holds the metrics for this node's role and state in the cluster.
 type clusterStats struct {
-	// Version of the placement ring that this node uses. All nodes normally converge on the same version within a
-	// second.
+	// Version of the placement ring that this node uses.
 	RingVersion uint64 `metric:"hawser_cluster_ring_version"`
 	// Number of cluster members in any state.
 	Nodes int `metric:"hawser_cluster_nodes"`
 	// Number of cluster members that accept new sessions.
 	Placeable int `metric:"hawser_cluster_nodes_placeable"`
-	// 1 if the placement ring is frozen, otherwise 0. Automatic evictions and health adjustments are suspended while
-	// the ring is frozen.
+	// 1 if the placement ring is frozen, otherwise 0.
 	Frozen bool `metric:"hawser_cluster_frozen"`
-	// Weight of this node in the placement ring. The nominal weight is 100.
+	// Weight of this node in the placement ring.
 	Weight uint32 `metric:"hawser_cluster_weight"`
 	// Health factor of this node, from 0 to 1. The node's weight is multiplied by this factor, which is 1 for a
 	// healthy node.
@@ -54,8 +52,8 @@ type clusterStats struct {
 	// 1 if this node is the leader and has suspended evictions because its failure detection is unreliable, otherwise
 	// 0.
 	Blocked bool `metric:"hawser_cluster_evictions_blocked"`
-	// Number of nodes that run a release with higher jitter in client round-trip times than other releases. Only the
-	// leader reports this metric; other nodes report 0.
+	// Number of nodes that run a release with higher jitter in client round-trip times than other
+	// releases. Nodes other than the leader report 0.
 	Jittery int `metric:"hawser_cluster_release_jitter_nodes"`
 	// Number of placement ring updates that this node rejected because they were corrupt, failed the hash check or
 	// came from another cluster.

@@ -105,7 +105,7 @@ func New(r prometheus.Registerer) *Metrics {
 			"Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
 		commands: labeledCounter{
 			CounterVec: f.counterVec("actors", "commands_total",
-				"Number of commands received from clients. The \"kind\" label is the command type.", "kind"),
+				"Number of commands received from clients.", "kind"),
 		},
 		commandErrors: f.counterVec("actors", "command_errors_total",
 			"Number of client commands that failed, by error code. "+
@@ -126,16 +126,14 @@ func New(r prometheus.Registerer) *Metrics {
 			"Number of outgoing frames dropped before delivery to a client, by reason.", "reason"),
 		evictions: f.counter("actors", "hot_evictions_total",
 			"Number of per-channel caches of recent publications (hot buffers) evicted to stay within "+
-				"edge.hot_total_bytes. After an eviction, the channel's missed publications are read from "+
-				"NATS instead."),
+				"edge.hot_total_bytes."),
 		handshakes: f.counter("edge", "handshakes_total", "Number of completed WebSocket handshakes."),
 		handshakeTime: f.histogram("edge", "handshake_seconds",
 			"Time from accepting a connection to sending the HTTP 101 response, in seconds.",
 			prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		writes: f.counter("edge", "writes_total", "Number of write system calls on client sockets."),
 		writtenFrames: f.counter("edge", "written_frames_total",
-			"Number of frames written to client sockets. "+
-				"Divide this metric by hawser_edge_writes_total to calculate the average number of frames per write."),
+			"Number of frames written to client sockets."),
 		writtenBytes: f.counter("edge", "written_bytes_total",
 			"Number of bytes written to clients, excluding TLS overhead."),
 		blocked: f.counter("edge", "blocked_writes_total",
@@ -159,18 +157,18 @@ func New(r prometheus.Registerer) *Metrics {
 			prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		appMetrics: newAppMetrics(f),
 		hooks: f.counterVec("hooks", "asked_total",
-			"Number of hook requests, excluding cache hits. The \"kind\" label is the hook's name.", "kind"),
+			"Number of hook requests, excluding cache hits. The kind is the hook's name.", "kind"),
 		hooksRefused: f.counterVec("hooks", "refused_total",
-			"Number of hook requests denied by the backend. The \"kind\" label is the hook's name.", "kind"),
+			"Number of hook requests denied by the backend. The kind is the hook's name.", "kind"),
 		hooksFailed: f.counterVec("hooks", "failed_total",
-			"Number of hook requests that ended without a valid response. The \"kind\" label is the hook's name.",
+			"Number of hook requests that ended without a valid response. The kind is the hook's name.",
 			"kind"),
 		hookFailures: f.counterVec("hooks", "failures_total",
 			"Number of hook requests that ended without a valid response, by reason.", "reason"),
 		hookOutageAllowed: f.counter("hooks", "outage_allowed_total",
 			"Number of failed hook requests that were treated as approved because hooks.outage is set to \"allow\"."),
 		hookCacheHits: f.counterVec("hooks", "kept_total",
-			"Number of hook requests served from the cache. The \"kind\" label is the hook's name.", "kind"),
+			"Number of hook requests served from the cache. The kind is the hook's name.", "kind"),
 		hookTime: f.histogram("hooks", "ask_seconds",
 			"Duration of hook requests, in seconds, excluding time spent queued in the node.",
 			prometheus.ExponentialBuckets(0.0001, 4, 10)),
@@ -192,8 +190,7 @@ func New(r prometheus.Registerer) *Metrics {
 			"code"),
 		routeRejected: f.counterVec("route", "rejected_total",
 			"Number of client RPCs rejected with error 503 because nats.max_requests or a route's max_in_flight "+
-				"limit was reached. The \"reason\" label identifies the limit. There is an overall limit, "+
-				"and there are quotas for each user, each tenant and anonymous clients.",
+				"limit was reached.",
 			"reason"),
 		routeTime: f.histogram("route", "call_seconds",
 			"Duration of client RPCs routed to gRPC services, in seconds. "+
@@ -210,8 +207,7 @@ func New(r prometheus.Registerer) *Metrics {
 	}
 	m.closed = make(map[cause.Code]prometheus.Counter, len(cause.All()))
 	closed := f.counterVec("actors", "closed_total",
-		"Number of client connections closed, by cause. The sum of this metric and hawser_actors_connections equals "+
-			"hawser_actors_opened_total plus any connections that an in-place upgrade carried into the process.",
+		"Number of client connections closed, by cause.",
 		"cause")
 	for _, row := range cause.All() {
 		m.closed[row.Code] = closed.WithLabelValues(row.Name)
@@ -249,15 +245,13 @@ func New(r prometheus.Registerer) *Metrics {
 		true:  secured.WithLabelValues("resumed"),
 	}
 	early := f.counterVec("edge", "early_data_total",
-		"Number of handshakes that a load balancer received as TLS early data. "+
-			"Accepted handshakes are labeled kind=\"taken\". "+
-			"Handshakes that include commands are rejected with status 425 and labeled kind=\"refused\".",
+		"Number of handshakes that a load balancer received as TLS early data. The kind is \"taken\", or "+
+			"\"refused\" (status 425) if the handshake included commands.",
 		"kind")
 	m.early = map[bool]prometheus.Counter{false: early.WithLabelValues("refused"), true: early.WithLabelValues("taken")}
 	proofs := f.counterVec("edge", "stream_commands_total",
-		"Number of HTTP requests that carried commands for an event stream (SSE). "+
-			"Requests accepted with the stream's secret are labeled kind=\"secret\". "+
-			"Requests with a wrong or missing secret are labeled kind=\"rejected\".",
+		"Number of HTTP requests that carried commands for an event stream (SSE). The kind is \"secret\", or "+
+			"\"rejected\" if the stream's secret was wrong or missing.",
 		"kind")
 	m.proofs = make(map[sse.Proof]prometheus.Counter, len(sse.Proofs))
 	for _, proof := range sse.Proofs {
@@ -265,8 +259,7 @@ func New(r prometheus.Registerer) *Metrics {
 	}
 	m.placements = make(map[transport.Decision]prometheus.Counter, len(transport.Decisions))
 	placements := f.counterVec("edge", "placements_total",
-		"Number of placement decisions made for connecting clients. "+
-			"A placement decision selects the session's home node. The \"kind\" label is the outcome.",
+		"Number of placement decisions made for connecting clients. The \"kind\" label is the outcome.",
 		"kind")
 	for _, how := range transport.Decisions {
 		m.placements[how] = placements.WithLabelValues(string(how))
@@ -278,8 +271,7 @@ func New(r prometheus.Registerer) *Metrics {
 			"The entry node accepts the client's socket, and the home node hosts the session.",
 		"kind")
 	relaysClosed := f.counterVec("edge", "relays_closed_total",
-		"Number of relayed client connections closed. The \"kind\" label is this node's role. "+
-			"Subtract this metric from hawser_edge_relays_opened_total to get the number of open relays.",
+		"Number of relayed client connections closed. The \"kind\" label is this node's role.",
 		"kind")
 	for _, side := range transport.RelaySides {
 		m.relaysOpened[side] = relaysOpened.WithLabelValues(string(side))

@@ -58,8 +58,7 @@ type nodeStats struct {
 	// Always 1. The "backend" label shows how the node diagnoses closed TCP connections. Its value is "ebpf" if eBPF
 	// is in use, and "tcp_info" otherwise.
 	EndBackend map[string]bool `metric:"hawser_edge_end_backend" label:"backend"`
-	// Number of events that the eBPF probe dropped because its buffers were full. An event is either a TCP failure or
-	// a request to track a connection.
+	// Number of events that the eBPF probe dropped because its buffers were full.
 	BreaksLost uint64 `metric:"hawser_edge_breaks_lost_total"`
 	// Number of open client connections, by protocol. The "protocol" label is "json", "proto", "typed", "pusher",
 	// "centrifugo-json", "centrifugo-proto", "raw-text" or "raw-binary".

@@ -9,11 +9,12 @@ import (
 
 // natsStats shows whether the cluster can tolerate another failure.
 type natsStats struct {
-	// Number of additional node failures that the cluster can tolerate without losing quorum. Only the leader reports
-	// this metric; other nodes report NaN.
+	// Number of additional node failures that the cluster can tolerate without losing quorum.
+	// Nodes other than the leader report NaN.
 	Survived float64 `metric:"hawser_cluster_failures_survived"`
-	// 1 if the cluster can tolerate the loss of any single zone, otherwise 0. Only the leader reports this metric;
-	// other nodes report NaN. The value is also NaN if the result is unknown or there are fewer than two zones.
+	// 1 if the cluster can tolerate the loss of any single zone, otherwise 0. Nodes other than the
+	// leader report NaN. The value is also NaN if the result is unknown or there are fewer than
+	// two zones.
 	ZoneLossSurvived float64 `metric:"hawser_cluster_zone_loss_survived"`
 	// Number of replicas of hawser's JetStream streams that are offline, lagging or missing.
 	Missing int `metric:"hawser_fabric_copies_missing"`
@@ -21,8 +22,8 @@ type natsStats struct {
 	Servers int `metric:"hawser_fabric_servers"`
 	// Number of embedded NATS servers that count toward the JetStream quorum and are up.
 	Up int `metric:"hawser_fabric_servers_up"`
-	// Number of embedded NATS servers that still count toward the JetStream quorum even though their node has left the
-	// cluster. The leader removes these servers automatically.
+	// Number of embedded NATS servers that still count toward the JetStream quorum even though
+	// their node has left the cluster.
 	Leaving int `metric:"hawser_fabric_servers_leaving"`
 }
 
