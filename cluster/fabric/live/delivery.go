@@ -145,6 +145,7 @@ func New(ctx context.Context, cfg Config) *Delivery {
 		Start:      cfg.Start,
 		Interval:   cfg.Interval,
 		Counters:   &d.counters,
+		LateAt:     func() time.Time { return cfg.Peers.State().LateAt },
 		IsExternal: cfg.IsExternal,
 	}
 	d.sender, e.Publisher.Live = catchup.NewSender(numbering, route{d}), route{d}

@@ -139,6 +139,18 @@ func TestClientRemembersThatItsCoreNodeIsLate(t *testing.T) {
 	m.want("clients of a late core node", m.where(isCoreLate))
 }
 
+func TestAllNodesLearnOfALateNode(t *testing.T) {
+	m := newCoreMesh(t)
+	knowsOfLateness := func(s State) bool { return m.now.Sub(s.LateAt) <= 2*interval }
+	m.want("nodes that know of a late node", m.where(knowsOfLateness))
+	m.late = []string{"n4"}
+	m.run(2 * interval)
+	m.want("nodes that know of a late node", m.where(knowsOfLateness), m.names...)
+	m.late = nil
+	m.run(4 * interval)
+	m.want("nodes that know of a late node", m.where(knowsOfLateness))
+}
+
 func TestClientLearnsOfAResetRoute(t *testing.T) {
 	m := newCoreMesh(t)
 	m.connect("n1", "n2")

@@ -95,6 +95,8 @@ type State struct {
 	// IsCoreLate is true if the core node of this client node was late when it sent its latest heartbeat. On a core
 	// node, it is true if any other core node has recently reported that it is late.
 	IsCoreLate bool
+	// LateAt is when this node was last late, or received the heartbeat of a peer that was.
+	LateAt time.Time
 	// Running lists the other processes that may have clients. The slice must not be modified.
 	Running []string
 	// Cores describes the linked peers that are not client nodes, by node. The map must not be modified.
@@ -323,6 +325,9 @@ func (t *Table) Start() time.Time { return t.start }
 // Receive records a heartbeat, which may be this node's own.
 func (t *Table) Receive(h Heartbeat, now time.Time) {
 	defer t.evaluate(now)
+	if h.IsLate {
+		t.state.LateAt = now
+	}
 	if h.ID == t.cfg.Self {
 		t.returned = max(t.returned, h.Uptime)
 		return
@@ -440,6 +445,9 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 		s.IsBehind != t.around.IsBehind || s.Disk != t.around.Disk
 	if s.IsMoving && !t.around.IsMoving {
 		t.movingSince = now
+	}
+	if s.IsLate {
+		t.state.LateAt = now
 	}
 	t.around = s
 	for _, p := range t.peers {

@@ -19,8 +19,8 @@
 //
 // # The path of a message
 //
-// [Sender.Send] numbers a message, publishes it and retains it for a minute. NATS takes it to the lanes that
-// subscribe to its subject. There, [Tracker.Receive] decides whether it is delivered.
+// [Sender.Send] numbers a message, publishes it and retains it for a minute, or longer during an overload.
+// NATS takes it to the lanes that subscribe to its subject. There, [Tracker.Receive] decides whether it is delivered.
 //
 // # Rules
 //

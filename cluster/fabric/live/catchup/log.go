@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// retention is how long a sender can repeat a message.
-	retention = time.Minute
+	// retention is how long a sender can repeat a message. An overload extends it to maxRetention, because the
+	// delay of a late node would otherwise become a loss, and the reconnects would add to the overload.
+	retention, maxRetention = time.Minute, 10 * time.Minute
 	// messageOverhead is the memory that a retained message needs apart from its contents, in bytes.
 	messageOverhead = 128
 	// headerOverhead is the memory that a message's map of headers needs apart from its contents.

@@ -28,6 +28,7 @@ type world struct {
 	isDown   bool        // the path drops everything
 	isMuted  bool        // the sender neither receives requests nor sends marks
 	accepts  bool        // the sender is accepting
+	lateAt   time.Time   // see Config.LateAt
 
 	dials, resets, breaks uint64
 
@@ -61,6 +62,7 @@ func newWorld(t *testing.T) *world {
 			Start:    w.now.Add(-uptime),
 			Interval: time.Second,
 			Counters: &w.counters,
+			LateAt:   func() time.Time { return w.lateAt },
 		}
 	}
 	w.sender, w.witness =

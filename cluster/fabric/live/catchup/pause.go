@@ -23,7 +23,7 @@ const maxExportedSilence = 10 * time.Minute
 // returns the ages of the lane's subscriptions that are younger than a limit.
 func (t *Tracker) Export(recent func(limit time.Duration) map[string]time.Duration, now time.Time) *livev1.Progress {
 	progress := &livev1.Progress{ExportedUs: now.UnixMicro()}
-	ages := recent(retention)
+	ages := recent(maxRetention)
 	for _, s := range t.sources {
 		if s.mark == nil || s.mark.GetIsLeaving() || now.Sub(s.markedAt) > maxExportedSilence {
 			t.abandon(s)

@@ -34,9 +34,19 @@ type Config struct {
 	// Interval is the time between two marks.
 	Interval time.Duration
 	Counters *Counters
+	// LateAt returns when a node of the cluster was last known to be late. It must not block.
+	LateAt func() time.Time
 	// IsExternal is true if NATS is external. No node then sees a backend's message first and can remove a stamp that
 	// the backend has copied, so the stamps are sealed. Backends may also have fewer permissions than the node.
 	IsExternal bool
+}
+
+// retentionAt returns the retention that is in effect. A node may begin to catch up only when it is no longer late.
+func (c *Config) retentionAt(now time.Time) time.Duration {
+	if now.Sub(c.LateAt()) < retention {
+		return maxRetention
+	}
+	return retention
 }
 
 // Counters holds the metrics of a node's Sender and Trackers.
@@ -225,12 +235,13 @@ func (s *Sender) publish(subject string, m proto.Message) {
 // long absence could otherwise name none of its last channels, and every subscriber in the cluster would see a gap.
 // The caller must hold mu.
 func (s *Sender) expire(now time.Time) {
-	s.log.dropThrough(micros(now.Sub(s.cfg.Start) - retention))
+	limit := s.cfg.retentionAt(now)
+	s.log.dropThrough(micros(now.Sub(s.cfg.Start) - limit))
 	if s.link.IsAccepting() {
 		s.served += min(now.Sub(s.markedAt), s.cfg.Interval)
 	}
 	s.markedAt = now
-	if s.served >= retention {
+	if s.served >= limit {
 		s.served = 0
 		s.log.rotateAll()
 	}

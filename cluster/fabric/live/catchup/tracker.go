@@ -21,15 +21,16 @@ const (
 	requestTimeout = 250 * time.Millisecond
 	// pagePause is the time between a response and the request for the remaining messages.
 	pagePause = 16 * time.Millisecond
-	// The next three times are numbers of the witness's marks, which are normally a second apart.
+	// The next two times are numbers of the witness's marks, which are normally a second apart.
 
 	// patience is the silence after which a sender is no longer asked, and is given up if it is known to have ended.
 	patience = 10
-	// retentionMarks is the silence after which any other sender is given up, because its messages have expired.
-	retentionMarks = int(retention / time.Second)
 	// delayMarks is how long the lane may lack messages before it reports a delay.
 	delayMarks = 3
 )
+
+// marksIn converts a retention to a number of the witness's marks.
+func marksIn(d time.Duration) int { return int(d / time.Second) }
 
 // Lane connects a Tracker to its lane. Its methods are called on the lane's dispatch goroutine.
 type Lane interface {
@@ -266,7 +267,7 @@ func (t *Tracker) receiveMark(m *livev1.Mark, now time.Time) {
 		if m.GetRouteResets() != previous.GetRouteResets() {
 			t.doubtAll(now)
 		}
-		t.tick()
+		t.tick(now)
 	}
 
 	// The first of two marks of the witness may have been written before the candidate passed through its server.
@@ -303,7 +304,7 @@ func (t *Tracker) isRunning(s *source) bool { return t.ticks-s.heardAt < patienc
 
 // tick counts a mark of the witness, and applies rule 6 to the senders that have fallen silent. A silent sender is
 // remembered, because it may have been suspended.
-func (t *Tracker) tick() {
+func (t *Tracker) tick(now time.Time) {
 	t.ticks++
 	for _, s := range t.sources {
 		unheard := micros(t.lane.Unheard(s.process))
@@ -313,11 +314,11 @@ func (t *Tracker) tick() {
 		switch {
 		case !t.isRunning(s) && s.mark == nil:
 			t.abandon(s)
-			if t.ticks-s.heardAt >= retentionMarks { // until then, the lane could fetch a delivered message again
+			if t.ticks-s.heardAt >= marksIn(maxRetention) { // until then, the lane could fetch a delivered message again
 				t.removeSource(s)
 			}
 		case s.completeAt == t.ticks:
-		case t.isGone(s):
+		case t.isGone(s, now):
 			t.abandon(s)
 			t.giveUpUnheard(s, unheard)
 		case t.ticks-s.completeAt > delayMarks:
@@ -327,11 +328,12 @@ func (t *Tracker) tick() {
 }
 
 // isGone reports whether a sender can no longer supply the messages that the lane lacks.
-func (t *Tracker) isGone(s *source) bool {
+func (t *Tracker) isGone(s *source, now time.Time) bool {
 	if t.isRunning(s) {
 		return false
 	}
-	if t.ticks-max(s.heardAt, s.givenUpAt) >= retentionMarks || s.mark.GetIsLeaving() {
+	hasExpired := t.ticks-max(s.heardAt, s.givenUpAt) >= marksIn(t.cfg.retentionAt(now))
+	if hasExpired || s.mark.GetIsLeaving() {
 		return true
 	}
 	for _, other := range t.sources {

@@ -161,6 +161,44 @@ func newWorldWithGap(t *testing.T) *world {
 	return w
 }
 
+var retentionMarks = marksIn(retention)
+
+// waitInOverload is like wait while a node is late.
+func (w *world) waitInOverload(seconds int) {
+	for range seconds {
+		w.lateAt = w.now
+		w.wait(1)
+	}
+}
+
+func TestOverloadExtendsTheRetention(t *testing.T) {
+	cutOff := func(overload, afterward int) *world {
+		w := newWorld(t)
+		w.subscribe(news)
+		w.isDown = true
+		w.send(news)
+		w.waitInOverload(overload)
+		w.wait(afterward)
+		w.isDown = false
+		w.wait(1)
+		return w
+	}
+	w := cutOff(5*retentionMarks, retentionMarks-5)
+	w.expect(news, 1)
+	w.expectLost()
+	cutOff(5*retentionMarks, retentionMarks+5).expectLost(news)
+	cutOff(marksIn(maxRetention)+5, 0).expectLost(news)
+}
+
+func TestSilentSenderIsAwaitedInAnOverload(t *testing.T) {
+	w := newWorldWithGap(t)
+	w.waitInOverload(5 * retentionMarks)
+	w.isMuted = false
+	w.wait(1)
+	w.expect(news, 1, 2)
+	w.expectLost()
+}
+
 func TestSilentSenderIsGivenUp(t *testing.T) {
 	w := newWorldWithGap(t)
 	w.wait(retentionMarks - 1)
@@ -317,7 +355,7 @@ func TestForgedStampsAreContained(t *testing.T) {
 	w.send("hw.user.b.ann")
 	w.wait(patience)
 	w.expect("hw.user.b.ann", 1)
-	w.wait(retentionMarks - patience)
+	w.wait(marksIn(maxRetention) - patience)
 	if got := len(w.tracker.sources); got != 2 {
 		t.Errorf("the lane still tracks %d senders", got)
 	}
