@@ -147,13 +147,17 @@ func (e *Evacuator) stepLoop(ctx context.Context) {
 		} else if faultAt.IsZero() {
 			faultAt = e.estimateFaultStart(now)
 		}
-		if delivers || e.deps.IsLate() && !e.isSingledOut() && !e.lastSurvey().IsCutOff {
+		if delivers || e.isOverloaded() && !e.isSingledOut() && !e.lastSurvey().IsCutOff {
 			waitingSince = now
 		}
 		mayWait := now.Sub(waitingSince) < recoveryWait
 		e.step(faultAt, !delivers && mayWait && !e.Active() && e.mayRecover())
 	}
 }
+
+// isOverloaded reports whether an overload can explain a failure. A node that keeps up itself still depends on the
+// heartbeats and the responses of late ones, and they would have to take its clients.
+func (e *Evacuator) isOverloaded() bool { return e.deps.IsLate() || e.deps.IsOverloadShared() }
 
 // isSingledOut reports whether the leader has reduced this node's weight or evicted it. The leader does neither
 // because of an overload that many nodes share, in which they would all move their clients to the few others. The
@@ -174,7 +178,7 @@ func (e *Evacuator) estimateFaultStart(now time.Time) time.Time {
 // mayRecover reports whether a node that cannot deliver is likely to recover by itself. A client node that still
 // hears its core node is not if both are in a minority, or if it cannot switch to a core node that is ready.
 func (e *Evacuator) mayRecover() bool {
-	survey, isLate, recovers := e.lastSurvey(), e.deps.IsLate(), e.deps.Recovers()
+	survey, isLate, recovers := e.lastSurvey(), e.isOverloaded(), e.deps.Recovers()
 	if isLate && recovers { // the node hears its core node, and is too slow to survey or to reach the others
 		return true
 	}

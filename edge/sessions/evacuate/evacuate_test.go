@@ -201,6 +201,26 @@ func TestWaitInSharedOverload(t *testing.T) {
 	}
 }
 
+// TestPromptNodeWaitsInSharedOverload covers a node that keeps up itself, but cannot deliver because the others are late.
+func TestPromptNodeWaitsInSharedOverload(t *testing.T) {
+	const overload = 5 * time.Minute
+	testkit.Bubble(t, func(t *testing.T) {
+		began, deps := time.Now(), degradedNode()
+		deps.Recovers = func() bool { return false }
+		deps.IsOverloadShared = func() bool { return time.Since(began) < overload }
+		e := New(deps)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		var running sync.WaitGroup
+		running.Go(func() { e.Run(ctx) })
+		_ = ticks.Await(ctx, 100*time.Millisecond, e.Active)
+		if got := time.Since(began); got < overload || got > overload+5*time.Second {
+			t.Errorf("the node has evacuated after %v, want about 3s after %v", got, overload)
+		}
+		cancel()
+		running.Wait()
+	})
+}
+
 // TestLateNodeDoubtsItsSurveys verifies that a late node keeps its clients if some of its own dials time out, but
 // not if all of them do.
 func TestLateNodeDoubtsItsSurveys(t *testing.T) {
