@@ -13,6 +13,7 @@ import (
 	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/sse"
 	"hawser/edge/transport/turnstile"
+	"hawser/proto/support/lateness"
 )
 
 // Deps holds the dependencies of a Server. Each field is required unless its comment says
@@ -38,6 +39,8 @@ type Deps struct {
 	RefusesClient func(canMove bool) bool
 	// IsBehind implements admission.Config.IsBehind.
 	IsBehind func() bool
+	// Lateness is passed on as admission.Config.Lateness.
+	Lateness *lateness.Meter
 	// CatchUp returns when the work that is queued on this node and the core nodes has been done, or when its context
 	// is done. New clients are admitted at that pace. If it is nil, only the work of the engines counts.
 	CatchUp func(context.Context)
@@ -69,6 +72,7 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	s.admission = admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom, Limiter: d.Limiter,
 		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, Endpoints: d.Endpoints, PassHeaders: c.PassHeaders, IsBackend: c.IsBackend, Tenant: d.Tenant,
 		IsCatchingUp: d.IsCatchingUp, RefusesClient: d.RefusesClient, IsBehind: d.IsBehind, Raw: d.Raw,
+		Lateness:  d.Lateness,
 		IsGateway: c.IsGateway, MaxWait: c.HeaderTimeout, CatchUp: func(ctx context.Context) { s.catchUp(ctx, d.CatchUp) }}, d.Recorder, d.Logger)
 	var err error
 	if c.Engine == "goroutine" || !pollSupported {

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"hawser/edge/transport/admission"
+	"hawser/proto/support/lateness"
+	"hawser/proto/support/ticks"
 )
 
 const (
@@ -209,15 +211,27 @@ func TestTurns_RefusalsSaveCryptography(t *testing.T) {
 	t.Run("full", func(t *testing.T) {
 		r := newRig(t, overTLS, rigOptions{edge: func(c *Config) { c.Limits.MaxConns = 1 }})
 		r.connected(t)
-		wantFewHandshakes(t, r, admission.RefuseFull)
+		wantFewHandshakes(t, r, admission.RefuseFull, 32, 10)
 	})
 	t.Run("not ready", func(t *testing.T) {
 		r := newRig(t, overTLS, rigOptions{deps: func(d *Deps) { d.IsBehind = func() bool { return true } }})
-		wantFewHandshakes(t, r, admission.RefuseNotReady)
+		wantFewHandshakes(t, r, admission.RefuseNotReady, 32, 10)
+	})
+	t.Run("late", func(t *testing.T) {
+		var meter lateness.Meter
+		isBehind := func() bool { // keeps the node late for as long as clients arrive
+			meter.Record(time.Second)
+			return true
+		}
+		if err := ticks.Await(t.Context(), 50*time.Millisecond, func() bool { return isBehind() && meter.IsLate() }); err != nil {
+			t.Fatal(err)
+		}
+		r := newRig(t, overTLS, rigOptions{deps: func(d *Deps) { d.IsBehind, d.Lateness = isBehind, &meter }})
+		wantFewHandshakes(t, r, admission.RefuseNotReady, 4, 1)
 	})
 }
 
-func wantFewHandshakes(t *testing.T, r *rig, refusal *admission.Refusal) {
+func wantFewHandshakes(t *testing.T, r *rig, refusal *admission.Refusal, burst int, perSecond float64) {
 	wantOutcome(t, r.askAsOtherProgram(healthRequest), "200")
 	const clients = 300
 	began, before := time.Now(), r.counts.shaken(false)
@@ -231,7 +245,7 @@ func wantFewHandshakes(t *testing.T, r *rig, refusal *admission.Refusal) {
 		}
 		c.Close()
 	}
-	handshakes, limit := r.counts.shaken(false)-before, 32+int(10*time.Since(began).Seconds())
+	handshakes, limit := r.counts.shaken(false)-before, burst+int(perSecond*time.Since(began).Seconds())
 	if dropped := int(r.server.TLSStats().Refused); handshakes > limit || handshakes+dropped != clients {
 		t.Errorf("got %d TLS handshakes and %d dropped ones, want at most %d handshakes of %d", handshakes, dropped, limit, clients)
 	}

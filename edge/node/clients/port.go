@@ -98,6 +98,7 @@ func New(env component.Env, deps Deps) (p *Port, err error) {
 
 		RefusesClient: deps.RefusesClient,
 		IsBehind:      deps.Fabric.Absence().Refuses,
+		Lateness:      env.Lateness,
 	})
 	if err != nil {
 		return nil, err

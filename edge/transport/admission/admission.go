@@ -13,6 +13,7 @@ import (
 
 	"hawser/edge/protocols"
 	"hawser/edge/transport/turnstile"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/refusals"
 )
 
@@ -43,6 +44,7 @@ type Admission struct {
 	catchingUp    func() bool               // may be nil
 	refusesClient func(canMove bool) bool   // may be nil
 	isBehind      func() bool               // may be nil
+	lateness      *lateness.Meter           // may be nil
 	limiter       Limiter                   // may be nil
 	recorder      Recorder
 	log           *slog.Logger
@@ -102,6 +104,8 @@ type Config struct {
 	// IsBehind reports whether new clients must be refused because the node may have missed the removal of a user or
 	// a key. The field may be nil.
 	IsBehind func() bool
+	// Lateness tells whether the node is late. It may be nil.
+	Lateness *lateness.Meter
 	// MaxWait and CatchUp are the arguments of turnstile.New.
 	MaxWait time.Duration
 	CatchUp func(context.Context)
@@ -115,7 +119,7 @@ func New(c Config, r Recorder, log *slog.Logger) *Admission {
 	a.catchingUp, a.refusesClient, a.isBehind, a.raw = c.IsCatchingUp, c.RefusesClient, c.IsBehind, c.Raw
 	a.isBackend, a.isGateway, a.tenant = c.IsBackend, c.IsGateway, c.Tenant
 	a.turnstile = turnstile.New(c.MaxWait, c.CatchUp)
-	a.refusedHandshakes = rate.NewLimiter(refusedHandshakesPerSecond, refusedHandshakesBurst)
+	a.refusedHandshakes, a.lateness = rate.NewLimiter(refusedHandshakesPerSecond, refusedHandshakesBurst), c.Lateness
 	a.SetRequests(c.Paths, c.PassHeaders)
 	a.Set(c.Limits)
 	return a

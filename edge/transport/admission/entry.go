@@ -25,9 +25,9 @@ type Entry struct {
 	refusal     *Refusal   // if set, the refusal to send once the request has arrived
 
 	// These fields are set only if the socket uses TLS.
-	caller              caller
-	hasTurn             bool // the socket has taken a turn for its TLS handshake
-	hasRefusedHandshake bool // the socket has been charged to Admission.refusedHandshakes
+	caller        caller
+	hasTurn       bool  // the socket has taken a turn for its TLS handshake
+	handshakeCost uint8 // what the socket has been charged to Admission.refusedHandshakes
 }
 
 // NodeUnavailable reports whether the socket was refused because the node is full or draining.

@@ -14,6 +14,10 @@ import (
 // exempt from the limits. These constants limit the handshakes that end in a refusal, to about 1% of one CPU.
 const refusedHandshakesPerSecond, refusedHandshakesBurst = 10, 32
 
+// lateHandshakeCost is the number of refused handshakes that one counts as while the node is late. Such a node may
+// have no more than 1% of a CPU to spare, and needs that to become ready again.
+const lateHandshakeCost = 10
+
 // DroppedHandshakes counts the TLS sockets that AwaitTLSTurn has rejected.
 type DroppedHandshakes struct {
 	QueueFull, TimedOut, Abandoned, Refused atomic.Uint64
@@ -34,11 +38,16 @@ func (a *Admission) AwaitTLSTurn(in *Entry, hasLeft func() bool) bool {
 	}
 	// A refusal for the accept rate assigns a retry time, which saves further attempts, and may be lifted for a tenant.
 	if refusal := cmp.Or(in.refusal, a.CheckNewClient(true)); refusal != nil && refusal.Reason != RefuseRate.Reason {
-		if in.hasRefusedHandshake = a.refusedHandshakes.Allow(); !in.hasRefusedHandshake {
+		cost := uint8(1)
+		if a.lateness.IsLate() {
+			cost = lateHandshakeCost
+		}
+		if !a.refusedHandshakes.AllowN(time.Now(), int(cost)) {
 			a.dropped.Refused.Add(1)
 			a.recordEntryRefusal(in, nil, refusal)
 			return false
 		}
+		in.handshakeCost = cost
 	}
 	result := a.turnstile.Wait(a.callers.tenantOf(in.caller), hasLeft)
 	switch result {
@@ -70,7 +79,7 @@ func (a *Admission) isUrgent(r *http.Request) bool {
 // handshakes then need no turn.
 func (a *Admission) recordUrgent(in *Entry) {
 	a.callers.grantPasses(in.caller)
-	if in.hasRefusedHandshake {
-		a.refusedHandshakes.AllowN(time.Now(), -1) // returns the token that AwaitTLSTurn took
+	if in.handshakeCost > 0 {
+		a.refusedHandshakes.AllowN(time.Now(), -int(in.handshakeCost)) // returns the tokens that AwaitTLSTurn took
 	}
 }
