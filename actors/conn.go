@@ -162,6 +162,7 @@ func (c *Conn) Pong(payload []byte) {
 	now := c.system.millis.Load()
 	before := c.seen.Swap(now)
 	// The ping may have been sent in this tick, and would then still count as outstanding.
+	// Only a solicited pong is measured, so that a client cannot flood the metrics.
 	isSolicited := c.pinged.CompareAndSwap(before, now-1)
 	if isSolicited && c.system.rtt != nil {
 		c.system.rtt.Pong(c.session.Group(), payload)

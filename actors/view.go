@@ -20,7 +20,8 @@ const (
 	// A view's subscribers receive a position update after their filter has excluded
 	// maxSkipped consecutive publications. They also receive an update if the filter has
 	// excluded every publication for maxSkipTime milliseconds. These updates limit how much
-	// history must be read when the subscribers reconnect.
+	// history must be read when the subscribers reconnect. An update for every excluded
+	// publication would cancel the filter's savings.
 	maxSkipped  = 100
 	maxSkipTime = 10_000
 )

@@ -8,6 +8,9 @@ type Losses struct{ Conflated, Oldest int }
 // channel. It then drops as many of the oldest SlowDropOldest publications as necessary,
 // but only if that frees enough space.
 //
+// Any frame may displace such publications. A single pong would otherwise disconnect a slow
+// client whose outbox is full.
+//
 // If f still does not fit, PutDropping returns an error. The error is errDropped if f's own
 // policy allows dropping it, and ErrOverflow otherwise.
 func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err error) {

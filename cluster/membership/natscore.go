@@ -20,6 +20,7 @@ import (
 //  1. A promoted node starts its server, which joins JetStream.
 //  2. The replicas on a surplus core node move to other servers, and the node is then demoted.
 //  3. The demoted node stops its server, which is then removed from JetStream.
+//     A server that is still running would disable JetStream when it is removed.
 func (g *NATSGroup) adjustCore(ctx context.Context, now time.Time) error {
 	view := g.member.View()
 	if view.State.GetCore() == nil {

@@ -99,7 +99,8 @@ func newRing(slots []slot) *Ring {
 // appendPoints appends the points of a slot. Point i is XXH64("<node>_<i>"). This matches
 // the ring_hash policies of Envoy and gRPC if they use the node ID as the hash_key. A
 // weight change adds or removes only the node's last points and does not affect other
-// nodes.
+// nodes. The hash has 64 bits because a million 32-bit points would collide about a
+// hundred times.
 func appendPoints(points []point, s slot, node uint32) []point {
 	name := append([]byte(s.node), '_')
 	prefix := len(name)

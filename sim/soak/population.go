@@ -210,6 +210,7 @@ func (r *run) populateCombination() {
 	state := ledger.Feed{Class: ledger.State}
 	r.busy, r.private = r.addFeed(g, mainTenant, "feed.0", history), r.addFeed(g, mainTenant, privateChannel, history)
 	r.busy.aim, r.private.aim, r.sharedKeyed = around, through, r.private
+	// A node generates a message ID only if the caller sends no idempotency key, so one feed sends none.
 	r.addFeed(g, mainTenant, "feed.keyless", ledger.Feed{Class: ledger.History, Keyless: true}).aim = through
 	r.addFeed(g, mainTenant, "live.0", fire).aim = around
 	r.addFeed(g, mainTenant, directChannel, fire)

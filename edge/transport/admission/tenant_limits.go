@@ -50,7 +50,8 @@ func (a *Admission) limitedTenant(request *Request) (tenant string, canResume bo
 // The accept rate applies before the tenant is known, so a flood for one tenant would get the
 // clients of all tenants refused. To prevent this, a flooding tenant's socket returns its token.
 // Another tenant's socket that found no token is still admitted if the remaining handshakes of
-// the registered tenants are within the accept rate.
+// the registered tenants are within the accept rate. The node can therefore admit up to twice
+// that rate if registered and unregistered tenants connect at once.
 func (a *Admission) admitTenant(in *Entry, tenant string, canResume bool) *Refusal {
 	a.callers.setTenant(in.caller, strings.Clone(tenant))
 	a.mu.Lock()

@@ -1,7 +1,7 @@
 // Package det makes simulator tier S1 fully deterministic. The same seed produces the same
 // goroutine schedule, without changes to Raft, NATS, the WebSocket library or the actors.
-// It works by rebuilding hawser with a patched Go runtime. See "Exact replay" in
-// sim/DESIGN.md.
+// It works by rebuilding hawser with a patched Go runtime. See "S1: complete nodes in virtual
+// time" in sim/DESIGN.md.
 //
 // # Terms
 //
