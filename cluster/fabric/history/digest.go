@@ -53,6 +53,18 @@ type Digest struct {
 	changes []ends.Change // in the order of the stream
 }
 
+// Len returns the number of changes that the digest lists.
+func (d *Digest) Len() int { return len(d.changes) }
+
+// AllNewest is like FindNewest for all keys that the digest lists.
+func (d *Digest) AllNewest() map[DigestKey]ends.Change {
+	newest := make(map[DigestKey]ends.Change, len(d.changes))
+	for _, c := range d.changes {
+		newest[DigestKey(c.Key)] = c
+	}
+	return newest
+}
+
 // FindNewest sets the value of each key in newest to the last change that the digest lists
 // for that key. It leaves the other values unchanged.
 func (d *Digest) FindNewest(newest map[DigestKey]ends.Change) {

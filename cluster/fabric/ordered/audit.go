@@ -21,6 +21,9 @@ const (
 	// An audit visits all of its channels, so it replaces first checks only if they concern at least
 	// 1/auditShare of them. A long burst of subscriptions would otherwise take quadratic time.
 	auditShare = 4
+	// A node that needs slowVisit to visit the channels lacks CPU time, and its many failures each ask for an urgent
+	// audit. The next audit then waits restFactor times as long as the visit took, but at most digestInterval.
+	slowVisit, restFactor = 100 * time.Millisecond, 20
 )
 
 // An audit finds the channels of one stream on one lane that have missed their last message.
@@ -36,6 +39,7 @@ type audit struct {
 	due      time.Time
 	repeatAt time.Time // when an urgent audit is repeated; zero if it is not
 	endedAt  time.Time // when all channels were last compared or sent to their checks
+	restEnd  time.Time // see slowVisit
 	retry    time.Duration
 	isBusy   bool
 	isUrgent bool // the next run must cover the channels that have been verified recently too
@@ -164,7 +168,7 @@ type auditRun struct {
 
 func (a *audit) runIfDue() {
 	l := a.tracker
-	if a.isBusy || a.due.After(l.now) || l.isUnchecked || a.stream.Refusal() != nil {
+	if a.isBusy || a.due.After(l.now) || a.restEnd.After(l.now) || l.isUnchecked || a.stream.Refusal() != nil {
 		return
 	}
 	run, from := auditRun{l.now, l.lane.Link.Breaks.Load(), a.isUrgent}, a.cursor
@@ -198,13 +202,22 @@ func (a *audit) finish(run auditRun, d *history.Digest, err *status.Error) {
 		return
 	}
 	a.cursor, a.endedAt, a.retry = d.To, now, 0
+	began := time.Now()
 	a.apply(run, d)
+	a.rest(time.Since(began))
 	switch {
 	case a.isUrgent:
 		a.due = now
 		a.runIfDue()
 	case d.IsComplete:
 		a.due = run.startedAt.Add(digestInterval)
+	}
+}
+
+// rest postpones the next audit if the visit of the channels took long.
+func (a *audit) rest(took time.Duration) {
+	if took >= slowVisit {
+		a.restEnd = a.tracker.now.Add(min(restFactor*took, digestInterval))
 	}
 }
 
@@ -227,7 +240,7 @@ func (a *audit) apply(run auditRun, d *history.Digest) {
 			c.retryNow()
 		}
 		isCovered := d.IsComplete && c.state == stateLive && c.epoch == d.To.Epoch && c.chain.through >= d.From.Seq
-		agrees := isCovered && d.Agrees(newest[c.key], c.chain.last, c.chain.lastTime)
+		agrees := isCovered && d.Agrees(newest[c.digestKey()], c.chain.last, c.chain.lastTime)
 		if isCovered && !c.isInDoubt && (agrees || c.chain.last <= d.From.Seq) {
 			c.breaksAtVerify = max(c.breaksAtVerify, run.breaks) // the number of its last message has not been reused
 		}
@@ -246,17 +259,25 @@ func (a *audit) apply(run auditRun, d *history.Digest) {
 	}
 }
 
+// findNewest returns the last change of each channel that has one. The result is no larger than the digest or the audit.
 func (a *audit) findNewest(d *history.Digest) map[history.DigestKey]ends.Change {
 	if !d.IsComplete || d.To.Seq == d.From.Seq {
 		return nil
 	}
+	if d.Len() <= len(a.channels) {
+		return d.AllNewest()
+	}
 	newest := make(map[history.DigestKey]ends.Change, len(a.channels))
 	for _, c := range a.channels {
-		if c.key == 0 {
-			c.key = history.DigestKeyOf(c.storedSubject)
-		}
-		newest[c.key] = ends.Change{}
+		newest[c.digestKey()] = ends.Change{}
 	}
 	d.FindNewest(newest)
 	return newest
+}
+
+func (c *channel) digestKey() history.DigestKey {
+	if c.key == 0 {
+		c.key = history.DigestKeyOf(c.storedSubject)
+	}
+	return c.key
 }

@@ -3,6 +3,7 @@ package ordered
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -18,6 +19,31 @@ func TestSmallBurstOnALargeLaneNeedsNoDigest(t *testing.T) {
 	a := &audit{tracker: &tracker{digestThreshold: defaultDigestThreshold}, channels: make([]*channel, channels)}
 	if a.isWorthAnAudit(4*defaultDigestThreshold) || !a.isWorthAnAudit(channels/2) {
 		t.Errorf("with %d channels, want a digest only for a large part of them", channels)
+	}
+}
+
+func TestSlowAuditPostponesTheNextOne(t *testing.T) {
+	for took, want := range map[time.Duration]time.Duration{
+		slowVisit - 1: 0,
+		slowVisit:     restFactor * slowVisit,
+		time.Minute:   digestInterval,
+	} {
+		r := newTableRig(t, func(*history.Config) {})
+		r.subscribeMany(0, 1)
+		natstest.Poll(func() bool { return r.isSettled() })
+		r.onTracker(func(l *tracker) {
+			a, began := &audit{tracker: l, stream: r.stream()}, l.now
+			defer func() { l.now = began }()
+			a.rest(took)
+			for a.makeUrgent(); ; l.now = l.now.Add(trackerTick) {
+				if a.runIfDue(); a.isBusy {
+					break
+				}
+			}
+			if got := l.now.Sub(began); got != want {
+				t.Errorf("after a visit of %v, the next audit began after %v, want %v", took, got, want)
+			}
+		})
 	}
 }
 
