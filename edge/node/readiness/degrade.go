@@ -34,6 +34,7 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 	var now home.Condition
 	var failure home.Failure
 	var fade riskFade
+	var damper flapDamper
 	var idleAt time.Time // when no notices were being sent
 	for at := range ticks.Each(ctx, messaging.CheckInterval) {
 		if !ck.deps.System.IsNotifying() {
@@ -50,7 +51,8 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 		}
 		isLasting := failure.Update(at, why == nil, ck.deps.Broker.Fabric().BrokeAt())
 		isFailing := isLasting || why != nil && now.Reason != ""
-		now = now.Update(at, !isFailing, ck.deps.Member.IsEvicted())
+		isUnsteady := damper.holds(at, isFailing, ck.env.Lateness.IsLate(), ck.deps.System.Conns())
+		now = now.Update(at, !isFailing && !isUnsteady, ck.deps.Member.IsEvicted())
 		_, hasLeader := ck.deps.Leader.ID()
 		// A non-voter can only detect a leader through NATS.
 		cannotDetectLeader := !hasLeader && why != nil && ck.deps.Member.Group == nil
