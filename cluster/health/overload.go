@@ -10,6 +10,10 @@ import (
 // has normally connected to another core node by then.
 const maxCoreExcuse = 30 * time.Second
 
+// maxOverloadExcuse is how long a shared overload explains the silence of a client node. A starved node may need
+// minutes to connect to another core node, and would have to close its clients after so long an eviction.
+const maxOverloadExcuse = 5 * time.Minute
+
 // IsOverloadShared reports whether so many nodes are late that none of them is to blame. Shifting sessions
 // between them would only add to the load.
 func (d *Detector) IsOverloadShared() bool { return d.isShared }
@@ -42,6 +46,9 @@ func (d *Detector) findSharedOverload(now time.Time) bool {
 
 // mayBeDelayed reports whether an overload can still explain the silence of a node.
 func (d *Detector) mayBeDelayed(now time.Time, m *member) bool {
+	if d.isShared && m.record.GetNatsClient() && m.suspicion.Silence(now) < maxOverloadExcuse {
+		return true
+	}
 	return (d.isLate || d.isShared) && m.suspicion.Missed(now, d.policy.Heartbeat) < lateness.Factor*d.policy.SuspectAfter
 }
 

@@ -70,6 +70,29 @@ func TestClientNodesKeepTheirWeightWhileTheyChangeTheirCoreNode(t *testing.T) {
 	}
 }
 
+func TestSharedOverloadExcusesASilentClientNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		silent         string
+		overload, want time.Duration
+	}{
+		"a client node":         {"n4", time.Hour, maxOverloadExcuse},
+		"an overload that ends": {"n4", time.Minute, time.Minute},
+		"a core node":           {"n1", time.Hour, 12 * time.Second},
+	} {
+		isOverloaded := true
+		f := newClientFleet(t, func(b *clusterv1.Heartbeat) { b.Late = isOverloaded })
+		f.run(5 * time.Second)
+		f.silent[c.silent] = true
+		var waited time.Duration
+		for ; len(find[Confirm](f.run(time.Second))) == 0 && waited < time.Hour; waited += time.Second {
+			isOverloaded = waited < c.overload
+		}
+		if (waited - c.want).Abs() > 3*time.Second {
+			t.Errorf("%s: the vote has begun after %v, want about %v", name, waited, c.want)
+		}
+	}
+}
+
 func TestLateVoterWaitsLongerForHeartbeats(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)

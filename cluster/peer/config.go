@@ -11,7 +11,7 @@ import (
 
 // Default values for the fields of Config.
 const (
-	DefaultHandshakeTimeout = 5 * time.Second
+	DefaultHandshakeTimeout = 20 * time.Second
 	DefaultMaxGreetings     = 128
 	DefaultMaxWaiting       = 256
 	DefaultMaxProbers       = 512
@@ -40,7 +40,8 @@ type Config struct {
 	// the address can then impersonate any node. The default is false.
 	Plaintext bool
 	// HandshakeTimeout limits the duration of the handshake on an incoming connection. A
-	// legitimate node completes it in a few milliseconds. The default is 5s.
+	// legitimate node completes it in a few milliseconds, but a starved one needs seconds, and
+	// a repeated handshake would add to its load. The default is 20s.
 	HandshakeTimeout time.Duration
 	// MaxGreetings limits the number of concurrent incoming handshakes. When the limit is
 	// reached, the connection with the oldest handshake is closed, so that idle connections
