@@ -92,7 +92,7 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	up.deps.App.EndKeepAlive(ctx)
 	up.deps.Fabric.Role().HandOffClients(ctx) // some may have returned if the previous steps took minutes
 	var resumeWrites func()
-	err = repeatWhileLate(ctx, up.env.Lateness.IsLate, up.deps.Fabric.Absence().Serves, func() (err error) {
+	err = repeatWhileBehind(ctx, up.deps.Fabric.Absence().Serves, func() (err error) {
 		resumeWrites = up.system.PauseWrites()
 		if err = up.announce(ctx, d); err != nil {
 			resumeWrites()

@@ -32,7 +32,7 @@ const (
 	clusterPoll = time.Millisecond
 	// cancelWait limits how long cancelPause waits for the leader.
 	cancelWait = time.Second
-	// servingPoll is how often repeatWhileLate checks whether the node serves.
+	// servingPoll is how often repeatWhileBehind checks whether the node serves.
 	servingPoll = 100 * time.Millisecond
 
 	// settleWait is how long a new process may take to pass its first health check before its
@@ -73,14 +73,15 @@ func (up *Upgrader) beginPause(ctx context.Context) error {
 	return nil
 }
 
-// repeatWhileLate repeats an attempt to begin the pause that has failed because the node was behind. A late node can
-// lose its lease although the cluster is healthy. Between the attempts, it waits until the node serves again.
-func repeatWhileLate(ctx context.Context, isLate, serves func() bool, attempt func() error) error {
+// repeatWhileBehind repeats an attempt to begin the pause that has failed because the node was behind. The node has
+// just reached the leader, so it has probably lost its lease only because it or a core node was late. Between the
+// attempts, it waits until the node serves again.
+func repeatWhileBehind(ctx context.Context, serves func() bool, attempt func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, lateness.Extend(announceTimeout, true))
 	defer cancel()
 	for {
 		err := attempt()
-		if !errors.Is(err, absence.ErrBehind) || !isLate() {
+		if !errors.Is(err, absence.ErrBehind) {
 			return err
 		}
 		if !ticks.Sleep(ctx, servingPoll) || ticks.Await(ctx, servingPoll, serves) != nil {

@@ -10,25 +10,23 @@ import (
 	"hawser/tests/testkit"
 )
 
-func TestRepeatWhileLate(t *testing.T) {
+func TestRepeatWhileBehind(t *testing.T) {
 	errBackup := errors.New("a backup is running")
 	for name, c := range map[string]struct {
-		isLate       bool
 		failure      error
 		lasts        time.Duration
 		want         error
 		wantAttempts int
 	}{
-		"a late node waits for its lease": {true, absence.ErrBehind, time.Minute, nil, 2},
-		"a late node gives up in the end": {true, absence.ErrBehind, time.Hour, absence.ErrBehind, 1},
-		"a prompt node is cut off":        {false, absence.ErrBehind, time.Second, absence.ErrBehind, 1},
-		"another obstacle":                {true, errBackup, time.Second, errBackup, 1},
+		"the node waits for its lease": {absence.ErrBehind, time.Minute, nil, 2},
+		"the node gives up in the end": {absence.ErrBehind, time.Hour, absence.ErrBehind, 1},
+		"another obstacle":             {errBackup, time.Second, errBackup, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
 				began, attempts := time.Now(), 0
 				serves := func() bool { return time.Since(began) >= c.lasts }
-				err := repeatWhileLate(t.Context(), func() bool { return c.isLate }, serves, func() error {
+				err := repeatWhileBehind(t.Context(), serves, func() error {
 					if attempts++; !serves() {
 						return fmt.Errorf("cannot announce: %w", c.failure)
 					}
