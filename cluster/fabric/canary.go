@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/ticks"
 	"hawser/proto/support/wakeup"
 )
@@ -158,10 +159,11 @@ func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 	if back == 0 {
 		return fmt.Errorf("NATS link %s: no test message (canary) has been received yet", n.Link.Name)
 	}
-	if age := now.Sub(f.endpoint.Start) - back; age > f.cfg.CanaryTimeout {
+	limit := lateness.Extend(f.cfg.CanaryTimeout, f.cfg.Lateness.IsLate() && f.role.IsClient()) // as in package peers
+	if age := now.Sub(f.endpoint.Start) - back; age > limit {
 		return fmt.Errorf("NATS link %s: the last test message (canary) was received %s ago, and the limit is %s; "+
 			"NATS or this node may be overloaded",
-			n.Link.Name, age.Round(100*time.Millisecond), f.cfg.CanaryTimeout)
+			n.Link.Name, age.Round(100*time.Millisecond), limit)
 	}
 	return nil
 }

@@ -49,7 +49,8 @@ func (d *Detector) mayBeDelayed(now time.Time, m *member) bool {
 	if d.isShared && m.record.GetNatsClient() && m.suspicion.Silence(now) < maxOverloadExcuse {
 		return true
 	}
-	return (d.isLate || d.isShared) && m.suspicion.Missed(now, d.policy.Heartbeat) < lateness.Factor*d.policy.SuspectAfter
+	isLateClient := m.record.GetNatsClient() && m.beat.GetLate() // which may have a longer lease; see package absence
+	return (d.isLate || d.isShared || isLateClient) && m.suspicion.Missed(now, d.policy.Heartbeat) < lateness.Factor*d.policy.SuspectAfter
 }
 
 // isDelayedByCore reports whether m is a client node that responds to probes, and whose core node is late or has failed.

@@ -93,6 +93,18 @@ func TestSharedOverloadExcusesASilentClientNode(t *testing.T) {
 	}
 }
 
+func TestLateClientNodeIsNotEvictedDuringItsLease(t *testing.T) {
+	f := newClientFleet(t, func(b *clusterv1.Heartbeat) { b.Late = b.GetNode() == "n4" })
+	f.run(2 * time.Second)
+	f.silent["n4"] = true
+	if got := find[Confirm](f.run(11 * time.Second)); len(got) > 0 {
+		t.Errorf("got the votes %v within 11 s", got)
+	}
+	if got := find[Confirm](f.run(2 * time.Second)); len(got) != 1 {
+		t.Errorf("got the votes %v after 13 s, want one on n4", got)
+	}
+}
+
 func TestLateVoterWaitsLongerForHeartbeats(t *testing.T) {
 	f := newFleet(t, 5)
 	f.run(time.Minute)

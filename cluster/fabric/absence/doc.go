@@ -29,6 +29,9 @@
 //  4. A lane can be ahead of the peer heartbeats, so a message from a silent peer begins a new round too.
 //  5. A node cannot be marked as down during the pause of an in-place upgrade, so it needs no lease then. A node that
 //     is behind must not begin such a pause.
+//  6. The term of a heartbeat in which a client node says that it is late is extended; see package lateness. The node
+//     relies on that only while it stays late, because its next heartbeat replaces the term. The leader does not
+//     suspect it sooner either.
 //
 // The package starts no goroutine. Package directory fetches the removals.
 // The node also fetches the tenants and the stored settings, because Raft and the ring may bring the

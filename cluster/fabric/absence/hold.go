@@ -11,8 +11,8 @@ const (
 	// MaxHold limits the wait of a command. It allows for a link whose two directions recover at different times,
 	// and for a client node that must connect to another core node.
 	MaxHold = 10 * time.Second
-	// holdPoll is how often a waiting caller checks the node's state.
-	holdPoll = 5 * time.Millisecond
+	// holdPoll is how often a waiting caller checks the node's state. An overloaded node has many such callers.
+	holdPoll = 25 * time.Millisecond
 )
 
 // ErrBehind is the reason why a node that is behind is not ready.

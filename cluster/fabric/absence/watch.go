@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/peers"
+	"hawser/proto/support/lateness"
 	"hawser/proto/support/wakeup"
 )
 
@@ -52,6 +53,7 @@ type Watch struct {
 	members     map[string]bool // see peers.Surroundings
 	voters      []string
 	isClient    bool
+	lateSince   time.Time           // zero unless this node is a late client node
 	contacts    map[string]*contact // by node, including this one
 	leaseEnd    time.Time
 	graceEnd    time.Time // of the lease that an upgraded process has until it is heard
@@ -80,6 +82,10 @@ type contact struct {
 	heardAt time.Time
 	// hearsUntil is the time until which the process is known to hear this node.
 	hearsUntil time.Time
+
+	isLateClient bool
+	// hasFixedTerm is true for a node of release 0.7.0, which does not follow rule 6.
+	hasFixedTerm bool
 }
 
 // A Round identifies an attempt to fetch the removals.
@@ -152,6 +158,9 @@ func (w *Watch) Stop() { w.isStopped.Store(true) }
 func (w *Watch) Observe(s peers.Surroundings, voters []string) {
 	w.update(func(now time.Time) {
 		w.members, w.isClient, w.voters = s.Members, s.IsClient, voters
+		if w.lateSince = cmp.Or(w.lateSince, now); !s.IsLateClient() {
+			w.lateSince = time.Time{}
+		}
 		for node, c := range w.contacts {
 			if now.Sub(c.heardAt) > forgetAfter {
 				delete(w.contacts, node)
@@ -182,6 +191,7 @@ func (w *Watch) Receive(h peers.Heartbeat) {
 			c.hearsUntil = time.Time{} // this node's clock may have stood still, as in a paused virtual machine
 		}
 		c.process, c.sender, c.heardAt = h.Process, cmp.Or(h.Origin, h.Process), now
+		c.isLateClient, c.hasFixedTerm = h.IsLateClient(), h.PlainIDs == nil
 		delete(w.noticed, c.sender)
 	})
 }
@@ -365,11 +375,25 @@ func (w *Watch) findEnd(nodes []string, needed int, selects func(node string) bo
 		if node == w.cfg.Self.Node {
 			ends[i] = w.cfg.Start.Add(forever)
 		} else if c := w.contacts[node]; c != nil && selects(node) {
-			ends[i] = c.hearsUntil
+			ends[i] = w.extend(c.hearsUntil)
 		}
 	}
 	slices.SortFunc(ends, time.Time.Compare)
 	return ends[len(ends)-needed]
+}
+
+// extend applies rule 6 to the end of the term of one of this node's heartbeats.
+func (w *Watch) extend(end time.Time) time.Time {
+	sentAt := end.Add(-w.term)
+	if w.lateSince.IsZero() || sentAt.Before(w.lateSince) {
+		return end
+	}
+	for _, c := range w.contacts {
+		if c.hasFixedTerm {
+			return end
+		}
+	}
+	return sentAt.Add(lateness.Extend(w.term, true))
 }
 
 func (w *Watch) fallBehind(since time.Time) {
@@ -390,5 +414,5 @@ func (w *Watch) beginRound() {
 }
 
 func (w *Watch) isHeard(c *contact, now time.Time) bool {
-	return c != nil && now.Sub(c.heardAt) <= w.term
+	return c != nil && now.Sub(c.heardAt) <= lateness.Extend(w.term, c.isLateClient || !w.lateSince.IsZero())
 }

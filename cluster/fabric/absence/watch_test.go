@@ -58,7 +58,7 @@ func withNode(t *testing.T, s setup, test func(*rig)) {
 // hear passes on a peer heartbeat that echoes the one that n1 has sent the given time ago.
 func (r *rig) hear(node string, age time.Duration) {
 	echo := peers.Status{ID: r.cfg.Self, Uptime: time.Since(r.cfg.Start) - age}
-	r.Receive(peers.Heartbeat{Status: statusOf(node), Hears: []peers.Heard{{Status: echo}}})
+	r.Receive(peers.Heartbeat{Status: statusOf(node), Hears: []peers.Heard{{Status: echo}}, PlainIDs: new(time.Duration)})
 }
 
 func statusOf(node string) peers.Status {
@@ -102,6 +102,53 @@ func (r *rig) runAttached(seconds int) {
 		if r.NeedsConfirmation() {
 			r.Confirm(time.Now())
 		}
+	}
+}
+
+func TestLateClientHasALongerLease(t *testing.T) {
+	client := setup{isClient: true, cores: []string{"n2", "n3", "n4"}}
+	setLate := func(r *rig, isLate bool) {
+		r.Observe(peers.Surroundings{Members: r.members, IsClient: r.isClient, IsLate: isLate}, r.voters)
+	}
+	for _, test := range []struct {
+		name string
+		setup
+		beforeSilence func(*rig)
+		wantSeconds   int // after the latest heartbeat that was echoed
+	}{
+		{"a late client node", client, func(*rig) {}, 12},
+		{"a late core node", three, func(*rig) {}, 3},
+		{"a node that is no longer late", client, func(r *rig) { setLate(r, false) }, 3},
+		{"a node that was not late in between", client, func(r *rig) { setLate(r, false); setLate(r, true) }, 3},
+		{"a cluster with the previous release", client, func(r *rig) { r.Receive(peers.Heartbeat{Status: statusOf("n9")}) }, 3},
+	} {
+		withNode(t, test.setup, func(r *rig) {
+			setLate(r, true)
+			r.run(2, test.cores...)
+			test.beforeSilence(r)
+			seconds := 1 // the age of the last echo
+			for ; r.Serves(); seconds++ {
+				r.run(1)
+			}
+			if seconds != test.wantSeconds {
+				r.t.Errorf("%s: the node has served for %d s, want %d s", test.name, seconds, test.wantSeconds)
+			}
+		})
+	}
+}
+
+func TestRemovalsIncludeALateClientForItsWholeLease(t *testing.T) {
+	for isLate, want := range map[bool]int{false: 3, true: 12} {
+		withNode(t, three, func(r *rig) {
+			h := peers.Heartbeat{Status: statusOf("n9"), IsLate: isLate}
+			h.IsClient = true
+			r.Receive(h)
+			r.run(want, three.cores...)
+			wasHeard := r.Hears("n9")
+			if r.run(1, three.cores...); !wasHeard || r.Hears("n9") {
+				r.t.Errorf("late: %t; the node is heard after %d s: %t, and a second later: %t", isLate, want, wasHeard, r.Hears("n9"))
+			}
+		})
 	}
 }
 

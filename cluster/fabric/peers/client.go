@@ -17,6 +17,18 @@ var errNoCore = errors.New("this node is not connected to a core node")
 // cluster's size. They are linked if they hear each other, since their core nodes are linked.
 func (t *Table) isFellowClient(p *peer) bool { return t.around.IsClient && p.last.IsClient }
 
+// IsLateClient reports whether the sender is a late client node. Both ends of its links then use a longer timeout.
+// Its heartbeats would otherwise lapse all the time, and returning costs more CPU time than staying.
+func (h *Heartbeat) IsLateClient() bool { return h.IsClient && h.IsLate }
+
+// IsLateClient is like Heartbeat.IsLateClient for this node.
+func (s *Surroundings) IsLateClient() bool { return s.IsClient && s.IsLate }
+
+// timeoutFor returns how long a peer counts as heard after a heartbeat.
+func (t *Table) timeoutFor(p *peer) time.Duration {
+	return lateness.Extend(t.cfg.Timeout, p.last.IsLateClient() || t.around.IsLateClient())
+}
+
 // receiveRoles handles the parts of a heartbeat that concern client nodes. It must be called before the
 // heartbeat replaces p.last.
 func (t *Table) receiveRoles(p *peer, h Heartbeat, now time.Time) {

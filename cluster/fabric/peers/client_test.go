@@ -215,6 +215,24 @@ func TestFailedClientIsARiskAfterABreak(t *testing.T) {
 	m.wantWarned("n5")
 }
 
+func TestLateClientKeepsAccepting(t *testing.T) {
+	m := newCoreMesh(t)
+	isLinked := func() bool { _, is := m.tables["n1"].Conditions()["n4"]; return is }
+	m.late = []string{"n4"}
+	m.run(2 * interval)
+	m.muted = "n4"
+	m.run((lateness.Factor - 1) * timeout)
+	m.want("accepting nodes", m.accepting(), m.names...)
+	if !isLinked() {
+		t.Error("the core node has given up a late client node before the extended timeout")
+	}
+	m.run(timeout + 2*interval)
+	m.want("accepting nodes", m.accepting(), "n1", "n2", "n3", "n5", "n6")
+	if isLinked() {
+		t.Error("the core node is still linked with a silent client node")
+	}
+}
+
 // TestLateClientAddsNoLoad covers a client node that has lost contact with the core nodes, because it lacks CPU time.
 // Every node reads the heartbeats of the core nodes, so these must not become more frequent or larger.
 func TestLateClientAddsNoLoad(t *testing.T) {

@@ -34,6 +34,7 @@
 //     the publications that a route has lost.
 //  6. It is linked with another client node as soon as it receives that node's heartbeat.
 //  7. It confirms a publication only when its core node has received it, so its failure is no risk to others.
+//  8. While it is late, the timeout of its heartbeats and of those that it receives is extended; see package lateness.
 //
 // The package uses no clock, goroutine or I/O.
 package peers

@@ -127,7 +127,7 @@ type peer struct {
 	hears      []Heard   // from that heartbeat, unless the peer is a client node
 	heardAt    time.Time // zero if the peer is known only from others
 	heard      bool
-	expired    bool // Config.Timeout has passed since heardAt
+	expired    bool // the result of timeoutFor has passed since heardAt
 	linked     bool
 	everLinked bool
 	announces  bool          // the peer was considered for Table.announcements

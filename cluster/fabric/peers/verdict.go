@@ -77,7 +77,7 @@ func (t *Table) setErr(err error, now time.Time) {
 // expire handles the peers that have fallen silent.
 func (t *Table) expire(now time.Time) {
 	for _, p := range t.peers {
-		if !p.expired && now.Sub(p.heardAt) > t.cfg.Timeout {
+		if !p.expired && now.Sub(p.heardAt) > t.timeoutFor(p) {
 			p.expired, p.excused = true, true
 			if p.heard && t.isFellowCore(p) {
 				t.changed = true // see findFailed
@@ -327,10 +327,11 @@ func (t *Table) needsLease() bool {
 }
 
 func (t *Table) leaseEnd() time.Time {
+	timeout := lateness.Extend(t.cfg.Timeout, t.around.IsLateClient())
 	if t.returned == 0 {
-		return t.since.Add(t.cfg.Timeout)
+		return t.since.Add(timeout)
 	}
-	return t.start.Add(t.returned + t.cfg.Timeout)
+	return t.start.Add(t.returned + timeout)
 }
 
 // checkConnection returns an error if the node cannot deliver publications to most other nodes.
@@ -361,7 +362,7 @@ func (t *Table) checkPeers(now time.Time) error {
 		sentAt := t.start.Add(p.echo)
 		isOnlyRelayed := p.heardAt.IsZero() && now.Sub(p.relayedAt) <= t.cfg.Timeout
 		switch {
-		case p.echo != 0 && now.Sub(sentAt) <= t.cfg.Timeout && !sentAt.Before(t.since):
+		case p.echo != 0 && now.Sub(sentAt) <= t.timeoutFor(p) && !sentAt.Before(t.since):
 			hasWitness = hasWitness || p.last.Accepting
 		case t.isFellowClient(p) && p.heard: // it sends no echo
 		case !t.isRunning(p, now) && !isOnlyRelayed: // it has failed, as far as any node knows
