@@ -203,27 +203,39 @@ func (s *Service) CatchUpWith(ctx context.Context, node string) error {
 		return err
 	}
 	if !s.env.Life.HasStarted() { // follow is not running, and the start may be waiting for the caller
-		h, err := settings.Read(s.feed.Records())
-		if err == nil && h.Current().Number > s.deps.Store.Current().Version {
+		isNewer, err := s.isNewer(s.feed.Records())
+		if isNewer {
 			s.deps.Store.RequireCatchUp()
 			wakeup.Send(s.changed)
 		}
 		return err
 	}
 	result := make(chan error, 1)
-	job := func() {
-		if s.deps.IsLeaving() {
-			result <- errors.New("the node is being upgraded")
-		} else {
-			result <- s.applyCopy()
-		}
-	}
 	select {
-	case s.jobs <- job:
+	case s.jobs <- func() { result <- s.catchUp(s.feed.Records()) }:
 		return <-result
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// catchUp makes sure that the version in the feed's records is in effect. The settings must not change during an
+// upgrade, but the node cannot pause until it has caught up, so that fails only if they would have to change.
+func (s *Service) catchUp(records []*clusterv1.TenantRecord) error {
+	if !s.deps.IsLeaving() {
+		return s.applyCopy()
+	}
+	isNewer, err := s.isNewer(records)
+	if isNewer {
+		return errors.New("the node is being upgraded")
+	}
+	return err
+}
+
+// isNewer reports whether the records have a later version than the one that is in effect.
+func (s *Service) isNewer(records []*clusterv1.TenantRecord) (bool, error) {
+	h, err := settings.Read(records)
+	return err == nil && h.Current().Number > s.deps.Store.Current().Version, err
 }
 
 // applyCopy makes the current version in the feed take effect.
