@@ -231,11 +231,11 @@ func (a *audit) handlePublication(p *peer, m *clientv1.Publication) {
 	}
 }
 
-// expect records that the first attempt to publish on one of the client's channels with history begins now.
-func (r *roamer) expect(data []byte) {
+// expect records that the first attempt to publish on one of the client's channels with history began at the given time.
+func (r *roamer) expect(data []byte, began time.Time) {
 	r.loop.mu.Lock()
 	defer r.loop.mu.Unlock()
-	r.audit.expected = append(r.audit.expected, expectation{data, time.Now()})
+	r.audit.expected = append(r.audit.expected, expectation{data, began})
 }
 
 // recordDelay records the delay of a personal publication if the client has been connected all the time.

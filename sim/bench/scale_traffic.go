@@ -25,6 +25,8 @@ const (
 	maxPublishing  = 64
 	publishTimeout = 3 * time.Second // for one attempt
 	publishRetry   = 250 * time.Millisecond
+	// maxRepeatTime is less than the two minutes for which a stream recognizes an idempotency key.
+	maxRepeatTime = time.Minute
 )
 
 // scaleFeed is a personal channel or a room.
@@ -143,12 +145,19 @@ func (t *scaleTraffic) claimFeed(feeds []*scaleFeed) *scaleFeed {
 }
 
 // publish sends the next number of a room, or of any channel with history of a personal feed's owner.
-// It repeats a publication with history until a node confirms it.
+// It continues until a node has confirmed a publication with history.
 func (t *scaleTraffic) publish(ctx context.Context, f *scaleFeed) {
 	if f.owner != nil {
 		f = &scaleFeed{Feed: f.owner.pickFeed(), owner: f.owner}
 	}
-	n := f.Begin()
+	began := time.Now()
+	for n := f.Begin(); !t.repeat(ctx, f, n, began); {
+		n = f.GiveUp()
+	}
+}
+
+// repeat sends one number until a node confirms it. It returns false if it has given up after maxRepeatTime.
+func (t *scaleTraffic) repeat(ctx context.Context, f *scaleFeed, n uint64, began time.Time) (isOver bool) {
 	request := &appv1.PublishRequest{Tenant: scaleTenant, Channel: f.Name, Data: f.Payload(n)}
 	if t.app != nil {
 		request.Data = t.app.extend(request.Data)
@@ -157,24 +166,22 @@ func (t *scaleTraffic) publish(ctx context.Context, f *scaleFeed) {
 		request.IdempotencyKey = f.Name + "-" + strconv.FormatUint(n, 10)
 	}
 	if f.owner != nil {
-		f.owner.expect(request.Data)
+		f.owner.expect(request.Data, began)
 	}
-	for {
+	for end := time.Now().Add(maxRepeatTime); time.Now().Before(end); {
 		node, err := t.attempt(ctx, request)
 		if err == nil {
 			f.Confirm(t.urls[node])
 			t.confirmed.Add(1)
-			return
+			return true
 		}
 		t.failed.Add(1)
 		t.firstError.CompareAndSwap(nil, new("publish: "+err.Error()))
-		if f.Class == ledger.Fire {
-			return
-		}
-		if !ticks.Sleep(ctx, publishRetry) {
-			return
+		if f.Class == ledger.Fire || !ticks.Sleep(ctx, publishRetry) {
+			return true
 		}
 	}
+	return false
 }
 
 // attempt sends a publication once, and returns the node that it has used.

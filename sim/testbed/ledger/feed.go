@@ -48,7 +48,7 @@ type Feed struct {
 	delivered          uint64            // the highest publication that any client has received
 	began              time.Time         // when the publisher started to publish the current number
 	publications       []publication     // the confirmed publications; only for Fire
-	unconfirmed        []uint64          // the numbers that the publisher has given up, in order; only if Keyless
+	unconfirmed        []uint64          // the numbers that the publisher has given up, in order; see Keyless and GiveUp
 	lost               [2]uint64         // the first and the last number of MayHaveLost
 	states             map[string]string // the map at each position; only for State
 }
@@ -87,6 +87,16 @@ func (f *Feed) Begin() uint64 {
 	if f.Class == Fire || f.Keyless || f.confirmed == f.started {
 		f.started, f.began = f.started+1, time.Now()
 	}
+	return f.started
+}
+
+// GiveUp is like Begin, but never repeats an unconfirmed number, which may or may not have been stored. A publisher
+// must call it before the stream can have forgotten its idempotency key.
+func (f *Feed) GiveUp() uint64 {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	f.unconfirmed = append(f.unconfirmed, f.started)
+	f.started, f.began = f.started+1, time.Now()
 	return f.started
 }
 

@@ -70,6 +70,7 @@ func play(properties Feed, c Client, script string) (violated string, counts Del
 	events := map[string]func(){
 		"p":        func() { f.Begin(); f.Confirm("n1") },
 		"try":      func() { f.Begin() },
+		"next":     func() { f.GiveUp(); f.Confirm("n1") },
 		"sub":      a.Subscribed,
 		"end":      a.Interrupted,
 		"gap":      a.Gap,
@@ -210,6 +211,20 @@ func TestKeylessDeliveries(t *testing.T) {
 	script, want := "sub try p gap try p try p 6 5", Deliveries{Received: 2, Missed: 1, Lost: 1}
 	if _, got := play(Feed{Keyless: true}, Client{Recovers: true}, script); got != want {
 		t.Errorf("%s: got %+v, want %+v", script, got, want)
+	}
+}
+
+func TestGivenUpNumberMayArriveOnce(t *testing.T) {
+	for script, want := range map[string]string{
+		"sub try next 2":     "",
+		"sub try next 1 2":   "",
+		"sub try next 2 1":   "",
+		"sub try next 1 1 2": "P1",
+		"sub try next p 3":   "P1",
+	} {
+		if got, _ := play(Feed{}, Client{Recovers: true}, script); got != want {
+			t.Errorf("%s: got the violations %q, want %q", script, got, want)
+		}
 	}
 }
 
