@@ -17,217 +17,169 @@
 # Configures the process: its name, data directory, logging and shutdown.
 node:
   # The node's name in NATS subjects, logs and metrics. It must be unique in the cluster
-  # and may contain letters, digits, underscores and hyphens. If this setting is empty,
-  # the node reuses the name stored in data_dir. Do not copy that directory to another
-  # machine, because both nodes would then have the same name. If no name is stored yet,
-  # the node uses the host name and replaces unsupported characters with hyphens.
+  # and may contain letters, digits, underscores and hyphens. By default, the node uses
+  # the name stored in data_dir, or else the host name. Do not copy that directory to
+  # another machine.
   id: ""
   # The directory for the node's cluster state and the embedded NATS server's streams.
-  # Default ./hawser-data. A relative path is resolved from the working directory. Only
-  # one node can use a directory at a time.
+  # Default ./hawser-data. Only one node can use a directory at a time.
   data_dir: ./hawser-data
-  # A label for the software release that this node runs. If this setting is empty, the
-  # hawser version is used. The cluster compares client response times across releases.
-  # If one release is slower than the others, the cluster reports the problem and sends
-  # fewer clients to the nodes that run that release. To compare versions of other
-  # software too, such as the kernel, use a label like v0.2.0-kernel-6.18.
+  # A label for the software release that this node runs. By default, it is the hawser
+  # version. The cluster reports a release with slower client response times than the
+  # others, and sends fewer clients to its nodes.
   release: ""
-  # The minimum level of log messages. Default info. At the info level, the node logs
-  # only events that require action or help to reconstruct an incident. At the debug
-  # level, it also logs every connection and every rejected handshake or command.
-  # Accepts debug, info, warn or error. (live)
+  # The minimum level of log messages. Default info. The debug level logs every
+  # connection and every rejected handshake or command. Accepts debug, info, warn or
+  # error. (live)
   log_level: info
-  # The format of log messages. Default json. The text format is easier to read in a
-  # terminal. Accepts json or text.
+  # The format of log messages. Default json. Accepts json or text.
   log_format: json
-  # The time limit for a graceful shutdown. Default 30s. During the shutdown, the node
-  # asks its clients to reconnect to other nodes and then closes their connections. A
-  # longer timeout spreads the reconnections over a longer period. Keep the value
-  # shorter than the time that your process supervisor waits before it kills the
-  # process. Accepts 0s to 1h. (live)
+  # The time limit for a graceful shutdown. Default 30s. Keep it shorter than the time
+  # that your process supervisor waits before it kills the process. Accepts 0s to 1h.
+  # (live)
   drain_timeout: 30s
   # The number of connections per second that a node moves or closes during shutdown. A
-  # value of 0 selects the rate automatically. The automatic rate is 2% of the node's
-  # sessions per second, with a minimum of 50. If the sessions cannot move to another
-  # node, the node closes 200 connections per second instead. The node raises the rate
-  # if necessary to finish within drain_timeout. Accepts 0 to 1000000. (live)
+  # value of 0 selects 2% of the sessions, with a minimum of 50, or 200 if they cannot
+  # move. The node raises the rate if necessary to finish within drain_timeout. Accepts
+  # 0 to 1000000. (live)
   drain_rate: 0
   # Declares that a supervisor restarts the process whenever it exits. Default false.
-  # The "hawser cluster restart" command works only on supervised nodes. Enable this
-  # setting if you use a container restart policy. The setting is unnecessary under
-  # systemd, which the node detects automatically.
+  # The "hawser cluster restart" command requires this setting, except under systemd.
   supervised: false
 
 # Configures the client listener and the limits that apply to clients.
 edge:
-  # The address that clients connect to. Default 127.0.0.1:8080. Use :8080 to listen on
-  # all interfaces. Port 0 selects a free port, and :$PORT takes the port from the
+  # The address that clients connect to. Default 127.0.0.1:8080. Use :8080 for all
+  # interfaces. Port 0 selects a free port, and :$PORT takes the port from the
   # environment variable PORT.
   listen: 127.0.0.1:8080
-  # Selects how the node reads client sockets. Default auto. The "poll" engine uses one
-  # epoll loop per CPU and requires far less memory, but it runs only on Linux. It
-  # serves WebSockets over plain TCP and TLS without a goroutine per connection. The
-  # "goroutine" engine uses one goroutine per connection, leaves all encryption to Go's
-  # TLS library, and runs on any operating system. With "auto", the node uses the "poll"
-  # engine on Linux. Accepts auto, poll or goroutine.
+  # Selects how the node reads client sockets. Default auto. The "poll" engine needs far
+  # less memory, and "auto" selects it on Linux. The "goroutine" engine runs on any
+  # operating system, and leaves all encryption to Go's TLS library. Accepts auto, poll
+  # or goroutine.
   engine: auto
   # The origins of the web pages that may connect, such as https://app.example.org. The
-  # pattern https://*.example.org allows subdomains. The list applies to WebSockets, the
-  # HTTP fallback and event streams. If it is empty, only pages from the same host may
-  # connect. The entry "loopback" allows pages that are served from any port on the
-  # visitor's own machine. The entry "file://" allows Electron and Cordova apps. The
-  # entry "*" allows every site. The entry "null" also allows every site, because any
-  # site can embed a sandboxed frame. Both "*" and "null" are unsafe if users are
-  # identified by a cookie. The address that a client connects to needs no entry if it
-  # uses TLS, an IP address or localhost. This covers React Native and the pages on that
-  # host. Clients that do not send an Origin header, such as non-browser programs, are
-  # allowed, with one exception. If edge.listen is a loopback address,
-  # auth.allow_anonymous is set and this list contains no host name, an event stream
-  # without TLS must use an IP address, a local name or one of the node's ACME names.
-  # This prevents DNS rebinding. (shared)
+  # pattern https://*.example.org allows subdomains. By default, only pages from the
+  # same host may connect. The entry "loopback" allows pages from the visitor's own
+  # machine, and "file://" allows Electron and Cordova apps. Both "*" and "null" allow
+  # every site, which is unsafe if users are identified by a cookie. The address that a
+  # client connects to needs no entry if it uses TLS, an IP address or localhost.
+  # Clients without an Origin header are allowed. To prevent DNS rebinding, a loopback
+  # listener that allows anonymous clients accepts an event stream without TLS only at
+  # an IP address, a local name or an ACME name, unless this list contains a host name.
+  # (shared)
   origins: []
   # Has no effect, because commands for an event stream (SSE) always need the stream's
-  # secret. The key exists so that generated files that set it to "required" remain
-  # valid. Accepts required. (shared)
+  # secret. Accepts required. (shared)
   stream_secret: ""
-  # The time limit for a client to send its HTTP request. Default 5s. If a client takes
-  # longer, the node responds with status 408. The limit protects against slowloris
-  # attacks. On an overloaded node, a new client may also wait for its turn, for up to
-  # three times as long. Accepts 100ms to 1m.
+  # The time limit for a client to send its HTTP request. Default 5s. A slower client
+  # receives status 408. An overloaded node may also make a new client wait up to three
+  # times as long. Accepts 100ms to 1m.
   header_timeout: 5s
   # The maximum size of an HTTP request line and its headers. Default 24KiB. Larger
-  # requests are rejected with status 431. Cookies and tokens that are sent in headers
-  # count toward the limit. After a reload, open HTTP connections may keep their old
-  # limit. Accepts 1KiB to 1MiB. (shared)
+  # requests are rejected with status 431. After a reload, open HTTP connections may
+  # keep their old limit. Accepts 1KiB to 1MiB. (shared)
   max_header_bytes: 24KiB
   # The time limit for a client to complete the connect command after the WebSocket
-  # upgrade. Default 10s. If the client takes longer, its connection is closed with code
-  # 4440. Accepts 1s to 5m.
+  # upgrade. Default 10s. A slower client is closed with code 4440. Accepts 1s to 5m.
   connect_timeout: 10s
-  # How long a connection can be idle before the server sends a ping. Default 25s. A
-  # shorter interval uses more battery power on mobile devices. A longer interval may
-  # exceed the idle timeout of a load balancer or NAT gateway, which is often 60s.
+  # How long a connection can be idle before the server sends a ping. Default 25s. Keep
+  # it below the idle timeout of load balancers and NAT gateways, which is often 60s.
   # Accepts 100ms to 10m.
   ping_interval: 25s
-  # How long the server waits for a response to a ping. Default 10s. If no response
-  # arrives in time, the server closes the connection with code 4408. A shorter timeout
-  # detects dead connections sooner, and a longer timeout tolerates brief losses of
-  # mobile signal. The value must be less than ping_interval. Accepts 50ms to 5m.
+  # How long the server waits for a response to a ping. Default 10s. Without a response,
+  # it closes the connection with code 4408. The value must be less than ping_interval.
+  # Accepts 50ms to 5m.
   pong_timeout: 10s
   # How long the server waits for the close handshake before it closes the TCP
-  # connection. Default 5s. The timeout includes the time needed to send any remaining
-  # data. Accepts 100ms to 1m.
+  # connection. Default 5s. Accepts 100ms to 1m.
   close_timeout: 5s
   # The maximum size of a client message, including all of its fragments. Default 64KiB.
-  # If a client sends a larger message, its connection is closed with code 1009.
-  # Publications are also limited by the max_payload setting of NATS, which is fixed at
-  # 1MiB in the embedded server. After a reload, open connections keep their old limit.
-  # Accepts 128B to 64MiB. (shared)
+  # A larger message closes the connection with code 1009. Publications are also limited
+  # by the max_payload setting of NATS, which is fixed at 1MiB in the embedded server.
+  # After a reload, open connections keep their old limit. Accepts 128B to 64MiB.
+  # (shared)
   max_message_bytes: 64KiB
   # The maximum size of a single WebSocket frame from a client. It cannot exceed
-  # max_message_bytes. If the value is 0, max_message_bytes is used. After a reload,
-  # open connections keep their old limit. Accepts 0B to 64MiB. (shared)
+  # max_message_bytes, which applies if the value is 0. After a reload, open connections
+  # keep their old limit. Accepts 0B to 64MiB. (shared)
   max_frame_bytes: 0B
   # Enables permessage-deflate (RFC 7692) for clients that support it. Default off.
-  # Compression greatly reduces the size of long JSON messages. Each publication is
-  # compressed only once for all subscribers that use the same protocol. Accepts off or
-  # on.
+  # Accepts off or on.
   compression: "off"
-  # The size of the smallest message that is compressed. Default 512B. Compressing
-  # shorter messages saves very little space. Accepts 0B to 64MiB.
+  # The size of the smallest message that is compressed. Default 512B. Accepts 0B to
+  # 64MiB.
   compression_min_bytes: 512B
   # The maximum number of client connections on this node. Default 100000. Additional
-  # clients are rejected with status 503. Each connection uses one file descriptor, so
-  # the open file limit (ulimit -n) also caps the number of connections. If the value is
-  # 0, only the open file limit applies. The node reserves a quarter of its file
-  # descriptors (at most 1000) for uses other than clients: NATS, the admin API and
-  # files. Accepts 0 to 10000000. (live)
+  # clients are rejected with status 503. The open file limit (ulimit -n) also applies,
+  # of which the node reserves a quarter, but at most 1000. If the value is 0, only that
+  # limit applies. Accepts 0 to 10000000. (live)
   max_connections: 100000
   # The maximum number of connections from one IP address. Additional connections are
-  # rejected with status 429. A value of 0 means no limit. Offices and mobile carriers
-  # can put thousands of users behind one address. If you use a load balancer, list its
-  # address in proxy_protocol_from or forwarded_from. Otherwise, all clients appear to
-  # come from the load balancer's address. Accepts 0 to 10000000. (shared)
+  # rejected with status 429. A value of 0 means no limit. Behind a load balancer, also
+  # set proxy_protocol_from or forwarded_from. Accepts 0 to 10000000. (shared)
   max_connections_per_ip: 0
   # An optional ceiling on new connections per second on this node. Default 0, which
-  # means no ceiling. Excess connections are rejected with status 503 and a Retry-After
-  # header. A node always admits clients only as fast as it can serve them, so set a
-  # ceiling only to protect another system, such as the backend of a connect hook.
-  # Accepts 0 to 1000000. (live)
+  # means no ceiling. Excess connections are rejected with status 503. A node paces new
+  # clients by itself, so set a ceiling only to protect another system. Accepts 0 to
+  # 1000000. (live)
   accept_rate: 0
   # The number of new connections allowed in a burst before accept_rate applies. Default
-  # 2000. It has no effect if accept_rate is 0. Accepts 1 to 1000000. (live)
+  # 2000. Accepts 1 to 1000000. (live)
   accept_burst: 2000
   # The addresses or networks, such as 10.0.0.0/8, of load balancers that send a PROXY
-  # protocol header. Versions 1 and 2 of the protocol are supported. Connections from
-  # these addresses must start with the header. Per-address limits apply to the client
-  # address that the header contains.
+  # protocol header. Connections from these addresses must start with a header of
+  # version 1 or 2.
   proxy_protocol_from: []
-  # The addresses or networks of trusted HTTP proxies. For example, use 127.0.0.1 for
-  # nginx, Caddy or Apache on the same machine. For requests from these proxies, the
-  # node takes the client address from the X-Forwarded-For header and uses it in limits,
-  # logs and hooks. The header is ignored in all other requests, because clients can
-  # forge it.
+  # The addresses or networks of trusted HTTP proxies. For their requests, the node
+  # takes the client address from the X-Forwarded-For header.
   forwarded_from: []
   # The idle timeout of the load balancer in front of the node. Default 0s. A value of
   # 0s means no timeout. Any other value must be greater than ping_interval plus
-  # pong_timeout. Otherwise, the load balancer would close idle connections before the
-  # node could ping them. Accepts 0s to 24h.
+  # pong_timeout. Accepts 0s to 24h.
   balancer_timeout: 0s
   # The address, such as :8091, where load balancers query the node's health and weight.
-  # An empty address disables this listener. The listener supports HAProxy agent checks,
-  # HTTP and gRPC health checks, and xDS for Envoy and gRPC clients. It requires no
-  # token and exposes no secrets. Allow your load balancers to reach this port through
-  # the firewall. You can generate their configuration with "hawser front".
+  # An empty address disables this listener. It serves HAProxy agent checks, HTTP and
+  # gRPC health checks, and xDS, and requires no token.
   balancer_listen: ""
   # The maximum number of commands per second on one connection. Default 100. A value of
-  # 0 means no limit. Excess commands fail with error 429. If a client keeps exceeding
-  # the limit, its connection is closed with code 4429. After a reload, open connections
-  # keep their old limit. Accepts 0 to 1000000. (shared)
+  # 0 means no limit. Excess commands fail with error 429, and a persistent excess
+  # closes the connection with code 4429. After a reload, open connections keep their
+  # old limit. Accepts 0 to 1000000. (shared)
   rate_messages: 100
   # The number of commands allowed in a burst before rate_messages applies. Default 200.
-  # Set it high enough for a reconnecting client to resubscribe to all of its channels
-  # at once. After a reload, open connections keep their old limit. Accepts 1 to
-  # 1000000. (shared)
+  # It must cover the subscriptions of a reconnecting client. After a reload, open
+  # connections keep their old limit. Accepts 1 to 1000000. (shared)
   rate_burst: 200
   # The maximum number of bytes per second that one connection may send. Default 1MiB. A
-  # value of 0 means no limit. A single burst may contain up to 2 × rate_bytes. As with
-  # rate_messages, excess commands fail with error 429. Accepts 0B to 1GiB. (shared)
+  # value of 0 means no limit. A single burst may contain up to 2 × rate_bytes. Excess
+  # commands fail with error 429. Accepts 0B to 1GiB. (shared)
   rate_bytes: 1MiB
-  # The maximum size of the send queue of one connection. Default 256KiB. When the queue
-  # is full, the node applies the slow-client policy, which is set by the "slow" key of
-  # the channel rule. The default policy closes the connection with code 4413. A larger
-  # queue tolerates slower clients and uses memory only while a client is lagging. The
-  # value must be at least max_message_bytes. Accepts 4KiB to 1GiB. (shared)
+  # The maximum size of the send queue of one connection. Default 256KiB. When it is
+  # full, the "slow" key of the channel rule applies. The value must be at least
+  # max_message_bytes. Accepts 4KiB to 1GiB. (shared)
   outbox_bytes: 256KiB
   # The maximum total size of all send queues on this node. Default 0B, which derives
   # the size from the node's memory: 256MiB on a machine of 2 to 4 GB, less on a smaller
-  # one and more on a larger one. When the limit is reached, the node applies the
-  # slow-client policy to the clients with the longest queues. The policy either drops
-  # publications or closes the connection with code 4413. Actual memory use is lower,
-  # because a message that is queued for several clients is counted once per client but
-  # stored only once. Large recoveries, history pages and presence lists that would
-  # exceed this size together fail with the temporary error 503. Accepts 0B to 1TiB.
+  # one and more on a larger one. At the limit, the slow-client policy applies to the
+  # longest queues. Large replies that would exceed it fail with error 503. Accepts 0B
+  # to 1TiB.
   outbox_total_bytes: 0B
   # The extra send queue space for a client that is recovering missed publications.
-  # Default 1MiB. This space is added to outbox_bytes. If the missed publications do not
-  # fit, the subscribe reply contains "recovered": false. Accepts 0B to 1GiB. (shared)
+  # Default 1MiB. If the missed publications do not fit, the subscribe reply contains
+  # "recovered": false. Accepts 0B to 1GiB. (shared)
   recovery_bytes: 1MiB
   # The maximum number of missed publications that the node reads from JetStream to
-  # recover one subscription. Default 1000. If recovery would require reading more
-  # publications, the subscribe reply contains "recovered": false. The limit does not
-  # apply to recovery from the node's in-memory history cache. Accepts 1 to 1000000.
-  # (shared)
+  # recover one subscription. Default 1000. If more are missing, the subscribe reply
+  # contains "recovered": false. Accepts 1 to 1000000. (shared)
   recovery_messages: 1000
-  # The size of the in-memory history cache of one channel. Default 1MiB. The cache
-  # holds up to one minute of recent publications for reconnecting clients. Publications
-  # that are not in the cache are read from NATS. Accepts 0B to 1GiB.
+  # The size of the in-memory history cache of one channel. Default 1MiB. It holds up to
+  # one minute of publications for reconnecting clients. Accepts 0B to 1GiB.
   hot_bytes: 1MiB
   # The total size of the history caches of all channels. Default 0B, which derives the
   # size from the node's memory: 64MiB on a machine of 2 to 4 GB, less on a smaller one
-  # and more on a larger one. When the caches reach this size, the node discards the
-  # cache of the channel that has been idle the longest. Any other value must be at
-  # least hot_bytes. Accepts 0B to 1TiB.
+  # and more on a larger one. Any other value must be at least hot_bytes. Accepts 0B to
+  # 1TiB.
   hot_total_bytes: 0B
   # The maximum number of subscriptions on one connection. Default 128. Additional
   # subscribe commands fail with error 429. After a reload, open connections keep their
@@ -243,36 +195,29 @@ edge:
   # 5s. If the client reconnects during this grace period, no leave event is sent.
   # Accepts 0s to 1h. (shared)
   presence_grace: 5s
-  # Enables the demo page at /. Default false. The "hawser dev" command enables this
-  # setting. Even if the demo page is disabled, the node serves the JavaScript SDK at
-  # /hawser.js and as an npm package at /hawser.tgz.
+  # Enables the demo page at /. Default false. The JavaScript SDK at /hawser.js and
+  # /hawser.tgz is served regardless.
   demo: false
-  # The PEM certificate chain for serving wss:// directly. If this setting and
-  # acme.domains are empty, the node serves plain ws://, which is suitable behind a load
-  # balancer that terminates TLS.
+  # The PEM certificate chain for serving wss:// directly. Without it or acme.domains,
+  # the node serves plain ws://.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
   # Enables HTTP/2, including WebSockets over HTTP/2 (RFC 8441). Default off. It
-  # requires TLS. A browser then uses one TCP connection and one TLS handshake for all
-  # of its WebSockets and requests. Each WebSocket still counts as a connection. Accepts
-  # off or on.
+  # requires TLS. Each WebSocket still counts as a connection. Accepts off or on.
   http2: "off"
   # Enables WebSockets over HTTP/3 (RFC 9220) for non-browser clients. Default off. It
   # requires TLS. The node then also listens on UDP, on the same port number as
   # edge.listen. Accepts off or on.
   http3: "off"
   # Selects the nodes on which a client can resume a TLS session to avoid a full
-  # handshake. Default node. With "node", a session ticket is valid only on the node
-  # that issued it. With "cluster", the ticket is valid on every node, and the leader
-  # rotates the ticket keys. To use "cluster", set it on all nodes and give them the
-  # same auth.resume_secret. Accepts node or cluster.
+  # handshake. Default node. With "node", a ticket is valid only on the node that issued
+  # it. The value "cluster" requires the same auth.resume_secret on all nodes. Accepts
+  # node or cluster.
   tls_tickets: node
   # Selects whether the node uses eBPF to determine why client TCP connections failed.
-  # Default auto. The results appear in the output of "hawser session autopsy". The
-  # results include failures that occur after the node has closed the socket. With
-  # "auto", eBPF is used on Linux 5.14 or later if the process has CAP_BPF and
-  # CAP_PERFMON. Accepts auto or off.
+  # Default auto. With "auto", eBPF is used on Linux 5.14 or later if the process has
+  # CAP_BPF and CAP_PERFMON. Accepts auto or off.
   ebpf: auto
 
 # Configures automatic TLS certificates for the client port. See
@@ -285,22 +230,19 @@ acme:
   # to edge.listen, unless http_listen is set. Enabling or disabling ACME requires a
   # restart. (live)
   domains: []
-  # The address that the CA may use to contact you. It is optional for Let's Encrypt.
-  # (live)
+  # The address that the CA may use to contact you. (live)
   email: ""
   # The URL of the CA's ACME directory. Default
-  # https://acme-v02.api.letsencrypt.org/directory. It must be the same on every node.
-  # (live)
+  # https://acme-v02.api.letsencrypt.org/directory. (live)
   directory: https://acme-v02.api.letsencrypt.org/directory
   # A PEM file with the root certificate that signed the directory's HTTPS certificate.
-  # Set it for a private CA. If it is empty, the system's roots are used. (live)
+  # By default, the system's roots are used. (live)
   ca_file: ""
   # The key ID for external account binding (EAB), which some CAs require. (live)
   eab_key_id: ""
   # The HMAC key for external account binding, encoded in base64url. (live)
   eab_key: ""
-  # The path of a file that contains the value of eab_key. Leading and trailing white
-  # space is ignored. (live)
+  # A file that contains eab_key. (live)
   eab_key_file: ""
   # The address, such as :80, of a listener for HTTP-01 challenges. If it is empty, the
   # node uses TLS-ALPN-01 challenges on edge.listen. Set it on every node if the CA
@@ -310,219 +252,160 @@ acme:
 # Configures how client tokens are verified. This is the only required section. A node
 # refuses to start unless clients have some way to connect.
 auth:
-  # The shared secret for verifying HS256 tokens. It must be at least 32 bytes long (RFC
-  # 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and HS512 tokens
-  # require at least 64 bytes. Generate a secret with "hawser token keygen". (shared)
+  # The shared secret for verifying HS256 tokens. It must be at least 32 bytes long, 48
+  # for HS384 and 64 for HS512. Generate a secret with "hawser token keygen". (shared)
   hmac_secret: ""
-  # The path of a file that contains the value of hmac_secret. Leading and trailing
-  # white space is ignored. (shared)
+  # A file that contains hmac_secret. (shared)
   hmac_secret_file: ""
-  # The previous value of hmac_secret during a rotation. Tokens signed with the previous
-  # secret remain valid until you remove this setting. (shared)
+  # The previous value of hmac_secret during a rotation. Its tokens remain valid until
+  # you remove this setting. (shared)
   hmac_previous: ""
-  # The path of a file that contains the value of hmac_previous. Leading and trailing
-  # white space is ignored. (shared)
+  # A file that contains hmac_previous. (shared)
   hmac_previous_file: ""
-  # PEM files that contain the public keys for verifying tokens. Use RSA keys for the RS
-  # and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and Ed25519 keys for
-  # EdDSA. Each entry is a file path, or the PEM text itself. If the tokens include a
-  # key ID, write the entry as KID=FILE, where KID is the key ID. If jwks_url is also
-  # set, every entry must specify a key ID. (shared)
+  # PEM files that contain the public keys for verifying tokens. RSA, EC and Ed25519
+  # keys are supported. If the tokens include a key ID, or if jwks_url is set, write
+  # each entry as KID=FILE. (shared)
   public_keys: []
   # The URL of an identity provider's signing keys (RFC 7517). The URL must use HTTPS
   # unless its host is internal: a private IP address, or a name outside the public DNS,
-  # such as keycloak or keycloak.auth.svc. You can find the URL in the jwks_uri field of
-  # the provider's /.well-known/openid-configuration document. (shared)
+  # such as keycloak or keycloak.auth.svc. (shared)
   jwks_url: ""
-  # How often the node fetches the signing keys from jwks_url. Default 15m. A token with
-  # an unknown key ID causes the node to fetch the keys early, but not more than once
-  # every 30s. Accepts 30s to 24h. (shared)
+  # How often the node fetches the signing keys from jwks_url. Default 15m. An unknown
+  # key ID causes an early fetch, at most every 30s. Accepts 30s to 24h. (shared)
   jwks_refresh: 15m
-  # The timeout for each request to jwks_url. Default 5s. If a client's token has an
-  # unknown key ID, the client waits while the node fetches the keys. The wait never
-  # exceeds edge.connect_timeout. Accepts 100ms to 1m. (shared)
+  # The timeout for each request to jwks_url. Default 5s. Accepts 100ms to 1m. (shared)
   jwks_timeout: 5s
-  # The list of accepted values for a token's "aud" claim. Use the name of your API, or
-  # the ID that the identity provider assigned to your application. If a token has no
-  # "aud" claim, its "client_id" or "azp" claim is checked instead. Amazon Cognito
-  # access tokens rely on this fallback. If the list is empty, the "aud" claim must
-  # specify the tenant, in the form NAME or hawser:NAME. If the list is not empty, the
-  # token may specify its tenant in the "tenant" claim instead. (shared)
+  # The list of accepted values for a token's "aud" claim. If a token has no "aud"
+  # claim, its "client_id" or "azp" claim is checked instead. Without this list, "aud"
+  # must name the tenant as NAME or hawser:NAME. With it, the "tenant" claim may do so.
+  # (shared)
   audience: []
   # The list of accepted values for a token's "iss" claim. If the list is empty, any
   # issuer is accepted. (shared)
   issuer: []
-  # A fixed tenant for all tokens. Use it if the identity provider has no concept of
-  # tenants. If this setting is empty, each token must specify its tenant. (shared)
+  # A fixed tenant for all tokens. If this setting is empty, each token must specify its
+  # tenant. (shared)
   tenant: ""
-  # The claim that contains the token's tenant or list of tenants. Examples are "tid"
-  # for Microsoft Entra, "https://example.org/tenant" for Auth0, and
-  # "app_metadata.tenant" for a nested claim. Choose a claim that users cannot set
-  # themselves. If this setting is empty, the node uses the "tenant" claim or the "aud"
-  # claim. (shared)
+  # The claim that contains the token's tenant or list of tenants. A name such as
+  # "app_metadata.tenant" selects a nested claim. Choose a claim that users cannot set
+  # themselves. By default, the "tenant" or "aud" claim is used. (shared)
   tenant_claim: ""
-  # The claim that grants access to channels. Default hw. Write the claim's name in the
-  # same way as for tenant_claim. The claim's value looks like {"sub": ["room:*"],
-  # "pub": ["room:*"]}. (shared)
+  # The claim that grants access to channels. Default hw. Its name may be nested, and
+  # its value looks like {"sub": ["room:*"], "pub": ["room:*"]}. (shared)
   permissions_claim: hw
-  # The claim that contains the user ID, as a string or an integer. Default sub. Write
-  # the claim's name in the same way as for tenant_claim, and choose a claim that users
-  # cannot set themselves. The setting applies to all connection and subscription
-  # tokens, including those of tenants and in Centrifugo's format. If it is not "sub", a
-  # token without the claim is rejected. (shared)
+  # The claim that contains the user ID, as a string or an integer. Default sub. It may
+  # be nested, and applies to all tokens, including those of tenants and in Centrifugo's
+  # format. Choose a claim that users cannot set themselves. If it is not "sub", a token
+  # without the claim is rejected. (shared)
   user_claim: sub
-  # The accepted signature algorithms, such as ES256. If the list is empty, the node
-  # accepts every algorithm that the configured keys support. Unsigned tokens are always
-  # rejected. (shared)
+  # The accepted signature algorithms, such as ES256. By default, every algorithm of the
+  # configured keys is accepted. (shared)
   algorithms: []
-  # The maximum size of a token. Default 16KiB. If a user belongs to many groups, the
-  # token can be as large as 11KiB. Clients send the token in their first message or in
-  # a header, so edge.max_message_bytes and edge.max_header_bytes also limit its size.
-  # Accepts 256B to 1MiB. (shared)
+  # The maximum size of a token. Default 16KiB. The limits edge.max_message_bytes and
+  # edge.max_header_bytes also apply. Accepts 256B to 1MiB. (shared)
   max_token_bytes: 16KiB
   # The clock skew that is tolerated when checking the "exp", "nbf" and "iat" claims.
   # Default 30s. Accepts 0s to 5m. (shared)
   leeway: 30s
-  # The claims that other clients may see, such as "name" and "picture". They can come
-  # from a token, a hook or the API. Claim names use the same syntax as tenant_claim. A
-  # nested claim such as "profile.name" is passed on under that whole name, without the
-  # rest of "profile". These claims appear in presence lists. If the channel rule sets
-  # "sender: true", they are also attached to the user's publications. Their total size
-  # is limited to 1KiB per token. Claims that do not fit are omitted, and a metric
-  # records the omission. (shared)
+  # The claims that other clients may see, such as "name" and "picture". They appear in
+  # presence lists, and in publications if the rule sets "sender: true". A nested claim
+  # such as "profile.name" keeps that whole name. Claims beyond a total of 1KiB per
+  # token are omitted. (shared)
   public_claims: []
-  # The token claims that are passed to the backend but never to other clients. Hooks,
-  # webhooks and events carry these claims in the app_claims field, and gRPC calls carry
-  # them in metadata. NATS messages carry each claim in a header, such as Hw-Claim-role
-  # for the "role" claim. As with public_claims, a claim may be nested, such as
-  # "realm_access.roles", and the total size of these claims is limited to 1KiB per
-  # token. (shared)
-  app_claims: []
-  # Allows clients to connect without a token. Default false. The "hawser dev" command
-  # enables this setting. If a client does send a token, the token must be valid.
+  # The token claims that are passed to the backend but never to other clients. They
+  # arrive in the app_claims field, in gRPC metadata, or in NATS headers such as
+  # Hw-Claim-role. They may be nested, and are limited to 1KiB per token in total.
   # (shared)
+  app_claims: []
+  # Allows clients to connect without a token. Default false. If a client does send a
+  # token, the token must be valid. (shared)
   allow_anonymous: false
-  # The secret for signing resume tokens. It must be at least 32 bytes long and
-  # identical on all nodes. If this setting is empty, the node generates a random secret
-  # and keeps it in node.data_dir. Sessions can then be resumed only on the same node.
-  # After a change, each node accepts the tokens of the old secret until it is restarted
-  # or upgraded, so that connected clients keep their sessions. (shared)
+  # The secret for signing resume tokens. It must be at least 32 bytes long. Without it,
+  # sessions can be resumed only on the same node. After a change, each node accepts the
+  # old secret until it is restarted or upgraded. (shared)
   resume_secret: ""
-  # The path of a file that contains the value of resume_secret. Leading and trailing
-  # white space is ignored. (shared)
+  # A file that contains resume_secret. (shared)
   resume_secret_file: ""
   # How long a session can be resumed after a disconnect. Default 2m. A value of 0s
   # disables session resumption. Accepts 0s to 24h. (shared)
   resume_window: 2m
   # The maximum number of concurrent sessions per user across the cluster. Default 0. A
   # value of 0 means no limit. When a user exceeds the limit, the user's oldest session
-  # is closed with code 4430. Use the same value on all nodes. A lower limit is enforced
-  # when the user next connects or disconnects. Connections that were opened while there
-  # was no limit are not counted. Accepts 0 to 1000000. (shared)
+  # is closed with code 4430. A lower limit applies when the user next connects or
+  # disconnects, and ignores connections that were opened without a limit. Accepts 0 to
+  # 1000000. (shared)
   max_sessions_per_user: 0
 
 # Defines the channel rules, which control where clients may subscribe and publish. The
 # first rule with a matching pattern applies. If no rule matches, the channel does not
 # exist (error 404). Without this section, subscribing needs a grant, unless the node
-# has no way to authenticate any client. In HAWSER_CHANNELS or --channels, write the
-# list on one line: [{pattern: "chat:*", subscribe: allow, publish: allow, publish_to:
-# channel}].
+# has no way to authenticate any client.
 channels:
-  # pattern: Selects the channels that the rule applies to. Like a NATS subject, a
-  # pattern consists of dot-separated segments. The wildcard "*" matches exactly one
-  # segment, and a final ">" matches one or more segments. A pattern such as "chat:*"
-  # matches every name that starts with "chat:". The placeholder "{user}" matches a user
-  # ID. Required. Accepts pattern. (live)
-  # subscribe: Controls which clients may subscribe. With "allow", every connected
-  # client may subscribe. With "token", the client's token must grant access to the
-  # channel. With "user", only the user whose ID takes the place of "{user}" in the
-  # pattern may subscribe. With "app", the subscribe hook must approve the request. With
-  # "refuse", no client may subscribe. Required. Accepts allow, token, user, app or
+  # pattern: Selects the channels that the rule applies to. The wildcard "*" matches one
+  # dot-separated segment, and a final ">" matches one or more. A pattern such as
+  # "chat:*" matches every name that starts with "chat:". The placeholder "{user}"
+  # matches a user ID. Required. Accepts pattern. (live)
+  # subscribe: Controls which clients may subscribe. The value "token" requires a grant
+  # in the client's token, "user" admits only the user named by "{user}" in the pattern,
+  # and "app" asks the subscribe hook. Required. Accepts allow, token, user, app or
   # refuse. (live)
-  # publish: Controls which clients may publish. Default refuse. It accepts the values
-  # of the "subscribe" key. With "subscriber", a client may publish while it is
-  # subscribed to the channel. With "app", the publish hook must approve each
-  # publication. An approved publication goes to the destination set by publish_to.
-  # Backends can always publish. Accepts allow, token, user, subscriber, app or refuse.
-  # (live)
-  # publish_to: The destination of client publications. Default app. With "channel", a
-  # publication is delivered to all subscribers, as in a chat room. With "app", it is
-  # sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
-  # has no subscriber. With "hook", only the publish hook receives the publication. The
-  # value "hook" requires "publish: app". State rules always use "channel". Accepts app,
-  # channel or hook. (live)
+  # publish: Controls which clients may publish. Default refuse. With "subscriber", a
+  # client may publish while it is subscribed, and "app" asks the publish hook. The
+  # other values work as for "subscribe". Backends can always publish. Accepts allow,
+  # token, user, subscriber, app or refuse. (live)
+  # publish_to: The destination of client publications. Default app. The value "channel"
+  # delivers them to all subscribers, and "app" sends them to the NATS subject
+  # hw.in.TENANT.CHANNEL, which must have a subscriber. With "hook", which requires
+  # "publish: app", only the publish hook receives them. State rules always use
+  # "channel". Accepts app, channel or hook. (live)
   # slow: The policy for a slow client whose send queue reaches edge.outbox_bytes.
-  # Default disconnect. With "disconnect", the connection is closed with code 4413. With
-  # "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
-  # newest publication of each channel is kept. Both "drop_oldest" and "conflate"
-  # discard publications, so use them only for data that quickly becomes outdated.
-  # Accepts disconnect, drop_oldest or conflate. (live)
+  # Default disconnect. The value "disconnect" closes the connection with code 4413,
+  # "drop_oldest" drops the oldest queued publications, and "conflate" keeps only the
+  # newest of each channel. Accepts disconnect, drop_oldest or conflate. (live)
   # when_degraded: Selects how the node handles commands while it cannot deliver
   # publications, for example because NATS is unavailable. Default serve. With "serve",
-  # the node still tries to run each command, using data in memory where possible. With
-  # "refuse", it immediately rejects subscribe, publish and history commands with error
-  # 503. Existing subscriptions are kept in both cases. Accepts serve or refuse. (live)
-  # class: Selects whether publications are retained. Default fire. With "fire",
-  # publications are delivered at most once and are not retained. With "history",
-  # publications are stored in a JetStream stream. A reconnecting client then receives
-  # the publications that it missed, or is notified that they are no longer available.
-  # For a "fire" channel, backends publish to the NATS subject hw.fire.TENANT.CHANNEL.
-  # For a "history" channel, they publish to hw.pub.TENANT.CHANNEL. If the pattern of a
-  # history rule changes, its history starts empty. With "state", each channel is a map
-  # of keys that is stored in a JetStream stream, and every subscriber receives the
-  # whole map and then its changes. If the pattern of a state rule changes, its channels
-  # start empty too. "hawser config apply" changes the class, the retention and the
-  # sharing at run time. In a node's own file, they require a restart. Accepts fire,
+  # it still tries to run them. With "refuse", subscribe, publish and history commands
+  # fail immediately with error 503. Accepts serve or refuse. (live)
+  # class: Selects whether publications are retained. Default fire. With "fire", they
+  # are delivered at most once. With "history", they are stored, and reconnecting
+  # clients recover them. With "state", each channel is a stored map of keys. If the
+  # pattern of a history or state rule changes, its channels start empty. Accepts fire,
   # history or state.
   # shared: Makes each channel the same channel in all linked regions. Default false. A
-  # publication in any region then reaches the subscribers in all of them. A shared rule
-  # with history or state must also set home.
+  # shared rule with history or state must also set home.
   # home: The region that stores the history or the state of the channels. It implies
-  # "shared: true". Other regions use the channels through their link to the home, so
-  # publications have the same order and the same positions in every region.
+  # "shared: true".
   # home_generation: Must be increased whenever home is changed. Default 0. The channels
   # start empty in each generation, and their subscribers are notified of a gap. If two
-  # regions claim to be the home, the region with the lower generation stops serving the
-  # channels. Accepts 0 to 1000000.
+  # regions claim to be the home, the higher generation wins. Accepts 0 to 1000000.
   # presence: Enables tracking of each channel's members. Default false. Clients that
-  # are allowed to subscribe can list the members and receive join and leave events.
-  # Backends can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
-  # (live)
+  # may subscribe can list them and receive join and leave events. (live)
   # sender: Adds the publisher's verified user ID and the claims in auth.public_claims
   # to each client publication. Default false. This setting applies only to rules with
-  # "publish_to: channel". A backend that publishes on behalf of a client can specify
-  # the sender in the Hw-User and Hw-Claims headers. (live)
-  # tags: Allows clients to attach tags to their publications. Default false.
-  # Subscribers can filter publications by tag. Backends can always set tags, either in
-  # the Hw-Tags header or in an API request. (live)
+  # "publish_to: channel". (live)
+  # tags: Allows clients to attach tags to their publications. Default false. Backends
+  # can always set tags. (live)
   # data: Selects how payloads are encoded for clients that use the JSON protocol, such
-  # as the JavaScript SDK. Default auto. With "auto", the node detects whether each
-  # payload is JSON, text or binary data and encodes it accordingly. Choose "bytes" for
-  # binary payloads that could be mistaken for text or a number. Choose "text" for plain
-  # text, such as the tokens of a language model. Clients of every protocol then receive
-  # each payload as a JSON string. Accepts auto, bytes or text. (live)
+  # as the JavaScript SDK. Default auto. With "auto", the node detects JSON, text and
+  # binary data. Choose "bytes" for binary payloads that could be mistaken for text or a
+  # number. With "text", clients of every protocol receive each payload as a JSON
+  # string. Accepts auto, bytes or text. (live)
   # history_messages: The number of publications retained for each channel. Default 256.
   # All keys that start with "history_" apply only to rules with "class: history". A
-  # history rule that sets none of the retention keys shares the stream and the
-  # retention of a later history rule with a broader pattern, such as ">". A rule with
-  # different retention has its own stream. Accepts 1 to 100000.
+  # rule without retention keys shares the stream and the retention of a later, broader
+  # history rule. Accepts 1 to 100000.
   # history_age: The retention period of a publication. Default 24h. Set it to at least
-  # auth.resume_window. Otherwise, missed publications may expire before a client
-  # reconnects. Accepts 2m to 720h.
+  # auth.resume_window. Accepts 2m to 720h.
   # history_bytes: The maximum total size of the history of all channels that match this
-  # rule. Default 256MiB. When the history reaches this size, the oldest publications
-  # are removed. Accepts 64KiB to 1PiB.
+  # rule. Default 256MiB. Beyond it, the oldest publications are removed. Accepts 64KiB
+  # to 1PiB.
   # history_channels: The maximum number of channels that can have history under this
-  # rule. Default 1000000. When the limit is reached, clients can publish only to
-  # channels that already have history, but backends can still publish to any channel.
-  # The limit is enforced with a delay of about 100 ms, so a burst of new channels can
-  # exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
-  # the stream. Accepts 1 to 100000000.
+  # rule. Default 1000000. Only backends can exceed it, except in a burst of about 100
+  # ms. Each channel uses about 0.7 KB of memory on every replica. Accepts 1 to
+  # 100000000.
   # state_age: How long a state channel is retained without updates. Default forever,
-  # which retains a channel until it is purged. Set an age for channels that are used
-  # only briefly, such as streamed answers. After that time, all keys of the channel are
-  # deleted. Channels with subscribers are not deleted, and a channel is retained for at
-  # least half of this time after its last subscriber has left. All keys that start with
+  # which retains a channel until it is purged. A channel is kept while it has
+  # subscribers, and for at least half of this time afterward. All keys that start with
   # "state_" apply only to rules with "class: state". Accepts 2m to 87600h, or forever.
   # state_bytes: The storage for all state channels that match this rule. Default
   # 256MiB. A channel takes up to twice the size of its keys plus 16 KiB, and the number
@@ -536,30 +419,27 @@ channels:
   # replicas: The number of NATS servers that store the rule's stream. A value of 0
   # selects 3 replicas, or fewer until the NATS cluster has three servers. Accepts 0 to
   # 5.
-  # storage: Selects where the rule's stream is stored. Default file. File storage
-  # survives a NATS restart. Memory storage is faster, but its contents are lost on
-  # restart. Accepts file or memory.
+  # storage: Selects where the rule's stream is stored. Default file. Memory storage is
+  # faster, but is lost when NATS restarts. Accepts file or memory.
   - pattern: '>'
     subscribe: token
     publish: refuse
 
 # Defines additional URL paths below /ws/TENANT, each with its own restrictions for
-# clients. The first matching entry applies. If a path does not match any entry, the
-# request is rejected with status 404. The node passes each client's URL path to the
-# backend. In HAWSER_PATHS or --paths, write the list on one line. After a reload, open
-# connections keep their subscriptions and their values of max_channels, rate_messages
-# and rate_burst. A client whose path was removed can use no further channels.
+# clients. The first matching entry applies, and other paths are rejected with status
+# 404. After a reload, open connections keep their subscriptions and their values of
+# max_channels, rate_messages and rate_burst. A client whose path was removed can use no
+# further channels.
 paths:
   # path: A pattern for the part of the URL after the tenant, such as kiosk/*. The
-  # pattern consists of slash-separated segments. The wildcard "*" matches exactly one
-  # segment, and a final ">" matches one or more segments. Required. Accepts pattern.
-  # (live)
+  # wildcard "*" matches one segment, and a final ">" matches one or more. Required.
+  # Accepts pattern. (live)
   # raw: Makes this a path for the application's own protocol. The connect hook decides
   # before the handshake completes, and each message goes to the message hook. The value
   # is the frame type in which publications and direct messages arrive. By default,
   # clients speak hawser's protocol. Accepts text or binary. (live)
   # subprotocols: Lists the WebSocket subprotocols of a raw path. A client must offer
-  # one of them. If the list is empty, no subprotocol is negotiated. (live)
+  # one of them. (live)
   # hooks: The URL of a raw path's own connect and message hooks, in the format of
   # hooks.url. This connect hook is called regardless of hooks.connect, and also
   # receives the Authorization header. If the value is empty, the path uses hooks.url. A
@@ -590,16 +470,14 @@ paths:
 # NATS cluster.
 nats:
   # The address of an external NATS cluster, such as nats://a:4222,nats://b:4222. All
-  # nodes must use the same NATS cluster. If this setting is empty, the node runs an
-  # embedded NATS server. To connect the embedded servers of several nodes, also set
-  # nats.cluster_listen.
+  # nodes must use the same NATS cluster. Without this setting, the node runs an
+  # embedded server.
   url: ""
   # The embedded server's address for NATS connections from backends. Default
   # 127.0.0.1:4222. Any program that connects to this address can publish to every
-  # tenant. A non-loopback address therefore requires credentials: either nats.user and
-  # nats.password, or nats.token. If they are missing and the YAML file gives only a
-  # port, such as :4222, the server listens on loopback. Without nats.tls, the
-  # credentials are sent unencrypted.
+  # tenant. A non-loopback address therefore requires nats.password or nats.token. If
+  # they are missing and the YAML file gives only a port, such as :4222, the server
+  # listens on loopback. Without nats.tls, the credentials are sent unencrypted.
   listen: 127.0.0.1:4222
   # Selects how the embedded server uses TLS. Default off. With "required", the servers
   # encrypt their routes and authenticate each other with their node certificates.
@@ -609,52 +487,44 @@ nats:
   # "required". Accepts off, accept or required.
   tls: "off"
   # Lets backends connect without TLS although nats.tls is "required". Default false.
-  # Use it to encrypt the routes before all backends have been changed.
   plaintext_clients: false
   # The .creds file (JWT and seed) for the external NATS cluster.
   credentials_file: ""
-  # The user name for NATS authentication. With an external cluster, the node logs in
-  # under this name. With the embedded server, NATS clients must log in under this name.
+  # The user name for NATS authentication. The node logs in to an external cluster with
+  # it, and backends to the embedded server.
   user: ""
   # The password for nats.user.
   password: ""
-  # The path of a file that contains the value of password. Leading and trailing white
-  # space is ignored.
+  # A file that contains password.
   password_file: ""
-  # An authentication token for the external cluster or the embedded server. Use it
-  # instead of a user name and password.
+  # An authentication token for the external cluster or the embedded server.
   token: ""
-  # The path of a file that contains the value of token. Leading and trailing white
-  # space is ignored.
+  # A file that contains token.
   token_file: ""
-  # A PEM file that contains the CAs that sign the external cluster's certificates. If
-  # this setting is empty, the system's CAs are used.
+  # A PEM file that contains the CAs that sign the external cluster's certificates. By
+  # default, the system's CAs are used.
   tls_ca_file: ""
-  # The PEM certificate that the embedded server presents to backends. If this setting
-  # is empty, the server presents the node certificate. With nats.url, it is this node's
-  # client certificate, if the external cluster requires one.
+  # The PEM certificate that the embedded server presents to backends. By default, it is
+  # the node certificate. With nats.url, it is this node's client certificate, if the
+  # external cluster requires one.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
-  # The JetStream domain to use on the external cluster. Set it if JetStream runs in a
-  # different domain from the servers in nats.url, which is common with leaf nodes. The
-  # NATS user then needs permission for $JS.DOMAIN.API.>.
+  # The JetStream domain to use on the external cluster. The NATS user needs permission
+  # for $JS.DOMAIN.API.>.
   jetstream_domain: ""
   # The prefix of every NATS subject that hawser uses (the part before the first dot).
-  # Default hw. If two hawser clusters share a NATS cluster, they must use different
-  # prefixes.
+  # Default hw. Clusters that share NATS need different prefixes.
   prefix: hw
-  # How long a client's RPC waits for a response from a NATS service. Default 5s. If no
-  # response arrives in time, the call fails with error 504. Accepts 100ms to 5m.
+  # How long a client's RPC waits for a response from a NATS service. Default 5s. A call
+  # without a response fails with error 504. Accepts 100ms to 5m.
   rpc_timeout: 5s
   # How long a node keeps its NATS subscription to a channel after the channel's last
-  # subscriber leaves. Default 10s. The delay avoids resubscribing on every page reload
-  # and keeps recent history cached for reconnecting clients. If the value is 0s, the
-  # node unsubscribes immediately. Accepts 0s to 10m.
+  # subscriber leaves. Default 10s. The delay keeps recent history cached for
+  # reconnecting clients. Accepts 0s to 10m.
   interest_linger: 10s
-  # The number of NATS connections that receive publications. Default 2. Each channel
-  # always uses the same connection. Additional connections allow the node to use more
-  # CPU cores. Accepts 1 to 64.
+  # The number of NATS connections that receive publications. Default 2. More
+  # connections can use more CPU cores. Accepts 1 to 64.
   data_connections: 2
   # The maximum number of pending RPCs from all clients of this node. Default 4096.
   # Additional RPCs fail with error 503. Accepts 1 to 1048576.
@@ -670,8 +540,7 @@ nats:
   # additional channels fail with error 503. Accepts 1 to 268435456.
   max_subscriptions: 1048576
   # The maximum number of history reads that this node starts per second. Default 2000.
-  # The limit protects NATS when many clients reconnect at the same time. Excess reads
-  # are queued in order. Accepts 1 to 1048576.
+  # Excess reads are queued. Accepts 1 to 1048576.
   history_rate: 2000
   # The maximum number of queued history reads. Default 16384. When the queue is full,
   # history reads fail with error 503. Accepts 1 to 16777216.
@@ -680,12 +549,10 @@ nats:
   # journal require it.
   jetstream: true
   # The memory limit for the embedded server's streams. Default 256MiB. A value of 0
-  # selects the NATS default, which is three quarters of the machine's memory. Accepts
-  # 0B to 1TiB.
+  # selects three quarters of the machine's memory. Accepts 0B to 1TiB.
   max_memory: 256MiB
   # The disk limit for the embedded server's streams. Default 10GiB. A value of 0
-  # selects the NATS default, which is three quarters of the free disk space. Accepts 0B
-  # to 1PiB.
+  # selects three quarters of the free disk space. Accepts 0B to 1PiB.
   max_store: 10GiB
   # How often the embedded server flushes streams to disk. Default 1s. An acknowledged
   # publication can be lost if all of its replicas lose power before the next flush. If
@@ -693,109 +560,94 @@ nats:
   # reduces throughput. Accepts 0s to 10m.
   sync_interval: 1s
   # The name of the NATS cluster that the embedded server joins. Use the same name on
-  # all nodes. If this setting is empty and nats.cluster_listen is set, the name is
-  # "hawser".
+  # all nodes. By default, it is "hawser".
   cluster_name: ""
   # The embedded server's address for connections from other NATS servers, such as
   # 10.0.0.1:6222. Set it on a single node too, so that other nodes can join without a
-  # restart. If this setting is empty, the server runs standalone.
+  # restart.
   cluster_listen: ""
   # The cluster_listen addresses of other nodes, such as nats://10.0.0.2:6222. The list
-  # is optional, because a node also connects to all members of its cluster. A new node
-  # that has routes waits for the listed servers before it serves history.
+  # is optional. A new node that has routes waits for the listed servers before it
+  # serves history.
   routes: []
   # Allows a node to start with an empty JetStream store after you switch between
   # standalone and clustered NATS. Default false. The old store is kept on disk. Without
-  # this setting, a single node converts its standalone store. After any other switch,
-  # the node refuses to start, because its streams would appear to be lost.
+  # this setting, a single node converts its standalone store, and any other switch
+  # prevents the start.
   accept_fresh_store: false
 
 # Configures how this node joins and communicates with other nodes. With the defaults,
 # the node forms a single-node cluster that other nodes can join.
 cluster:
   # The name of the cluster, which must appear in every node certificate. Default
-  # hawser. Nodes with a different cluster name are rejected.
+  # hawser.
   name: hawser
   # The address for traffic from other nodes: consensus, health probes and relayed
   # clients. Default 127.0.0.1:8070. Port 0 selects a free port. A non-loopback address
   # requires tls_cert_file.
   listen: 127.0.0.1:8070
-  # The host:port that other nodes use to reach cluster.listen. If this setting is
-  # empty, cluster.listen is used and must include a host.
+  # The host:port that other nodes use to reach cluster.listen. By default, it is
+  # cluster.listen, which must then include a host.
   advertise: ""
   # The URL that clients use to reach this node directly, such as
-  # wss://node-1.example.org. If this setting is empty, the URL is derived from
-  # edge.listen, which must then specify a host. With ACME, no URL is derived. The node
-  # does not give the derived URL to clients that connected through a proxy. If the node
-  # has no usable URL, clients that are asked to move to it reconnect to their original
-  # URL instead.
+  # wss://node-1.example.org. By default, it is derived from the host in edge.listen,
+  # except with ACME and for clients behind a proxy. Without a URL, moving clients
+  # reconnect to their original URL.
   public_url: ""
   # The URL that other nodes and the "hawser" command use to reach admin.listen, such as
-  # https://10.0.0.1:8090. If this setting is empty, the URL is derived from
-  # admin.listen.
+  # https://10.0.0.1:8090. By default, it is derived from admin.listen.
   admin_url: ""
   # The number of new nodes that bootstrap the cluster together. Default 1. Set the same
-  # number on each of these nodes, and list all of them in cluster.join. If the value is
-  # 0, the node never creates a cluster and can only join an existing one. A value of 1
-  # is treated as 0 if cluster.join is set. This key is ignored once the node belongs to
-  # a cluster. Accepts 0 to 5.
+  # number on each of these nodes, and list all of them in cluster.join. With 0, or with
+  # 1 and cluster.join, the node can only join. A member of a cluster ignores this key.
+  # Accepts 0 to 5.
   bootstrap_expect: 1
-  # The number of voting nodes in the Raft group. The group replicates the placement
-  # ring, which assigns sessions to nodes. Default 3. A cluster with three voters
-  # tolerates one failure. A cluster with five voters tolerates two failures but commits
-  # changes more slowly. If the cluster has fewer nodes than this value, it uses the
-  # largest possible odd number of voters. With the default value, a cluster with five
-  # core nodes has five voters. Use the same value on all nodes. Accepts 1 to 5.
+  # The number of voting nodes in the Raft group. Three voters tolerate one failure, and
+  # five tolerate two. A smaller cluster uses the largest possible odd number. Default
+  # 3. With the default value, a cluster with five core nodes has five voters. Accepts 1
+  # to 5.
   voters: 3
   # How long voters wait without contact from the leader before they start an election.
-  # Default 500ms. The default is suitable for nodes in a single region. With the
-  # default, the cluster replaces a failed leader within 1.8s. Use 1s or more if the
-  # cluster spans regions. Use the same value on all nodes. Accepts 100ms to 10s.
+  # Default 500ms. With the default, the cluster replaces a failed leader within 1.8s.
+  # Use 1s or more if the cluster spans regions. Accepts 100ms to 10s.
   leader_timeout: 500ms
   # A list of admin URLs of cluster members, such as http://10.0.0.1:8090. If the list
   # is empty, the node bootstraps a single-node cluster.
   join: []
   # The token that authorizes this node to join the cluster. Generate it with "hawser
-  # token join". The initial nodes of a new cluster (see bootstrap_expect) do not need a
-  # token.
+  # token join". The initial nodes of a new cluster need none.
   join_token: ""
-  # The path of a file that contains the value of join_token. Leading and trailing white
-  # space is ignored.
+  # A file that contains join_token.
   join_token_file: ""
   # Allows this node to become a voter. Default true. Disable it on short-lived
   # machines.
   voter: true
-  # The node's failure domain, such as its availability zone. Any text is accepted.
-  # Voters are spread across zones. If NATS is embedded, stream replicas are also spread
-  # across zones.
+  # The node's failure domain, such as its availability zone. Voters and the stream
+  # replicas of embedded NATS are spread across zones.
   zone: ""
   # The pool of nodes that this node belongs to. The node serves the tenants that are
   # assigned to that pool. By default, it serves the tenants that have no pool.
   pool: ""
   # The node's initial weight, which determines its share of the cluster's sessions.
-  # Default 100. A weight of 100 represents a normal share. The value applies only when
-  # the node first joins the cluster. To change the weight later, use "hawser node
-  # weight". Accepts 0 to 10000.
+  # Default 100. It applies only when the node first joins. Change it later with "hawser
+  # node weight". Accepts 0 to 10000.
   weight: 100
   # Selects how the node handles new clients while it is draining, has weight 0, or has
-  # more than its share of sessions. Default relay. With "relay", the node forwards the
-  # client's traffic to a node with spare capacity. With "redirect", it redirects the
-  # client to a node with spare capacity, using status 307 or close code 4307. Redirects
-  # work only if clients can reach every node. With "accept", the node accepts the
-  # client anyway. Accepts relay, redirect or accept.
+  # more than its share of sessions. Default relay. The value "relay" forwards the
+  # client's traffic to another node, and "accept" keeps the client anyway. The value
+  # "redirect" uses status 307 or close code 4307, so clients must be able to reach
+  # every node. Accepts relay, redirect or accept.
   placement: relay
   # The time limit for a client to move to another node during a drain or rebalance.
-  # Default 10s. If the client has not moved by then, a drain closes its connection with
-  # code 4307. A rebalance leaves the client connected. Accepts 1s to 5m. (live)
+  # Default 10s. After this time, a drain closes the connection with code 4307, but a
+  # rebalance leaves it open. Accepts 1s to 5m. (live)
   move_within: 10s
   # The directory with the cluster's CA (ca.crt and ca.key), which "hawser cluster init"
-  # and "hawser cluster join" create. The node keeps its own certificate in this
-  # directory and renews it automatically. It also serves that certificate on
-  # admin.listen, and gives the CA and its configuration to any machine that has a join
-  # token. To use your own PKI instead, set the next three keys.
+  # and "hawser cluster join" create. The node renews its own certificate there, and
+  # serves it on admin.listen too. It gives the CA and its configuration to any machine
+  # that has a join token. To use your own PKI instead, set the next three keys.
   tls_dir: ""
-  # The PEM certificate of the CA that signs all node certificates. Create it with
-  # "hawser cert ca".
+  # The PEM certificate of the CA that signs all node certificates.
   tls_ca_file: ""
   # This node's PEM certificate. Its subject alternative names must include the URI
   # hawser://NAME/NODE.
@@ -806,52 +658,42 @@ cluster:
 # Configures the links between this cluster and clusters in other locations. See
 # deploy/manual/optional/regions/README.md.
 region:
-  # The name of this cluster among linked regions. It must be the same on all nodes of
-  # the cluster, and may contain up to 32 lowercase letters, digits and hyphens. If this
-  # setting is empty, the cluster cannot be linked.
+  # The name of this cluster among linked regions. It may contain up to 32 lowercase
+  # letters, digits and hyphens. Only a cluster with a name can be linked.
   name: ""
   # The secret from which the nodes derive the keys of the region's links. It is
-  # required if name is set. It must be at least 32 bytes long, the same on all nodes of
-  # this region, and different in each region. If you change it, you must create the
-  # links again.
+  # required with name, must be at least 32 bytes long, and must differ between regions.
+  # If you change it, you must create the links again.
   secret: ""
-  # The path of a file that contains the value of secret. Leading and trailing white
-  # space is ignored.
+  # A file that contains secret.
   secret_file: ""
-  # The address on which the node accepts links from other regions, such as :7422. The
-  # port uses TLS and admits only linked regions. A region that only runs "hawser region
-  # link", such as an edge site, does not need this setting.
+  # The address on which the node accepts links from other regions, such as :7422. A
+  # region that only runs "hawser region link" does not need it.
   listen: ""
   # The address at which other regions reach this node's listen port, as host:port. Each
-  # node needs its own address. The default is the value of listen. If listen binds to
-  # all interfaces, the host is taken from cluster.advertise.
+  # node needs its own address. The default is listen, with the host of
+  # cluster.advertise if listen has none.
   advertise: ""
 
 # Configures the session journal, which records when each connection opened and how it
-# ended. The journal records how a connection ended even if its node crashes.
+# ended.
 journal:
   # Selects how the node handles a new connection that cannot be recorded in the
-  # journal. Default prefer. With "require", the connection is rejected with status 503.
-  # With "prefer", the connection is accepted after journal.wait and its record is
-  # written later. While NATS is unavailable, "prefer" accepts connections without
-  # waiting. The value "off" disables the journal. The journal is also disabled if
-  # nats.jetstream is false. Accepts require, prefer or off.
+  # journal. Default prefer. With "require", it is rejected with status 503. With
+  # "prefer", it is accepted after at most journal.wait and recorded later. The value
+  # "off" disables the journal, and so does "nats.jetstream: false". Accepts require,
+  # prefer or off.
   mode: prefer
   # The maximum time that a new connection waits for its journal record to be written.
-  # Default 1s. A write normally takes a few milliseconds. A longer wait reduces the
-  # number of records that are lost if the node crashes while NATS is slow. Accepts 10ms
-  # to 30s.
+  # Default 1s. Accepts 10ms to 30s.
   wait: 1s
   # The retention period of journal records. Default 168h. Set it to at least the
-  # lifetime of your longest connections. Otherwise, a connection's opening record may
-  # expire while the connection is open. If its node then crashes, the cluster cannot
-  # record that the connection ended. Accepts 2m to 8760h.
+  # lifetime of your longest connections, or their end cannot be recorded after a crash.
+  # Accepts 2m to 8760h.
   age: 168h
-  # The maximum size of the journal. Default 256MiB. The default size is enough for the
-  # records of about 400,000 connections, or more at high connection rates. When the
-  # journal is full, the oldest records are removed. After a node crashes, the cluster
-  # reads all of that node's records. Reading them can take more than 10s if the journal
-  # is larger than the default. Accepts 1MiB to 1TiB.
+  # The maximum size of the journal. Default 256MiB. The default holds about 400,000
+  # connections, and the oldest records are removed first. With a larger journal,
+  # reading a crashed node's records can take more than 10s. Accepts 1MiB to 1TiB.
   bytes: 256MiB
   # The number of NATS servers that store the journal. A value of 0 selects 3 replicas,
   # or fewer until the NATS cluster has three servers. Accepts 0 to 5.
@@ -860,27 +702,25 @@ journal:
   # 65536. If journal.mode is "prefer", additional connections are accepted without
   # being recorded. Otherwise, they are rejected with status 503. Accepts 1 to 16777216.
   queue: 65536
-  # Enables session events for backends. Default true. The node publishes the events on
-  # the NATS subject hw.event.TENANT.session.EVENT, where EVENT is "opened", "moved" or
-  # "closed".
+  # Enables session events for backends. Default true. Their NATS subject is
+  # hw.event.TENANT.session.EVENT, where EVENT is "opened", "moved" or "closed".
   events: true
   # The maximum number of session events that this node publishes per second. Default
-  # 5000. Excess events are dropped and counted in a metric, but are still recorded in
-  # the journal. Accepts 1 to 1000000.
+  # 5000. Excess events are dropped, but remain in the journal. Accepts 1 to 1000000.
   event_rate: 5000
 
 # Configures the detection of sudden changes in the cluster's traffic. See
 # deploy/manual/optional/anomalies/README.md.
 anomaly:
-  # Turns on anomaly detection while this node is the leader. Default false. Use the
-  # same value on every node. Anomalies are only reported, and never affect placement.
+  # Turns on anomaly detection while this node is the leader. Default false. Anomalies
+  # never affect placement.
   enabled: false
 
 # Configures the forecast of the cluster's load. See
 # deploy/manual/optional/forecast/README.md.
 forecast:
-  # Records the cluster's load for the "hawser forecast" command. Default false. Use the
-  # same value on every node. Each node stores about 200 KB in its data directory.
+  # Records the cluster's load for the "hawser forecast" command. Default false. Each
+  # node stores about 200 KB in its data directory.
   enabled: false
 
 # Configures the HTTP endpoint for health checks, metrics, profiles and cluster
@@ -891,34 +731,28 @@ admin:
   # available only if admin.tokens or admin.certificates is set.
   listen: 127.0.0.1:8090
   # The bearer tokens that operators use for the admin API. Each entry has the form
-  # NAME:ROLE:HASH. ROLE is "viewer", "operator" or "admin". HASH is the hex-encoded
-  # SHA-256 hash of the token. Generate a token with "hawser token admin". If
-  # admin.listen is a loopback address and no tokens or certificates are configured,
-  # every local program has the admin role. If admin.listen is not a loopback address,
-  # adding the first token requires a restart. (live)
+  # NAME:ROLE:HASH, as printed by "hawser token admin". HASH is the token's SHA-256 hash
+  # in hex. Without tokens or certificates, every local program has the admin role on a
+  # loopback address. On another address, adding the first token requires a restart.
+  # (live)
   tokens: []
   # Maps client certificates to roles, so that operators do not need a token. Each entry
   # has the form KIND:VALUE:ROLE, such as CN:ann:operator. KIND is CN, OU, DNS, EMAIL or
-  # URI. The first entry that matches the certificate applies. Create a certificate with
-  # "hawser cert client". (live)
+  # URI. The first entry that matches the certificate applies. (live)
   certificates: []
-  # The path of the audit log, which records every change made through the admin API.
-  # Each record is one line of JSON. If this setting is empty, the node uses audit.jsonl
-  # in node.data_dir.
+  # The path of the audit log, which records every change made through the admin API. By
+  # default, it is audit.jsonl in node.data_dir.
   audit_file: ""
-  # The file size that triggers a rotation of the audit log. Default 64MiB. The default
-  # size is enough for about 100,000 changes. The node retains four rotated files.
-  # Accepts 64KiB to 1TiB.
+  # The file size that triggers a rotation of the audit log. Default 64MiB. The node
+  # retains four rotated files. Accepts 64KiB to 1TiB.
   audit_bytes: 64MiB
-  # The PEM certificate chain for serving HTTPS on admin.listen. If this setting is
-  # empty, the node serves plain HTTP.
+  # The PEM certificate chain for serving HTTPS on admin.listen. Without it, the node
+  # serves plain HTTP.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
-  # A PEM file that contains the CAs that sign operators' client certificates. The node
-  # reloads the file whenever it is replaced. If this setting is empty, clients are not
-  # asked for a certificate. The certificates of other nodes are verified with
-  # cluster.tls_ca_file instead.
+  # A PEM file that contains the CAs that sign operators' client certificates. Without
+  # it, operators are not asked for a certificate.
   tls_client_ca_file: ""
   # Enables Go profiles at /debug/pprof. Default false. Profiles can expose memory
   # contents to any program that can reach admin.listen.
@@ -926,17 +760,15 @@ admin:
 
 # Configures the HTTP and gRPC API for backends that do not connect to NATS.
 applications:
-  # The address of the backend API, such as 127.0.0.1:8060. The API supports both HTTP
-  # and gRPC. An empty address disables the API. The "hawser dev" command enables the
-  # API by default.
+  # The address of the backend API, such as 127.0.0.1:8060. An empty address disables
+  # the API.
   listen: ""
-  # The API keys that backends may use. Each entry has the form NAME:TENANT:SCOPES:HASH.
-  # TENANT may be * for all tenants. SCOPES is one or more of "publish", "read", "users"
-  # and "purge", separated by plus signs. HASH is the hex-encoded SHA-256 hash of the
-  # key. Generate a key with "hawser token app". (shared)
+  # The API keys that backends may use. Each entry has the form NAME:TENANT:SCOPES:HASH,
+  # as printed by "hawser token app". TENANT may be * for all tenants. SCOPES is one or
+  # more of "publish", "read", "users" and "purge", separated by plus signs. HASH is the
+  # hex-encoded SHA-256 hash of the key. (shared)
   keys: []
-  # A file that contains additional API keys, one per line. The node rereads the file on
-  # SIGHUP. (shared)
+  # A file that contains additional API keys, one per line. (shared)
   keys_file: ""
   # The maximum number of concurrent API calls on this node. Default 512. Additional
   # calls are rejected with status 503. Each combination of API key and tenant can use
@@ -944,8 +776,7 @@ applications:
   # are each limited to four times this value. Each request can use up to 2MiB of
   # memory. Accepts 1 to 65536.
   max_calls: 512
-  # The PEM certificate chain for the API. If this setting is empty, the API accepts
-  # HTTP and gRPC requests without TLS.
+  # The PEM certificate chain for the API. Without it, the API does not use TLS.
   tls_cert_file: ""
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
@@ -955,31 +786,26 @@ applications:
 outbox:
   # The address of the database, such as postgres://hawser:PASSWORD@db:5432/shop. If it
   # lists several hosts, the node uses the primary. An empty URL disables the outbox.
-  # Create the tables with "hawser outbox schema". (shared)
+  # (shared)
   url: ""
-  # The path of a file that contains the value of url. Leading and trailing white space
-  # is ignored. (shared)
+  # A file that contains url. (shared)
   url_file: ""
   # Lists the tenants for which the database may run commands, or "*" for all tenants.
   # Required if url is set. A row for any other tenant is set aside. (shared)
   tenants: []
 
 # Lists the HTTP endpoints that receive session and channel events. Webhooks require the
-# session journal. In HAWSER_WEBHOOKS or --webhooks, write the list on one line. See
-# deploy/manual/apps/webhooks.md.
+# session journal. See deploy/manual/apps/webhooks.md.
 webhooks:
   # name: Identifies the webhook in logs and in the "hawser webhook" command. It may
-  # contain letters, digits, underscores and hyphens. Delivery progress is stored under
-  # this name, so renaming the webhook resets its progress. Required. (live)
+  # contain letters, digits, underscores and hyphens. Renaming the webhook resets its
+  # delivery progress. Required. (live)
   # url: The address that events are posted to. Use https unless the network is private.
   # Redirects are not followed. Required. (live)
-  # secrets: The secrets that the node uses to sign requests. Signatures follow the
-  # Standard Webhooks specification. Each secret consists of the prefix whsec_ and the
-  # base64 encoding of 24 to 64 bytes. Generate a secret with "hawser token webhook". A
-  # request includes one signature per secret, so you can rotate secrets without
-  # downtime. (live)
-  # secrets_file: A file that contains additional secrets, one per line. The node
-  # rereads the file on SIGHUP. (live)
+  # secrets: The secrets that the node uses to sign requests. Generate one with "hawser
+  # token webhook". It consists of whsec_ and 24 to 64 bytes in base64. A request
+  # includes one signature per secret. (live)
+  # secrets_file: A file that contains additional secrets, one per line. (live)
   # events: The event types to send, such as session.closed. An empty list selects all
   # types except member.joined, member.left and state.changed, which are sent only if
   # they are listed. (live)
@@ -989,97 +815,81 @@ webhooks:
   # channel.occupied, member events, such as member.joined, and state.changed. If the
   # list is empty, these events are not sent. A new pattern applies only to
   # subscriptions that start after you add it. (live)
-  # batch: The maximum number of events in one request. Default 1. If the value is 1,
-  # the request body is the event itself. If the value is higher, the body is always a
-  # JSON array. Accepts 1 to 100. (live)
+  # batch: The maximum number of events in one request. Default 1. With more than 1, the
+  # body is always a JSON array. Accepts 1 to 100. (live)
   # concurrency: The maximum number of concurrent requests. Default 8. Each user and
-  # each tenant is limited to a share of this capacity. The events of one session are
-  # always sent in order. Accepts 1 to 64. (live)
+  # tenant gets a share. The events of one session are always sent in order. Accepts 1
+  # to 64. (live)
   # timeout: The time limit for one request. Default 15s. Accepts 1s to 1m. (live)
   # give_up: How long the node keeps retrying an event, measured from the time of the
-  # event. Default 72h. If the event is still undelivered after this time, the node
-  # stops retrying and saves the event as a dead letter. You can resend dead letters
-  # with "hawser webhook replay" for as long as they remain in the journal (see
-  # journal.age). Accepts 1m to 8760h. (live)
+  # event. Default 72h. An undelivered event then becomes a dead letter, which "hawser
+  # webhook replay" can resend while it is in the journal. Accepts 1m to 8760h. (live)
   []
 
-# Configures synchronous requests to the backend. With hooks, the backend can approve
-# connections. It can also approve subscriptions and publications if the channel rule
-# sets "subscribe: app" or "publish: app". See deploy/manual/apps/hooks.md.
+# Configures synchronous requests to the backend. See deploy/manual/apps/hooks.md.
 hooks:
   # The backend's hook endpoint, such as https://app.example.org/hawser. An empty URL
-  # disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. To put
-  # the hook's name somewhere other than the end of the path, use the placeholder
-  # {hook}. Use grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks, the
-  # node sends NATS requests to shop.hooks.connect and so on. (shared)
+  # disables hooks. The hook's name is appended to the path, or replaces the placeholder
+  # {hook}. Use grpc:// or grpcs:// for gRPC, and a URL such as nats://shop.hooks for
+  # NATS. (shared)
   url: ""
   # A bearer token that the node sends in the Authorization header, so that the backend
   # can authenticate the node. (shared)
   token: ""
-  # The path of a file that contains the value of token. Leading and trailing white
-  # space is ignored. (shared)
+  # A file that contains token. (shared)
   token_file: ""
   # Enables the connect hook, which approves each connection and each refreshed token.
-  # Default false. The backend can use a cookie to identify a client that has no token;
-  # see hooks.headers. A raw path with its own hooks does not need this setting.
-  # (shared)
+  # Default false. (shared)
   connect: false
   # The names of the handshake headers, such as Cookie, that are forwarded to the
   # connect hook. If the list includes Authorization, the hook also receives each token
   # that is not a JWT in that header, and must identify the client. (shared)
   headers: []
   # A list of the RPC methods that the "rpc" hook handles, given as patterns such as
-  # shop.*. Calls to all other methods are sent to services on NATS. (shared)
+  # shop.*. (shared)
   rpc: []
   # The time limit for the backend's response. Default 3s. It must be less than
   # edge.connect_timeout. Accepts 10ms to 1m. (shared)
   timeout: 3s
   # The maximum number of concurrent hook requests from this node. Default 1000.
-  # Additional requests wait in a queue. Each session, user and tenant is limited to a
-  # share of this capacity. Accepts 1 to 100000. (live)
+  # Additional requests wait in a queue. Each session, user and tenant gets a share.
+  # Accepts 1 to 100000. (live)
   max_in_flight: 1000
   # The policy that applies while the hook endpoint is unavailable. Default refuse. With
-  # "refuse", clients receive an error and should retry. With "allow", clients with a
-  # valid token can connect, and connected clients can subscribe and publish. An invalid
-  # response from the endpoint is not treated as an outage. Accepts refuse or allow.
-  # (shared)
+  # "allow", clients with a valid token can connect, and connected clients can subscribe
+  # and publish. An invalid response from the endpoint is not treated as an outage.
+  # Accepts refuse or allow. (shared)
   outage: refuse
   # Allows channel rules with "subscribe: app" or "publish: app" although hooks.url is
-  # empty. Default false. Enable it if registered tenants have their own hooks. For a
-  # tenant without hooks, these rules then reject every request. (shared)
+  # empty. Default false. For a tenant without its own hooks, these rules then reject
+  # every request. (shared)
   per_tenant: false
 
 # Forwards client RPCs to gRPC services. The first matching route applies. If a method
 # does not match any route, the call is sent to the NATS subject hw.rpc.TENANT.METHOD.
-# In HAWSER_ROUTES or --routes, write the list on one line. See
-# deploy/manual/optional/grpc-services/README.md.
+# See deploy/manual/optional/grpc-services/README.md.
 routes:
   # rpc: The method that clients call, such as shop.order, or a pattern such as shop.*.
   # Required. (live)
   # grpc: The URL of the service, such as grpc://127.0.0.1:9000/shop.v1.Shop. Use
-  # grpcs:// for TLS. The last segment of the client's method name selects the gRPC
-  # method. For example, GetOrder, getOrder and get_order all select the same gRPC
-  # method. If the URL ends in a method name such as /GetOrder, all calls are sent to
-  # that method. The host name may resolve to several addresses. (live)
-  # nats: A NATS subject, such as billing.quote. If this key is set, the route sends
-  # calls to that subject rather than to a gRPC service. A final "*" is replaced by the
-  # last segment of the client's method name. The node needs permission to publish to
-  # the subject. The "descriptor_file", "token" and "timeout" keys do not apply to a
-  # route to NATS. (live)
+  # grpcs:// for TLS. The last segment of the client's method name, such as getOrder or
+  # get_order, selects the gRPC method, unless the URL ends in one. (live)
+  # nats: A NATS subject, such as billing.quote. It replaces the gRPC service. A final
+  # "*" is replaced by the last segment of the client's method name. The
+  # "descriptor_file", "token" and "timeout" keys do not apply to a route to NATS.
+  # (live)
   # descriptor_file: A file that contains the service's schema. Generate it with "protoc
-  # --include_imports --descriptor_set_out". The node rereads the file on SIGHUP. If
-  # this key is empty, the node loads the schema through gRPC reflection. (live)
+  # --include_imports --descriptor_set_out". Without this file, the node uses gRPC
+  # reflection. (live)
   # token: A bearer token that the node sends in the authorization metadata, so that the
   # service can authenticate the node. (live)
-  # token_file: A file that contains the token. The node rereads the file on SIGHUP.
-  # (live)
+  # token_file: A file that contains the token. (live)
   # timeout: The time limit for a unary call. Default 5s. Streaming RPCs have no
   # timeout. Accepts 10ms to 5m. (live)
   # max_in_flight: The maximum number of concurrent calls from this node, including
   # streaming RPCs. Default 1000. Additional calls fail with error 503. Each user and
-  # each tenant is limited to a share of this capacity. For a route to NATS, this key
-  # has no default; if you do not set it, only nats.max_requests applies. Accepts 1 to
-  # 1000000. (live)
+  # tenant gets a share. A route to NATS has no default, so only nats.max_requests
+  # applies. Accepts 1 to 1000000. (live)
   # authenticates: Requires clients that do not have a user ID to log in by calling this
   # route. Default false. These clients must call the route within edge.connect_timeout
   # and before any other command. If the call fails, the connection is closed with code
@@ -1089,12 +899,10 @@ routes:
   []
 
 # Lists WebAssembly modules that allow, refuse or rewrite the requests of clients. They
-# run in the order of the list. In HAWSER_FILTERS or --filters, write the list on one
-# line. See deploy/manual/optional/filters/README.md.
+# run in the order of the list. See deploy/manual/optional/filters/README.md.
 filters:
   # name: Identifies the filter in logs and metrics. Required. (live)
-  # file: The module's .wasm file. Required. A relative path may start in the directory
-  # of the configuration file. The node rereads the file on SIGHUP. (live)
+  # file: The module's .wasm file. Required. (live)
   # connect: Applies the filter to each connection and each refreshed token. Default
   # false. (live)
   # subscribe: Lists the patterns of the channels whose subscriptions the filter
@@ -1104,8 +912,7 @@ filters:
   # rpc: Lists the patterns of the methods whose calls the filter examines. (live)
   # settings: A text that the module receives in the environment variable
   # FILTER_SETTINGS. (live)
-  # settings_file: A file that contains the settings. The node rereads the file on
-  # SIGHUP. (live)
+  # settings_file: A file that contains the settings. (live)
   # timeout: The CPU time that the filter may use for one request. Default 50ms. Accepts
   # 1ms to 1s. (live)
   # memory: The memory limit for each instance of the module. Default 32MiB. Accepts
@@ -1116,24 +923,20 @@ filters:
 # deploy/manual/optional/pusher/README.md.
 pusher:
   # How long a cache channel retains its last event. Default 30m. A value of 0s disables
-  # caching, which saves up to four JetStream streams and some NATS traffic. If the
-  # channel's rule has "class: history", the retention of that rule applies instead. The
-  # streams exist only if pusher.apps is not empty. Accepts 0s to 720h. (shared)
+  # caching, which saves up to four JetStream streams. A rule with "class: history" uses
+  # its own retention. Accepts 0s to 720h. (shared)
   cache_age: 30m
-  # Lists the applications, in addition to those of registered tenants. In
-  # HAWSER_PUSHER_APPS or --pusher.apps, write the list on one line. (shared)
+  # Lists the applications, in addition to those of registered tenants. (shared)
     # id: The app ID, which backends use in the paths of the HTTP API. It may contain
     # letters, digits, underscores and hyphens. Required. (live)
     # key: The app key, which clients use to connect to /app/KEY. It may contain
     # letters, digits, underscores and hyphens. The key is public: anyone who has it can
     # connect and subscribe to the tenant's public channels. Required. (live)
     # secret: The app secret, with which backends sign API requests and subscriptions.
-    # Generate a secret with "hawser token keygen". Required unless secret_file is set.
-    # (live)
-    # secret_file: A file that contains the app secret. The node rereads the file on
-    # SIGHUP. (live)
+    # Required unless secret_file is set. (live)
+    # secret_file: A file that contains the app secret. (live)
     # tenant: The tenant of the app's clients and channels. Each app needs its own
-    # tenant. If this setting is empty, the app ID is used. (live)
+    # tenant. By default, it is the app ID. (live)
     # client_events: Allows clients to send events to the private and presence channels
     # to which they are subscribed. Default false. (live)
     # public_channels: Lets anyone subscribe to the tenant's public channels even if the
@@ -1146,8 +949,7 @@ pusher:
     # of a channel when their number changes. It does not apply to presence channels.
     # Default false. (live)
     # webhook_url: The address to which the app's webhooks are posted, in Pusher's
-    # format and signed with the app secret. If this setting is empty, no webhooks are
-    # sent. (live)
+    # format and signed with the app secret. (live)
     # webhook_events: The webhook events to send: channel_occupied, channel_vacated,
     # member_added, member_removed, client_event or cache_miss. An empty list selects
     # all events. (live)
@@ -1160,35 +962,30 @@ centrifugo:
   # "demo". A change closes the Centrifugo connections of the previous tenant. (shared)
   tenant: ""
   # The HMAC secret for connection and subscription tokens in Centrifugo's format. In
-  # these tokens, the "exp" and "aud" claims are optional. Tokens that are not signed
-  # with this secret or with token_public_key_file are verified according to the auth
-  # section. Use a secret of at least 32 bytes that differs from auth.hmac_secret.
-  # (shared)
+  # these tokens, the "exp" and "aud" claims are optional. Other tokens are verified
+  # according to the auth section. Use a secret of at least 32 bytes that differs from
+  # auth.hmac_secret. (shared)
   token_secret: ""
-  # The path of a file that contains the value of token_secret. Leading and trailing
-  # white space is ignored. (shared)
+  # A file that contains token_secret. (shared)
   token_secret_file: ""
-  # The previous value of token_secret during a rotation. Tokens signed with the
-  # previous secret remain valid until you remove this setting. (shared)
+  # The previous value of token_secret during a rotation. Its tokens remain valid until
+  # you remove this setting. (shared)
   token_previous_secret: ""
-  # The path of a file that contains the value of token_previous_secret. Leading and
-  # trailing white space is ignored. (shared)
+  # A file that contains token_previous_secret. (shared)
   token_previous_secret_file: ""
   # A PEM file with an RSA, EC or Ed25519 public key for tokens in Centrifugo's format.
-  # Unless token_audience is set, use a key that signs tokens for no other service. For
-  # an identity provider's keys, use the auth section. (shared)
+  # Unless token_audience is set, use a key that signs tokens for no other service.
+  # (shared)
   token_public_key_file: ""
-  # The value that the "aud" claim of tokens in Centrifugo's format must contain. If
-  # this setting is empty, the claim is optional. (shared)
+  # The value that the "aud" claim of tokens in Centrifugo's format must contain.
+  # (shared)
   token_audience: ""
-  # The value that the "iss" claim of tokens in Centrifugo's format must have. If this
-  # setting is empty, the claim is ignored. (shared)
+  # The value that the "iss" claim of tokens in Centrifugo's format must have. (shared)
   token_issuer: ""
   # A key that backends can send in the X-API-Key header to use all methods of
   # Centrifugo's HTTP API. The keys in applications.keys are accepted as well. (shared)
   api_key: ""
-  # The path of a file that contains the value of api_key. Leading and trailing white
-  # space is ignored. (shared)
+  # A file that contains api_key. (shared)
   api_key_file: ""
   # Serves Centrifugo's HTTP API only on applications.listen, like Centrifugo's internal
   # port. Default false, which serves it on the client port too. (shared)
