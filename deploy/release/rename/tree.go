@@ -35,8 +35,8 @@ func readTree(root string) (tree, error) {
 	return files, nil
 }
 
-// manualLink matches a link from an SDK's README to the manual, before or after an earlier run.
-var manualLink = regexp.MustCompile(`\]\((\.\./\.\./\.\.|https://[^\s)]+/blob/[^/]+)/deploy/manual/`)
+// manualLink matches a link from an SDK's README to the manual or another SDK, before or after an earlier run.
+var manualLink = regexp.MustCompile(`\]\((\.\./\.\./\.\.|https://[^\s)]+/blob/[^/]+)(/deploy/manual/|/edge/client/)`)
 
 // rename returns the files that change, with their new contents.
 func (files tree) rename(to names) (tree, error) {
@@ -66,7 +66,8 @@ func (files tree) rename(to names) (tree, error) {
 	}
 	// npm and PyPI display these files, and relative links do not work there.
 	for _, name := range []string{"edge/client/js/README.md", "edge/client/python/README.md"} {
-		result[name] = manualLink.ReplaceAllLiteralString(result[name], to.fill("]({homepage}/blob/v{version}/deploy/manual/", sdk.Version))
+		base := strings.ReplaceAll(to.fill("]({homepage}/blob/v{version}", sdk.Version), "$", "$$")
+		result[name] = manualLink.ReplaceAllString(result[name], base+"${2}")
 	}
 	for _, p := range places() {
 		err = errors.Join(err, p.rewrite(result, to.fill(p.after, sdk.Version)))
