@@ -34,8 +34,9 @@ const (
 )
 
 // sealTries is the maximum number of attempts to seal a journal segment while other nodes
-// are writing to it. Until the segment is locked, its owner can keep writing.
-const sealTries = 20
+// are writing to it. Until the segment is locked, its owner can keep writing, and a
+// busy owner wins most races.
+const sealTries = 200
 
 // sealCache remembers which journal segments are sealed. A sealed segment stays sealed, so
 // the entries never become stale.
