@@ -15,7 +15,7 @@ func (d *flapDamper) holds(now time.Time, isFailing, isLate bool, conns int) boo
 	case !isLate:
 		d.until = time.Time{}
 	case isFailing:
-		d.until = now.Add(min(time.Duration(conns)*time.Second/reloadRate, maxNoticeHold))
+		d.until = now.Add(min(reloadTime(conns), maxNoticeHold))
 	}
 	return now.Before(d.until)
 }
