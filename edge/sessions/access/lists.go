@@ -223,8 +223,9 @@ type Stats struct {
 	// Number of times that a user could not be blocked because too many users were already blocked.
 	BlocksRejected uint64 `metric:"hawser_node_blocks_rejected_total"`
 	// Number of entries that did not fit in the list of revoked subscriptions, revoked tokens, kicked sessions or
-	// removals. A token demand is then refused. The other lists replace their oldest entries, which are counted if
-	// they are less than 24 hours old, and the node rejects all of the tenant's older grants, tokens or resume tokens.
+	// removals. A full list refuses a new token demand. In all other cases, the node drops the oldest entry, and
+	// instead rejects all of the tenant's older grants, tokens or resume tokens. A dropped entry is counted only if
+	// it is less than 24 hours old.
 	RevocationsReplaced uint64 `metric:"hawser_node_revocations_overflow_total"`
 	// Number of failed attempts to save the lists of blocked users, revoked subscriptions and kicked sessions to the
 	// data directory.
